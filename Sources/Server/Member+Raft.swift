@@ -21,7 +21,8 @@ extension Member {
             let peer = try codec.decodeHello(span)
             guard faults?.answersHello(of: peer.name) ?? true else { return }
             if let caller = call.caller, caller.name != peer.name, !peer.name.isEmpty {
-                return call.fail(Status(.permissionDenied, "this member says that it is '\(peer.name)', and its certificate '\(caller.name)'"))
+                let contradiction = "this member says that it is '\(peer.name)', and its certificate '\(caller.name)'"
+                return call.fail(Status(.permissionDenied, contradiction))
             }
             // What its clients wait for comes by it, and heartbeats when it leads.
             if peer.cluster == node.identity.cluster, node.replica.configuration[peer.from] != nil { call.preferConnection() }
