@@ -25,8 +25,13 @@ func room(_ name: String, _ dependencies: [Target.Dependency], exclude: [String]
     .target(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
 }
 
+/// Tests that compute much. The others take longer to optimize than to run.
+let optimizedTests = ["BaseTests", "ConsensusTests", "KeyspaceTests", "LogFormatTests", "StorageTests", "SimulationTests", "HouseTests"]
+
 func tests(_ name: String, _ dependencies: [Target.Dependency], resources: [Resource] = []) -> Target {
-    .testTarget(name: name, dependencies: dependencies, resources: resources, swiftSettings: settings)
+    .testTarget(
+        name: name, dependencies: dependencies, resources: resources,
+        swiftSettings: settings + (optimizedTests.contains(name) ? [] : [.unsafeFlags(["-Onone"])]))
 }
 
 let package = Package(
@@ -42,7 +47,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
         // The gateway's.
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
+        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
         .package(url: "https://github.com/apple/swift-nio", from: "2.0.0"),
         .package(url: "https://github.com/apple/swift-nio-extras", from: "1.0.0"),
         .package(url: "https://github.com/apple/swift-http-types", from: "1.0.0"),
@@ -82,7 +87,7 @@ let package = Package(
         .target(
             name: "Gateway",
             dependencies: [
-                "Base", "Consensus", "Keyspace", "Replica", "EventLoop", "GRPC", "Wire", "Server",
+                "Base", "Consensus", "Keyspace", "Replica", "EventLoop", "TLS", "GRPC", "Wire", "Server",
                 hummingbird, nioCore, nioPosix, nioHTTPTypes, httpTypes, logging,
             ],
             resources: [.embedInCode("page")], swiftSettings: settings),

@@ -28,6 +28,8 @@ public struct Entry: Sendable, Equatable {
         public static let lease = Kind(rawValue: 9)
         /// Revisions of the etcd that the store follows.
         public static let mirror = Kind(rawValue: 10)
+        /// Users, roles or tokens change.
+        public static let auth = Kind(rawValue: 11)
     }
 
     public let term: Term
@@ -50,13 +52,27 @@ public struct Entry: Sendable, Equatable {
     @inlinable
     public var data: Bytes { packed[Int(dataStart)..<Int(dataStart) + Int(dataLength)] }
 
+    /// Who asked for it. Read only while authentication is on, so no entry carries it around: it is the first field of `packed`.
+    public var caller: Caller {
+        packed.withUnsafeBytes { bytes in
+            Self.hasCaller(bytes) ? Caller(decoding: UnsafeRawBufferPointer(rebasing: bytes[2..<Self.callerBytes])) : .anonymous
+        }
+    }
+
+    private static let callerTag = 9 << 3 | WireType.lengthDelimited.rawValue
+    private static let callerBytes = 2 + Caller.size
+
+    private static func hasCaller(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        bytes.count >= callerBytes && bytes[0] == callerTag && bytes[1] == Caller.size
+    }
+
     /// The room that packing needs in front of `data`: give it as headroom to the writer that encodes a command.
     public static let headroom = 8 * 11
 
     /// Packs an entry. Copies nothing when `data` was written with `headroom`.
     public init(
         term: Term, index: Index, kind: Kind, timeMs: UInt64, sessionID: UInt64 = 0, sequence: UInt64 = 0,
-        version: UInt64 = 1, data: Bytes
+        version: UInt64 = 1, caller: Caller = .anonymous, data: Bytes
     ) {
         self.term = term
         self.index = index
@@ -66,8 +82,12 @@ public struct Entry: Sendable, Equatable {
         self.sequence = sequence
         self.version = version
         let numbers = (term.rawValue, index.rawValue, kind.rawValue, timeMs, sessionID, sequence, version)
-        packed = withUnsafeTemporaryAllocation(byteCount: Entry.headroom, alignment: 8) { head in
+        packed = withUnsafeTemporaryAllocation(byteCount: Entry.headroom + Entry.callerBytes, alignment: 8) { head in
             var size = 0
+            if caller != .anonymous {
+                (head[0], head[1], size) = (Entry.callerTag, UInt8(Caller.size), Entry.callerBytes)
+                caller.withUnsafeBytes { UnsafeMutableRawBufferPointer(rebasing: head[2...]).copyMemory(from: $0) }
+            }
             func put(_ field: UInt8, _ number: UInt64) {
                 guard number != 0 else { return }
                 head[size] = field << 3
@@ -133,7 +153,7 @@ public struct Entry: Sendable, Equatable {
     private static func scan(
         _ bytes: UnsafeRawBufferPointer, _ numbers: inout Numbers, _ data: inout Range<Int>
     ) -> Bool {
-        var offset = 0
+        var offset = hasCaller(bytes) ? callerBytes : 0
         while offset < bytes.count {
             let tag = bytes[offset]
             offset += 1

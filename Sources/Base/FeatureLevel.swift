@@ -25,8 +25,10 @@ public struct FeatureLevel: Number {
     public static let ranges: FeatureLevel = 8
     /// A store may follow an etcd: it takes over its revisions, and no writes of clients until that ends.
     public static let mirrors: FeatureLevel = 9
+    /// Users and roles: an entry is applied only if its caller may ask for it.
+    public static let users: FeatureLevel = 10
     /// What this program can.
-    public static let newest = mirrors
+    public static let newest = users
 }
 
 extension Entry {
@@ -44,6 +46,7 @@ extension Entry {
         case (.lease, ...1), (.command, 4): .leases
         case (.command, 5), (.compaction, 2): .ranges
         case (.mirror, ...1): .mirrors
+        case (.auth, ...1): .users
         default: nil
         }
     }

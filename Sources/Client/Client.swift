@@ -71,6 +71,7 @@ public actor Client {
         channelOptions.maxBackoff = options.maxBackoff
         channelOptions.maxMessageBytes = 64 << 20
         channelOptions.resetsSilentConnections = true
+        channelOptions.token = options.token
         channelOptions.seed = jitter.next()
         if let store = options.credentials { channelOptions.credentials = { store.refreshed } }
         let channel = Channel(loop: loop, host: endpoint.host, port: endpoint.port, options: channelOptions)

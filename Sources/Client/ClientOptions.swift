@@ -29,6 +29,8 @@ public struct ClientOptions: Sendable {
     public var watchSilence = Interval.seconds(30)
     /// For members with TLS: whom to believe, and who we are.
     public var credentials: CredentialStore?
+    /// Names the user, before a certificate does: `Client.signIn` gives one.
+    public var token: String?
     /// The most elements of a stream (keys, log entries) that are held for a caller that is busy; then the member is
     /// made to wait.
     public var streamBuffer = 10_000

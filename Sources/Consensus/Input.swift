@@ -89,15 +89,18 @@ public struct Proposal: Sendable, Equatable {
     public var version: UInt64
     /// Encoded with `Entry.headroom` in front, so that packing copies nothing.
     public var data: Bytes
+    public var caller: Caller
 
     @inlinable
     public init(
-        kind: Entry.Kind = .command, sessionID: UInt64 = 0, sequence: UInt64 = 0, version: UInt64 = 1, data: Bytes
+        kind: Entry.Kind = .command, sessionID: UInt64 = 0, sequence: UInt64 = 0, version: UInt64 = 1, caller: Caller = .anonymous,
+        data: Bytes
     ) {
         self.kind = kind
         self.sessionID = sessionID
         self.sequence = sequence
         self.version = version
+        self.caller = caller
         self.data = data
     }
 }

@@ -20,7 +20,7 @@ extension Raft {
                 Entry(
                     term: term, index: log.lastIndex.next, kind: proposal.kind, timeMs: timeMs,
                     sessionID: proposal.sessionID, sequence: proposal.sequence, version: proposal.version,
-                    data: proposal.data))
+                    caller: proposal.caller, data: proposal.data))
         }
         effects.note(.appended(first: first, last: log.lastIndex))
         effects.proposals = .accepted(term: term, first: first, count: proposals.count)

@@ -21,12 +21,18 @@ public final class LineWriter: TextOutputStream, Sendable {
         var isDone: Bool { text.isEmpty && dropped == 0 && !isWriting }
     }
 
+    public enum Destination: Sendable {
+        case descriptor(Int32)
+        /// As authpriv.notice.
+        case syslog
+    }
+
     /// `notice` says in a line of its own, with its end, how many were dropped.
-    public init(descriptor: Int32, capacity: Int = 1 << 20, notice: @escaping @Sendable (Int) -> String) {
+    public init(to destination: Destination, capacity: Int = 1 << 20, notice: @escaping @Sendable (Int) -> String) {
         self.capacity = capacity
         let shared = Shared()
         self.shared = shared
-        let thread = startThread(name: "log") { Self.run(shared, descriptor, notice) }
+        let thread = startThread(name: "log") { Self.run(shared, destination, notice) }
         pthread_detach(thread)
     }
 
@@ -62,16 +68,16 @@ public final class LineWriter: TextOutputStream, Sendable {
         }
     }
 
-    private static func run(_ shared: Shared, _ descriptor: Int32, _ notice: @Sendable (Int) -> String) {
+    private static func run(_ shared: Shared, _ destination: Destination, _ notice: @Sendable (Int) -> String) {
         var text: [UInt8] = []
         /// Lines that were not written, and of which nothing was said yet.
         var lost = 0
         func tell() {
-            if lost > 0, linesLost(writing: Array(notice(lost).utf8), to: descriptor) == 0 { lost = 0 }
+            if lost > 0, linesLost(writing: Array(notice(lost).utf8), to: destination) == 0 { lost = 0 }
         }
         while let dropped = next(shared, &text) {
             tell()
-            lost += linesLost(writing: text, to: descriptor) + dropped
+            lost += linesLost(writing: text, to: destination) + dropped
             tell()
         }
     }
@@ -94,8 +100,14 @@ public final class LineWriter: TextOutputStream, Sendable {
     }
 
     /// Writes all of it, however long that takes. How many lines could not be written: the disk is full, or nobody will read.
-    private static func linesLost(writing text: [UInt8], to descriptor: Int32) -> Int {
-        text.withUnsafeBytes { bytes in
+    private static func linesLost(writing text: [UInt8], to destination: Destination) -> Int {
+        guard case .descriptor(let descriptor) = destination else {
+            for line in text.split(separator: UInt8(ascii: "\n")) {
+                String(decoding: line, as: UTF8.self).withCString { withVaList([$0]) { vsyslog(LOG_AUTHPRIV | LOG_NOTICE, "%s", $0) } }
+            }
+            return 0
+        }
+        return text.withUnsafeBytes { bytes in
             var written = 0
             while written < bytes.count {
                 let count = Glibc.write(descriptor, bytes.baseAddress! + written, bytes.count - written)

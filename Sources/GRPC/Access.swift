@@ -21,6 +21,15 @@ public enum Access: UInt8, Comparable, Sendable {
     }
 }
 
+/// Who may call a method.
+public struct MethodPolicy: Sendable {
+    public var access: Access
+    /// For `GRPCServer.gate`, which decides about the methods for clients.
+    public var label: UInt8
+
+    public init(_ access: Access, label: UInt8 = 0) { (self.access, self.label) = (access, label) }
+}
+
 /// The server's side of TLS.
 public struct ServerSecurity: Sendable {
     public var credentials: CredentialStore

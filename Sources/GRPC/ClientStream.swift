@@ -81,6 +81,7 @@ public final class ClientStream: ListedCall, @unchecked Sendable {
         self.channel = channel
         self.path = path
         if !metadata.isEmpty { requestMetadata = metadata }
+        if let token = channel.options.token { requestMetadata.add("authorization", "Bearer \(token)") }
         startedAt = now
         guard let timeout else { return }
         timeoutGiven = timeout

@@ -27,6 +27,17 @@ public final class GRPCServer: @unchecked Sendable {
         get { core.onWebRequest }
         set { core.onWebRequest = newValue }
     }
+    /// Decides who may call the methods for clients, strangers included. When it says false it fails the call or admits it, now or later.
+    /// Nil: everybody but strangers may.
+    public var gate: ((ServerCall) -> Bool)? {
+        get { core.gate }
+        set { core.gate = newValue }
+    }
+    /// The stream of a call with a `context` is gone.
+    public var onCallEnd: ((ServerCall, Status) -> Void)? {
+        get { core.onCallEnd }
+        set { core.onCallEnd = newValue }
+    }
     private var onDepartures: [() -> Void] = []
 
     public init(loop: Loop, options: ServerOptions = ServerOptions()) {
@@ -47,7 +58,7 @@ public final class GRPCServer: @unchecked Sendable {
         _ path: MethodPath, maxMessageBytes: Int? = nil, handler: @escaping (ServerCall, RawSpan) -> Void
     ) {
         core.register(
-            ServerMethod(path: path, access: core.options.access(path), maxMessageBytes: maxMessageBytes, handler: .message(handler)))
+            ServerMethod(path: path, policy: core.options.policy(path), maxMessageBytes: maxMessageBytes, handler: .message(handler)))
     }
 
     /// A method with a stream of request messages. The handler is called when the headers have come, and sets
@@ -56,7 +67,7 @@ public final class GRPCServer: @unchecked Sendable {
         stream path: MethodPath, maxMessageBytes: Int? = nil, handler: @escaping (ServerCall) -> Void
     ) {
         core.register(
-            ServerMethod(path: path, access: core.options.access(path), maxMessageBytes: maxMessageBytes, handler: .stream(handler)))
+            ServerMethod(path: path, policy: core.options.policy(path), maxMessageBytes: maxMessageBytes, handler: .stream(handler)))
     }
 
     /// Forgets a method: a call to it is answered UNIMPLEMENTED until it is registered anew. Calls that it has go on.
@@ -78,6 +89,8 @@ public final class GRPCServer: @unchecked Sendable {
         listeners.append(listener)
         return listener.port
     }
+
+    public func forEachCall(_ body: (ServerCall) -> Void) { for session in sessions { session.calls.forEach(body) } }
 
     public var connectionCount: Int { links.count }
     public var openCallCount: Int { core.openCalls }
@@ -152,6 +165,7 @@ public final class GRPCServer: @unchecked Sendable {
         }
         core.now = loop.now
         let session = ServerSession(core: core, peer: peer)
+        session.isOwn = isOwn
         let link = SessionLink(tcp: tcp, session: session, buffer: buffer, isAccepted: true)
         let id = ObjectIdentifier(link)
         links[id] = link

@@ -2,7 +2,7 @@ import Base
 
 /// A method's name on the wire, "/package.Service/Method". Make it once and keep it: a call then copies nothing.
 public struct MethodPath: Hashable, Sendable, ExpressibleByStringLiteral, CustomStringConvertible {
-    let bytes: Bytes
+    public let bytes: Bytes
 
     /// `path` must begin with a slash and hold printable ASCII without spaces: it becomes a header.
     public init(_ path: String) {

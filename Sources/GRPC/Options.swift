@@ -45,7 +45,7 @@ public struct ServerOptions: Sendable {
     /// Nil: there is no TLS, and whoever reaches the server may call everything.
     public var security: ServerSecurity?
     /// Who may call a method, where there is TLS.
-    public var access: @Sendable (MethodPath) -> Access = { _ in .client }
+    public var policy: @Sendable (MethodPath) -> MethodPolicy = { _ in MethodPolicy(.client) }
 
     public init() {}
 }
@@ -93,6 +93,8 @@ public struct ChannelOptions: Sendable {
     public var credentials: (@Sendable () -> Credentials)?
     /// A server that does not speak TLS is tried without: for the time in which a cluster changes over.
     public var allowsPlain = false
+    /// Sent with every call, as `authorization: Bearer TOKEN`.
+    public var token: String?
     /// The `user-agent` header.
     public var userAgent = "swiftwater"
     /// Seeds the jitter; channels with the same seed would knock at the same time.

@@ -34,6 +34,13 @@ extension ServerCall {
         submit(session)
     }
 
+    /// The handler keeps so many bytes for messages that it has yet to send: they count as unread answers until the stream is gone.
+    public func countUnsent(_ bytes: Int) {
+        guard phase == .running, let session else { return }
+        heldByHandler += bytes
+        session.core.account(unsent: bytes, of: session)
+    }
+
     /// Ends the call after what was sent.
     public func finish(_ status: Status = .ok, trailers: Metadata = Metadata()) {
         guard phase == .running else { return }

@@ -14,6 +14,8 @@ struct RequestHead: ~Copyable {
     var keptBytes = 0
     /// `ServerOptions.maxHeaderListBytes`.
     var listLimit = 0
+    /// The value of `token` or `authorization`, among `fields`.
+    var token: OpaquePointer?
     var isPost = false
     var isGRPC = false
     var timeout: Interval?
@@ -33,6 +35,7 @@ struct RequestHead: ~Copyable {
             nghttp2_rcbuf_decref(field.value)
         }
         fields.removeAll(keepingCapacity: true)
+        token = nil
         listBytes = 0
         keptBytes = 0
         isPost = false
@@ -118,6 +121,9 @@ extension ServerCall {
             request.hasBadTimeout = request.timeout == nil
         case 13 where nameBytes.equals("grpc-encoding"):
             if !value.contents.equals("identity") { request.encoding = String(decoding: value.contents, as: UTF8.self) }
+        case 5 where nameBytes.equals("token"), 13 where nameBytes.equals("authorization"):
+            request.add(name, value)
+            if !value.contents.isEmpty { request.token = value }
         case 20 where nameBytes.equals("grpc-accept-encoding"): break
         default: request.add(name, value)
         }
@@ -148,19 +154,24 @@ extension ServerCall {
             return end(Status(.resourceExhausted, "the headers' \(request.listBytes) bytes are over the limit of \(limit)"))
         }
         // Strangers do not even learn which methods there are.
-        guard session.access >= serverMethod?.access ?? .client else { return end(.refused(session.access)) }
-        guard let serverMethod else { return end(Status(.unimplemented, "there is no such method")) }
+        let isForGate = serverMethod?.policy.access == .client && session.core.gate != nil
+        guard isForGate || session.access >= policy.access else { return end(.refused(session.access)) }
+        guard serverMethod != nil else { return end(Status(.unimplemented, "there is no such method")) }
         guard !request.hasBadTimeout else { return end(Status(.internal, "grpc-timeout is malformed")) }
         if let timeout = request.timeout {
             let deadline = session.core.now + timeout
             self.deadline = deadline
             session.core.deadlines.schedule(self.timeout, at: deadline)
         }
-        if case .stream(let handler) = serverMethod.handler {
-            isActive = true
-            handler(self)
-        }
+        guard passesGate(session) else { return }
+        startHandler()
         if isLast { requestEnded() }
+    }
+
+    func startHandler() {
+        guard case .stream(let handler) = serverMethod?.handler else { return }
+        isActive = true
+        handler(self)
     }
 
     /// A piece of the request's DATA.
@@ -168,18 +179,22 @@ extension ServerCall {
         guard let session else { return }
         let id = streamID
         movedBytes += UInt64(bytes.count)
-        if phase == .running {
-            let held = heldBytes
-            switch serverMethod?.handler {
-            case .message(let handler): messageData(bytes, isLastFrame, handler)
-            case .stream: streamData(bytes)
-            case nil: break
-            }
-            account(session, heldBefore: held)
-        }
+        take(bytes, isLastFrame: isLastFrame, session)
         // The handler may have ended the call; the bytes were taken all the same.
         session.consume(bytes.count, stream: id, isHeldBack: isHeldBack)
         if isHeldBack { heldBackBytes += bytes.count }
+    }
+
+    func take(_ bytes: UnsafeRawBufferPointer, isLastFrame: Bool, _ session: ServerSession) {
+        guard phase == .running else { return }
+        let held = heldBytes
+        switch serverMethod?.handler {
+        case _ where isAtGate: heldMessage = (heldMessage.take() ?? Bytes()).appending(Bytes(copying: bytes))
+        case .message(let handler): messageData(bytes, isLastFrame, handler)
+        case .stream: streamData(bytes)
+        case nil: break
+        }
+        account(session, heldBefore: held)
     }
 
     private func account(_ session: ServerSession, heldBefore held: Int) {
@@ -264,7 +279,7 @@ extension ServerCall {
     /// The client has said all it will.
     func requestEnded() {
         isHalfClosed = true
-        guard phase == .running, !isDispatched, let serverMethod else { return }
+        guard phase == .running, !isDispatched, !isAtGate, let serverMethod else { return }
         guard !assembler.isPartial else { return abort(Status(.internal, "the call ends in the middle of a message")) }
         isDispatched = true
         switch serverMethod.handler {

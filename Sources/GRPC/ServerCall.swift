@@ -12,6 +12,9 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 
     /// Anything the handler wants to find again; 0 at first.
     @exclusivity(unchecked) public var userTag: UInt64 = 0
+    /// Who calls, where there is a gate; and what the gate wants to find again. Both stay when the call is closed.
+    @exclusivity(unchecked) public var caller = Caller.anonymous
+    @exclusivity(unchecked) public var context: AnyObject?
     /// Streams: each request message in turn, lent for the time of the call. Set it before the handler returns.
     @exclusivity(unchecked) public var onMessage: ((RawSpan) -> Void)?
     /// Streams: the client has sent its last message.
@@ -52,7 +55,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     @exclusivity(unchecked) var serverMethod: ServerMethod?
     @exclusivity(unchecked) var request = RequestHead()
     @exclusivity(unchecked) var assembler = MessageAssembler()
-    /// The only message of a call whose end has not come yet.
+    @exclusivity(unchecked) var isAtGate = false
+    /// The only message of a call whose end has not come yet; at the gate, all bytes that have come.
     @exclusivity(unchecked) var heldMessage: Bytes?
     /// The last message that came packed, unpacked: lent until the next one.
     @exclusivity(unchecked) var unpacked = Bytes()
@@ -72,6 +76,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     @exclusivity(unchecked) var outgoing = MessageQueue()
     /// What the message holds that is made as it is read; 0: there is none.
     @exclusivity(unchecked) var heldBySource = 0
+    /// See `countUnsent`.
+    @exclusivity(unchecked) var heldByHandler = 0
     @exclusivity(unchecked) var headersSent = false
     /// nghttp2 found nothing to send and asks again only when told to.
     @exclusivity(unchecked) var isDeferred = false
@@ -82,7 +88,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     /// Where this call counts because its handler outlived its stream.
     @exclusivity(unchecked) var abandoned: AbandonedCalls?
     /// Bytes of messages taken or given, whether that has changed since the connection was last looked at, and since when not.
-    @exclusivity(unchecked) var movedBytes: UInt64 = 0
+    @exclusivity(unchecked) public internal(set) var movedBytes: UInt64 = 0
     @exclusivity(unchecked) private var seenBytes: UInt64 = 0
     @exclusivity(unchecked) private var stalledSince = Instant.zero
     @exclusivity(unchecked) private(set) var timeout: TimeoutNode!
@@ -103,7 +109,12 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     public var peerAddress: String { session?.peer ?? "" }
 
     /// Who the client is, by its certificate; nil without one.
-    public var caller: Certificate? { session?.caller }
+    public var certificate: Certificate? { session?.certificate }
+    /// Whether the client's certificate is a member's.
+    public var isMember: Bool { session?.access == .member && session?.certifiedCaller != .anonymous }
+    /// Whether it comes from within this process: `GRPCServer.makeChannel`.
+    public var isOwn: Bool { session?.isOwn == true }
+    public var policy: MethodPolicy { serverMethod?.policy ?? MethodPolicy(.client) }
     /// Whether the client speaks TLS and has no certificate.
     public var isStranger: Bool { session?.access == .stranger }
 
@@ -146,6 +157,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         self.session = session
         streamID = id
         phase = .opening
+        (caller, isAtGate) = (.anonymous, false)
+        if context != nil { context = nil }
         request.listLimit = session.core.options.maxHeaderListBytes
         stalledSince = session.core.now
     }
@@ -156,9 +169,12 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         phase = .closed
         isActive = false
         if let session {
+            if context != nil { session.core.onCallEnd?(self, outgoing.isEnded ? status : Status(.cancelled)) }
             session.core.deadlines.cancel(timeout)
             releaseInput(session)
             account(gone: outgoing.removeAll())
+            if heldByHandler > 0 { session.core.account(unsent: -heldByHandler, of: session) }
+            heldByHandler = 0
         }
         session = nil
         if wasRunning { tellCancelled() }

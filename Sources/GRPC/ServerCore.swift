@@ -11,14 +11,14 @@ final class ServerMethod {
     }
 
     let path: MethodPath
-    let access: Access
+    let policy: MethodPolicy
     /// Longest request message, in bytes; nil: `ServerOptions.maxMessageBytes`.
     let maxMessageBytes: Int?
     let handler: Handler
 
-    init(path: MethodPath, access: Access = .client, maxMessageBytes: Int? = nil, handler: Handler) {
+    init(path: MethodPath, policy: MethodPolicy = MethodPolicy(.client), maxMessageBytes: Int? = nil, handler: Handler) {
         self.path = path
-        self.access = access
+        self.policy = policy
         self.maxMessageBytes = maxMessageBytes
         self.handler = handler
     }
@@ -31,8 +31,11 @@ final class ServerCore {
     @exclusivity(unchecked) private(set) var methods: [Bytes: ServerMethod] = [:]
     /// See `GRPCServer.onWebRequest`.
     @exclusivity(unchecked) var onWebRequest: ((ServerCall, WebRequest) -> Void)?
+    /// See `GRPCServer.gate` and `onCallEnd`.
+    @exclusivity(unchecked) var gate: ((ServerCall) -> Bool)?
+    @exclusivity(unchecked) var onCallEnd: ((ServerCall, Status) -> Void)?
     /// Of the calls that such requests become.
-    let webMethod = ServerMethod(path: "/web", access: .stranger, handler: .stream { _ in })
+    let webMethod = ServerMethod(path: "/web", policy: MethodPolicy(.stranger), handler: .stream { _ in })
     /// Deadlines of calls.
     let deadlines: TimeoutWheel
     /// Handshakes and signs of life of connections.
@@ -133,10 +136,20 @@ final class ServerCore {
     /// Accounts for `more` bytes (fewer, when negative) that wait for the client of `session`.
     func account(outbound more: Int, of session: ServerSession) {
         session.outboundBytes += more
+        account(outbound: more)
+    }
+
+    /// The same for bytes that are no messages yet: they do not keep other calls of the connection waiting.
+    func account(unsent more: Int, of session: ServerSession) {
+        session.unsentBytes += more
+        account(outbound: more)
+    }
+
+    private func account(outbound more: Int) {
         outboundBytes += more
         guard more > 0 else { return }
         if outboundBytes > options.maxOutboundBytes {
-            dropLargest(\.outboundBytes, of: outboundBytes, over: options.maxOutboundBytes, "bytes of answers wait for clients")
+            dropLargest(\.heldBytes, of: outboundBytes, over: options.maxOutboundBytes, "bytes of answers wait for clients")
         }
     }
 

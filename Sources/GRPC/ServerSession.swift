@@ -10,7 +10,7 @@ final class ServerSession: HTTP2Session {
     /// The call whose header block is being read: header blocks are never interleaved (RFC 9113, 4.3).
     @exclusivity(unchecked) unowned(unsafe) var reading: ServerCall?
     /// Open calls, as a ring through them: nghttp2 does not tell which streams are open when it is deleted.
-    @exclusivity(unchecked) private var calls = CallList<ServerCall>()
+    @exclusivity(unchecked) private(set) var calls = CallList<ServerCall>()
     var openCalls: Int { calls.count }
     /// Calls that are being worked on: not those whose request is not whole, nor those that wait for news.
     @exclusivity(unchecked) var activeCalls = 0
@@ -18,7 +18,11 @@ final class ServerSession: HTTP2Session {
     /// Known before the first call, as TLS is.
     @exclusivity(unchecked) var access = Access.member
     /// Who is at the other end, by a certificate.
-    var caller: Certificate?
+    @exclusivity(unchecked) var certificate: Certificate?
+    @exclusivity(unchecked) var certifiedCaller = Caller.anonymous
+    @exclusivity(unchecked) private var lastToken = (header: Bytes(), caller: Caller.anonymous)
+    /// It comes from within this process.
+    @exclusivity(unchecked) var isOwn = false
     private let abandoned = AbandonedCalls()
     @exclusivity(unchecked) private var strayResets = StrayResets()
     /// Of the trailers that are being read: gRPC requests have none.
@@ -60,7 +64,17 @@ final class ServerSession: HTTP2Session {
     /// TLS knows by now who the client is.
     func meet(_ connection: TCPConnection) {
         access = Access(connection)
-        caller = (connection.filter as? TLSFilter)?.peer
+        certificate = (connection.filter as? TLSFilter)?.peer
+        certifiedCaller = certificate.map { Caller(name: $0.user) } ?? .anonymous
+    }
+
+    /// A client sends the same token again and again: it is hashed once.
+    func caller(by token: UnsafeRawBufferPointer) -> Caller {
+        if lastToken.header.withUnsafeBytes({ Bytes.order($0, token) != 0 }) {
+            let header = Bytes(copying: token)
+            lastToken = (header, Caller(authorization: header))
+        }
+        return lastToken.caller
     }
 
     override func receive(_ bytes: UnsafeRawBufferPointer) -> Bool {
@@ -148,6 +162,10 @@ final class ServerSession: HTTP2Session {
             work()
         }
     }
+
+    /// See `ServerCall.countUnsent`.
+    var unsentBytes = 0
+    var heldBytes: Int { outboundBytes + unsentBytes }
 
     var hasRoom: Bool { outboundBytes < SessionLink.pauseReadingAbove }
 

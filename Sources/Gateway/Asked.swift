@@ -14,6 +14,11 @@ struct Asked: Sendable {
     var lastEventID: String?
     /// Who asks, as the header says it.
     var authorization: String?
+    /// The token in the page's cookie.
+    var cookie: String?
+    /// Whether it came over TLS, and from a page of another site.
+    var isSecure = false
+    var isCrossSite = false
     var body = Data()
     /// Has something done when the client goes away before it is answered.
     var whenGone: @Sendable (_ leave: @escaping @Sendable () -> Void) -> Void = { _ in }

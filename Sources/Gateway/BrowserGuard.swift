@@ -5,7 +5,7 @@ import NIOCore
 import Server
 import Wire
 
-/// Keeps the pages of other web sites away. There are no passwords here, and a browser on this machine, or in this network, may
+/// Keeps the pages of other web sites away. A browser on this machine, or in this network, may
 /// show any page; its scripts can send requests wherever the browser can. Programs that are no browsers pass: they could write
 /// whatever header is looked at here.
 struct BrowserGuard: Sendable {
@@ -129,12 +129,11 @@ struct KnownAddresses: Sendable {
 }
 
 extension Reply {
-    static let stranger = Reply.text(401, "show a certificate that this cluster's authority has signed\n")
     fileprivate static let foreignPage = Reply.text(403, "a page from elsewhere may not speak to this cluster\n")
 }
 
 extension HTTPField.Name {
     fileprivate static let otherHost = HTTPField.Name("Host")!
-    fileprivate static let fetchSite = HTTPField.Name("Sec-Fetch-Site")!
+    static let fetchSite = HTTPField.Name("Sec-Fetch-Site")!
     fileprivate static let fetchMode = HTTPField.Name("Sec-Fetch-Mode")!
 }

@@ -14,23 +14,9 @@ enum ClusterAPI {
         guard (1...limits.pageEntries).contains(limit) else {
             throw BadRequest("'limit' must be from 1 to \(limits.pageEntries)")
         }
-        let report = await member.report()
-        var next = max(Index(first), report.status.firstLogIndex)
-        var entries: [JSONLogEntry] = []
-        while next <= report.durableIndex, entries.count < limit {
-            let answer = await member.submit(.log(from: next, maxBytes: limits.entryBytes), within: limits.patience)
-            switch answer.log {
-            case .success((let read, _)):
-                for entry in read where entry.index <= report.durableIndex && entries.count < limit {
-                    entries.append(
-                        JSONLogEntry(Wire.LogRecord(entry, isCommitted: entry.index <= report.status.commitIndex)))
-                    next = entry.index.next
-                }
-                // A truncation that went on meanwhile ends the log here; and one answer has one disk read's worth.
-                return .json(200, ["entries": entries])
-            case .failure(let failure): throw failure
-            }
-        }
+        // One answer has one disk read's worth.
+        let read = try await member.submit(.log(from: Index(first), maxBytes: limits.entryBytes), within: limits.patience).log.get()
+        let entries = read.entries.prefix(Int(limit)).map { JSONLogEntry(Wire.LogRecord($0, isCommitted: $0.index <= read.commitIndex)) }
         return .json(200, ["entries": entries])
     }
 

@@ -15,10 +15,11 @@ enum EventsAPI {
 
     static func open(_ member: Member) async throws(Failure) -> Reply {
         guard let watcher = await member.watch() else { throw Failure.tooManyWaiting }
+        let visit = Visit.current
         var reply = head
         reply.stream = { write in
             do {
-                try await run(watcher, member, write)
+                try await run(watcher, visit, member, write)
             } catch {
                 // Whoever watched is gone.
             }
@@ -28,7 +29,7 @@ enum EventsAPI {
     }
 
     private static func run(
-        _ watcher: Watcher, _ member: Member, _ write: (Data) async throws -> Void
+        _ watcher: Watcher, _ visit: Visit?, _ member: Member, _ write: (Data) async throws -> Void
     ) async throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.withoutEscapingSlashes]
@@ -39,6 +40,7 @@ enum EventsAPI {
         for await notices in watcher.feed {
             var chunk = Data()
             if handfuls % stateEvery == 0 || notices.contains(where: \.changesRoles) {
+                if let visit, await !member.stillAdmits(visit) { return }
                 let report = await member.report()
                 for member in report.status.members { names[member.id] = member.name }
                 chunk.append(contentsOf: "event: state\ndata: ".utf8)

@@ -8,9 +8,8 @@ import Server
 struct HTTPThread: Sendable {
     private let loop: any EventLoop
     private let connections: NIOLoopBoundBox<Connections>
-    private let http: HTTP1Channel
-    /// For those who may only ask whether this member is well.
-    private let strangers: HTTP1Channel
+    private let responder: Responder
+    private let configuration: HTTP1Channel.Configuration
     private let log: Logger
     /// Looks at the connections every second.
     private let watch: RepeatedTask
@@ -24,27 +23,21 @@ struct HTTPThread: Sendable {
         let connections = NIOLoopBoundBox.makeBoxSendingValue(Connections(limits), eventLoop: loop)
         self.connections = connections
         watch = loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in connections.value.endStalled() }
-        let configuration = HTTP1Channel.Configuration(
+        configuration = HTTP1Channel.Configuration(
             additionalChannelHandlers: [Connection(connections.value)],
             idleTimeout: .seconds(limits.idleSeconds),
             httpDecoderConfiguration: .init(
                 maxHeaderFieldSize: limits.headerBytes, maxHeaderListSize: limits.headerBytes, maxHeaderFieldCount: 100))
-        func channel(_ responder: Responder) -> HTTP1Channel {
-            HTTP1Channel(
-                responder: { request, writer, channel in
-                    let response = await responder.respond(to: request, on: channel)
-                    try await writer.write(response: response.head, body: response.body)
-                }, configuration: configuration)
-        }
-        http = channel(responder)
-        var guarded = responder
-        guarded.isForStrangers = true
-        strangers = channel(guarded)
+        self.responder = responder
     }
 
     /// Answers one client until the connection is closed.
     func serve(_ visitor: HTTPVisitor) async {
-        let http = visitor.isStranger ? strangers : http
+        let http = HTTP1Channel(
+            responder: { request, writer, channel in
+                let response = await responder.respond(to: request, of: visitor, on: channel)
+                try await writer.write(response: response.head, body: response.body)
+            }, configuration: configuration)
         let bootstrap = ClientBootstrap(group: loop).channelOption(.allowRemoteHalfClosure, value: true)
         do {
             let connection = try await bootstrap.withConnectedSocket(visitor.socket) { http.setup(channel: $0, logger: log) }

@@ -180,6 +180,7 @@ extension Entry.Kind {
         case .compaction: "COMPACTION"
         case .historyLimits: "HISTORY_LIMITS"
         case .lease: "LEASE"
+        case .auth: "AUTH"
         default: "UNKNOWN"
         }
     }

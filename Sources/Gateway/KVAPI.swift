@@ -61,7 +61,7 @@ enum KVAPI {
         let most = scan.remaining
         // One more than asked for shows whether there are more.
         var scan = KeyScan(scan.keys, startAfter: scan.after ?? Bytes(), limit: most + 1, at: scan.revision)
-        let answer = await member.submitted(.freeze(freshness), within: limits.patience)
+        let answer = await member.submitted(.freeze(freshness, for: .read(scan.keys)), within: limits.patience)
         switch answer.result.frozen {
         case .success(let keyspace):
             if let refusal = keyspace.refusal(at: scan.revision) { return .refusal(refusal) }

@@ -26,7 +26,7 @@ enum LeasesAPI {
         let query = try decode(JSONLeaseQuery.self, from: body)
         var answer = JSONLease(try await ask(.lease(.timeToLive(query.id)), member, limits).lease(), tellsLeft: true)
         if query.wantsKeys, answer.lease.ttlMs > 0 {
-            let report = try await frozen(member, limits).report(answer.lease, after: query.after)
+            let report = try await frozen(for: .readLease(answer.lease.id), member, limits).report(answer.lease, after: query.after)
             (answer.keys, answer.more) = (report.keys.map(JSONBytes.init), report.hasMore)
         }
         return .json(200, answer)
@@ -34,7 +34,7 @@ enum LeasesAPI {
 
     static func list(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         let request = try decode(JSONLeaseList.self, from: body).request
-        let (leases, hasMore) = try await frozen(member, limits).leases(request)
+        let (leases, hasMore) = try await frozen(for: .signedIn, member, limits).leases(request)
         return .json(200, JSONLeases(leases: leases.map { JSONLease($0, tellsLeft: false) }, more: hasMore))
     }
 
@@ -42,8 +42,8 @@ enum LeasesAPI {
         try KVAPI.outcome(await member.submit(body, within: limits.patience), inTransaction: false).get()
     }
 
-    private static func frozen(_ member: Member, _ limits: GatewayLimits) async throws(Failure) -> FrozenKeyspace {
-        try (await member.submit(.freeze(.linearizable), within: limits.patience)).frozen.get()
+    private static func frozen(for right: Right, _ member: Member, _ limits: GatewayLimits) async throws(Failure) -> FrozenKeyspace {
+        try (await member.submit(.freeze(.linearizable, for: right), within: limits.patience)).frozen.get()
     }
 }
 

@@ -44,6 +44,19 @@ enum Metrics {
             report.peers.compactMap { peer in
                 peer.progress.map { ("peer=\"\(escaped(peer.name))\"", $0.match.rawValue) }
             })
+        page.add(
+            "requests_refused_total", .counter, "Requests that were refused because of their callers.",
+            [
+                ("unauthenticated", report.counters.unauthenticated), ("denied", report.counters.denied),
+                ("quota", report.counters.overQuota),
+            ]
+            .map { ("reason=\"\($0.0)\"", $0.1) })
+        page.add(
+            "tls_failures_total", .counter, "Connections that TLS has refused or ended.",
+            report.tlsFailures.sorted { $0.key < $1.key }.map { ("reason=\"\(escaped($0.key))\"", $0.value) })
+        if let left = status.certificateSecondsLeft {
+            page.add("certificate_left_seconds", .gauge, "Until this member's certificate ends; 0: it has.", UInt64(max(left, 0)))
+        }
         let counted = traffic.counted
         page.add(
             "http_requests_total", .counter, "Answers over HTTP, by class of status.",

@@ -18,6 +18,7 @@ struct PageFile: Sendable {
         PageFile(path: "/", contentType: "text/html; charset=utf-8", bytes: PackageResources.index_html),
         PageFile(path: "/style.css", contentType: "text/css; charset=utf-8", bytes: PackageResources.style_css),
         PageFile(path: "/icon.svg", contentType: "image/svg+xml", bytes: PackageResources.icon_svg),
+        module("account", PackageResources.account_js),
         module("app", PackageResources.app_js), module("clock", PackageResources.clock_js),
         module("cluster", PackageResources.cluster_js), module("console", PackageResources.console_js),
         module("diff", PackageResources.diff_js), module("dom", PackageResources.dom_js),

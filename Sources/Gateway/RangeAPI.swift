@@ -12,7 +12,7 @@ enum RangeAPI {
 
     static func answer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         let asked = try decode(JSONRange.self, from: body)
-        let answer = await member.submitted(.freeze(asked.freshness), within: limits.patience)
+        let answer = await member.submitted(.freeze(asked.freshness, for: .read(asked.keys)), within: limits.patience)
         let keyspace = try answer.result.frozen.get()
         if let refusal = keyspace.refusal(at: asked.revision) { throw refusal }
         var page = JSONPage(revision: asked.revision == 0 ? keyspace.revision : asked.revision, age: answer.age)

@@ -1,3 +1,4 @@
+import Server
 import FoundationEssentials
 import Keyspace
 import Replica
@@ -10,6 +11,8 @@ struct Reply: Sendable {
     var headers: [(name: String, value: String)] = []
     /// Whether a write has been done, which a refusal to send its answer must not hide.
     var isApplied = false
+    /// For the audit trail: the name of a status code of gRPC's, where the reply was made from one.
+    var outcome: String?
     /// Instead of a body: writes until there is nothing more to say, or nobody who reads.
     var stream: (@Sendable (_ write: (Data) async throws -> Void) async -> Void)?
 
@@ -36,9 +39,11 @@ struct Reply: Sendable {
 
     /// A refusal in the words of `/v1`.
     static func refusal(_ failure: Failure) -> Reply {
-        let reply = json(
+        var reply = json(
             failure.httpStatus,
             ErrorBody(code: failure.code.name, message: failure.message, not_applied: failure.notApplied))
+        reply.outcome = failure.code.name
+        if reply.status == 401 { reply.headers.append(("WWW-Authenticate", "Bearer")) }
         return reply.retriable
     }
 
@@ -78,12 +83,14 @@ private struct ErrorBody: Encodable {
 
 extension Failure {
     /// What goes by itself when others are done.
-    private static let passing: [Failure] = [.tooManyWaiting, .unread, .appliedButUnread]
+    private static let passing: [Failure] = [.tooManyWaiting, .unread, .appliedButUnread, .overQuota, .tooManyAttempts]
 
     /// A value that is too large differs from too many requests at a time, though gRPC has one code for both.
     var httpStatus: Int {
         switch code {
         case .invalidArgument: 400
+        case .unauthenticated: 401
+        case .permissionDenied: 403
         // What is asked is right, but for the store as it is now.
         case .failedPrecondition, .outOfRange, .notFound, .alreadyExists: 409
         case .resourceExhausted: Self.passing.contains(self) ? 429 : self == .diskFull ? 503 : 413
@@ -102,6 +109,8 @@ extension Failure.Code {
         case .alreadyExists: "ALREADY_EXISTS"
         case .resourceExhausted: "RESOURCE_EXHAUSTED"
         case .failedPrecondition: "FAILED_PRECONDITION"
+        case .permissionDenied: "PERMISSION_DENIED"
+        case .unauthenticated: "UNAUTHENTICATED"
         case .outOfRange: "OUT_OF_RANGE"
         case .unavailable: "UNAVAILABLE"
         }

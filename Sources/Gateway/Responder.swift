@@ -17,26 +17,24 @@ struct Responder {
     let browsers: BrowserGuard
     let served: Served
     let threads = WorkThreads()
-    /// Its clients have no certificate, though there is TLS: they may ask whether this member is well.
-    var isForStrangers = false
 
     /// `channel` is the connection, for what Hummingbird does not say for us: that a body may come, and how long an answer is.
-    func respond(to request: HummingbirdCore.Request, on channel: any Channel) async -> Response {
+    func respond(to request: HummingbirdCore.Request, of visitor: HTTPVisitor, on channel: any Channel) async -> Response {
         var asked = Asked(request)
         asked.whenGone = { channel.triggerUserOutboundEvent(Departure(leave: $0), promise: nil) }
+        asked.isSecure = visitor.isStranger || visitor.certificate != nil
         var origin = Origin(request)
         var incoming = IncomingBody(request, channel, limits)
         var reply: Reply
         // A probe asks by whatever name it knows, and learns nothing else.
-        // Browsers ask without a certificate whether they may ask with it (Fetch, 3.2.5).
-        if isForStrangers, !Routes.probes.contains(asked.path), asked.method != "OPTIONS" {
-            reply = .stranger
-            origin = nil
-        } else if !Routes.probes.contains(asked.path), let refusal = await browsers.refusal(of: request, member: served.member) {
+        if !Routes.probes.contains(asked.path), let refusal = await browsers.refusal(of: request, member: served.member) {
             reply = refusal
             origin = nil
+        } else if asked.method == "OPTIONS", origin != nil {
+            // A browser asks, without certificate or cookie, before it lets a page of another member's speak to us (Fetch, 3.2.5).
+            reply = Reply(204)
         } else {
-            reply = await answer(asked, &incoming, isBrowser: origin != nil)
+            reply = await guarded(&asked, of: visitor, &incoming, declared: request.headers[.contentLength].flatMap { Int($0) })
         }
         if !asked.isHead { makeRoom(for: &reply, on: channel) }
         // Who was not told that the body may come will not send it: what comes next on this connection, nobody could tell.
@@ -55,10 +53,30 @@ struct Responder {
         }
     }
 
-    private func answer(_ asked: Asked, _ incoming: inout IncomingBody, isBrowser: Bool) async -> Reply {
-        var asked = asked
-        // What a browser asks before it lets a page of another member's speak to us.
-        if asked.method == "OPTIONS", isBrowser { return Reply(204) }
+    /// Takes a request through the member's gate, before its body is read.
+    private func guarded(_ asked: inout Asked, of visitor: HTTPVisitor, _ incoming: inout IncomingBody, declared: Int?) async -> Reply {
+        let clearance = routes.clearance(of: asked.path)
+        guard clearance != .probe else { return await answer(&asked, &incoming) }
+        guard let member = served.member else { return .refusal(.notServing) }
+        if clearance == .signIn, visitor.isStranger, asked.method == "POST", declared ?? .max > Member.maxAuthMessageBytes {
+            return .invalid("a request to sign in has a Content-Length of at most \(Member.maxAuthMessageBytes)")
+        }
+        let visit = Visit(asked, by: visitor, clearance)
+        var reply: Reply
+        do throws(Dismissal) {
+            try await member.admit(visit)
+            reply = await Visit.$current.withValue(visit) { await answer(&asked, &incoming) }
+        } catch {
+            reply = asked.path.hasPrefix("/v3") ? EtcdAPI.refusal(of: error.failure) : .refusal(error.failure)
+            if let seconds = error.retryAfter { reply.headers.append(("Retry-After", "\(seconds)")) }
+        }
+        let outcome = reply.outcome ?? (reply.status < 300 ? "OK" : reply.status == 403 ? "PERMISSION_DENIED" : "HTTP \(reply.status)")
+        // Nobody waits for this.
+        Task { [bytes = asked.body.count + reply.body.count] in await member.end(visit, outcome: outcome, bytes: UInt64(bytes)) }
+        return reply
+    }
+
+    private func answer(_ asked: inout Asked, _ incoming: inout IncomingBody) async -> Reply {
         switch routes.match(asked) {
         case .none:
             return .text(404, "there is nothing here\n")
@@ -167,6 +185,9 @@ extension Asked {
         self.init(method: request.method.rawValue, target: request.head.path ?? "")
         lastEventID = request.headers[.lastEventID]
         authorization = request.headers[.authorization]
+        isCrossSite = request.headers[.fetchSite] == "cross-site"
+        let pairs = (request.headers[.cookie] ?? "").split { $0 == ";" || $0 == " " }
+        cookie = pairs.first { $0.hasPrefix("\(AuthAPI.cookie)=") }.map { String($0.dropFirst(AuthAPI.cookie.count + 1)) }
     }
 }
 

@@ -18,7 +18,7 @@ struct Routes: Sendable {
     private let limits: GatewayLimits
     private let traffic: Traffic
     private let laboratory: Laboratory
-    private var table: [String: [String: Handler]] = [:]
+    private var table: [String: (method: String, clearance: Clearance, handler: Handler)] = [:]
 
     static let keys = "/keys/"
 
@@ -26,6 +26,7 @@ struct Routes: Sendable {
         self.limits = limits
         self.traffic = traffic
         self.laboratory = laboratory
+        addAuth()
         addKeyValue()
         addWatch()
         addCluster()
@@ -35,6 +36,13 @@ struct Routes: Sendable {
         addEtcd()
     }
 
+    private mutating func add(_ method: String, _ path: String, for clearance: Clearance, _ handler: @escaping Handler) {
+        table[path] = (method, clearance, handler)
+    }
+
+    /// Strangers do not even learn which paths there are.
+    func clearance(of path: Substring) -> Clearance { path.hasPrefix(Self.keys) ? .data : table[String(path)]?.clearance ?? .client }
+
     func match(_ asked: Asked) -> Match {
         if asked.path.hasPrefix(Self.keys), asked.path.count > Self.keys.count {
             switch asked.method {
@@ -43,9 +51,9 @@ struct Routes: Sendable {
             default: return .otherMethods(["GET", "POST"])
             }
         }
-        guard let methods = table[String(asked.path)] else { return .none }
-        guard let handler = methods[asked.method] else { return .otherMethods(methods.keys.sorted()) }
-        return .handler(handler, takesBody: asked.method == "POST")
+        guard let route = table[String(asked.path)] else { return .none }
+        guard route.method == asked.method else { return .otherMethods([route.method]) }
+        return .handler(route.handler, takesBody: asked.method == "POST")
     }
 
     private var getList: Handler {
@@ -68,44 +76,42 @@ struct Routes: Sendable {
     /// What answers a request by its body.
     private typealias Request = @Sendable (Data, Member, GatewayLimits) async throws -> Reply
 
+    private mutating func addAuth() {
+        add("POST", "/v1/auth/sign-in", for: .signIn) { [limits] asked, member in try await AuthAPI.signIn(asked, member, limits) }
+        add("POST", "/v1/auth/sign-out", for: .signIn) { [limits] asked, member in try await AuthAPI.signOut(asked, member, limits) }
+        add("GET", "/v1/auth/whoami", for: .user) { [limits] _, member in try await AuthAPI.whoAmI(member, limits) }
+    }
+
     private mutating func addKeyValue() {
         for name in OperationName.allCases {
-            table["/v1/kv/\(name.rawValue)"] = [
-                "POST": { [limits] asked, member in try await KVAPI.answer(name, asked.body, member, limits) }
-            ]
+            add("POST", "/v1/kv/\(name.rawValue)", for: .data) { [limits] asked, member in
+                try await KVAPI.answer(name, asked.body, member, limits)
+            }
         }
     }
 
     private mutating func addWatch() {
-        table["/v1/kv/watch"] = [
-            "GET": { [limits, traffic] asked, member in try await WatchAPI.open(asked, member, limits, traffic) }
-        ]
+        add("GET", "/v1/kv/watch", for: .data) { [limits, traffic] asked, member in try await WatchAPI.open(asked, member, limits, traffic)
+        }
     }
 
     private mutating func addCluster() {
-        let requests: [(String, Request)] = [
-            ("cluster/open-session", ClusterAPI.openSession),
-            ("cluster/transfer-leadership", ClusterAPI.transfer), ("cluster/add-server", ClusterAPI.addServer),
-            ("cluster/remove-server", ClusterAPI.removeServer), ("cluster/set-history", HistoryAPI.set),
-            ("kv/compact", HistoryAPI.compact), ("kv/range", RangeAPI.answer),
-            ("lease/grant", LeasesAPI.grant), ("lease/keep-alive", LeasesAPI.keepAlive), ("lease/revoke", LeasesAPI.revoke),
-            ("lease/time-to-live", LeasesAPI.timeToLive), ("lease/list", LeasesAPI.list),
+        let requests: [(String, Clearance, Request)] = [
+            ("cluster/open-session", .user, ClusterAPI.openSession), ("cluster/transfer-leadership", .administer, ClusterAPI.transfer),
+            ("cluster/add-server", .administer, ClusterAPI.addServer), ("cluster/remove-server", .administer, ClusterAPI.removeServer),
+            ("cluster/set-history", .administer, HistoryAPI.set), ("kv/compact", .data, HistoryAPI.compact),
+            ("kv/range", .data, RangeAPI.answer),
+            ("lease/grant", .data, LeasesAPI.grant), ("lease/keep-alive", .user, LeasesAPI.keepAlive),
+            ("lease/revoke", .data, LeasesAPI.revoke),
+            ("lease/time-to-live", .data, LeasesAPI.timeToLive), ("lease/list", .data, LeasesAPI.list),
         ]
-        for (name, request) in requests {
-            table["/v1/\(name)"] = ["POST": { [limits] asked, member in try await request(asked.body, member, limits) }]
+        for (name, clearance, request) in requests {
+            add("POST", "/v1/\(name)", for: clearance) { [limits] asked, member in try await request(asked.body, member, limits) }
         }
-        table["/admin/status"] = [
-            "GET": { _, member in .json(200, AdminStatus(report: await member.report())) }
-        ]
-        table["/v1/cluster/status"] = [
-            "GET": { _, member in .json(200, JSONStatus(report: await member.report())) }
-        ]
-        table["/v1/events"] = [
-            "GET": { asked, member in asked.isHead ? EventsAPI.head : try await EventsAPI.open(member) }
-        ]
-        table["/v1/cluster/log"] = [
-            "GET": { [limits] asked, member in try await ClusterAPI.log(asked.query, member, limits) }
-        ]
+        add("GET", "/admin/status", for: .user) { _, member in .json(200, AdminStatus(report: await member.report())) }
+        add("GET", "/v1/cluster/status", for: .user) { _, member in .json(200, JSONStatus(report: await member.report())) }
+        add("GET", "/v1/events", for: .user) { asked, member in asked.isHead ? EventsAPI.head : try await EventsAPI.open(member) }
+        add("GET", "/v1/cluster/log", for: .data) { [limits] asked, member in try await ClusterAPI.log(asked.query, member, limits) }
     }
 
     private mutating func addFaults() {
@@ -132,30 +138,26 @@ struct Routes: Sendable {
     private mutating func addOrder(
         _ method: String, _ name: String, _ handler: @escaping @Sendable (Asked, Member, _ directory: String) async throws -> Reply
     ) {
-        table["/v1/\(name)"] = [
-            method: { [laboratory] asked, member in try await handler(asked, member, try laboratory.enter(asked)) }
-        ]
+        add(method, "/v1/\(name)", for: method == "GET" ? .user : .administer) { [laboratory] asked, member in
+            try await handler(asked, member, try laboratory.enter(asked))
+        }
     }
 
     private mutating func addEtcd() {
         let etcd = EtcdAPI(limits, traffic)
         for (name, call) in EtcdAPI.paths {
             for prefix in EtcdAPI.prefixes {
-                table[prefix + name] = ["POST": { asked, member in try await etcd.answer(call, asked, member) }]
+                add("POST", prefix + name, for: Clearance(method: call)) { asked, member in try await etcd.answer(call, asked, member) }
             }
         }
-        table["/version"] = [
-            "GET": { _, _ in
-                Reply(
-                    200, contentType: "application/json", body: Data(#"{"etcdserver":"\#(Wire.Etcd.version)","etcdcluster":"3.5.0"}"#.utf8))
-            }
-        ]
-        table["/health"] = [
-            "GET": { _, member in
-                await member.isReady
-                    ? .text(200, #"{"health":"true","reason":""}"#) : .text(503, #"{"health":"false","reason":"RAFT NO LEADER"}"#)
-            }
-        ]
+        add("GET", "/version", for: .client) { _, _ in
+            Reply(
+                200, contentType: "application/json", body: Data(#"{"etcdserver":"\#(Wire.Etcd.version)","etcdcluster":"3.5.0"}"#.utf8))
+        }
+        add("GET", "/health", for: .probe) { _, member in
+            await member.isReady
+                ? .text(200, #"{"health":"true","reason":""}"#) : .text(503, #"{"health":"false","reason":"RAFT NO LEADER"}"#)
+        }
     }
 
     /// Answered even before the member has met the others.
@@ -171,20 +173,16 @@ struct Routes: Sendable {
     }
 
     private mutating func addOperation() {
-        table[Self.livez] = ["GET": { _, _ in Self.alive }]
-        table["/readyz"] = [
-            "GET": { _, member in
-                await member.isReady ? .text(200, "ready\n") : Reply.text(503, "no leader is known\n").retriable
-            }
-        ]
-        table["/metrics"] = [
-            "GET": { [traffic] _, member in
-                Reply(
-                    200, contentType: Metrics.contentType, body: Data(Metrics.text(await member.report(), traffic).utf8))
-            }
-        ]
+        add("GET", Self.livez, for: .probe) { _, _ in Self.alive }
+        add("GET", "/readyz", for: .probe) { _, member in
+            await member.isReady ? .text(200, "ready\n") : Reply.text(503, "no leader is known\n").retriable
+        }
+        add("GET", "/metrics", for: .user) { [traffic] _, member in
+            Reply(
+                200, contentType: Metrics.contentType, body: Data(Metrics.text(await member.report(), traffic).utf8))
+        }
         for file in PageFile.all {
-            table[file.path] = ["GET": { _, _ in file.reply }]
+            add("GET", file.path, for: file.path == "/openapi.json" ? .client : .page) { _, _ in file.reply }
         }
     }
 }

@@ -125,6 +125,8 @@ extension Keyspace {
         contents.appliedIndex = index
         contents.isMirror = asMirror
         if !asMirror { contents.jump(to: index.rawValue) }
+        // Some of them may have been ended since the backup.
+        contents.auth.tokens = TokenTable()
         let old = contents.sessions
         contents.sessions = SessionTable([], limits: old.limits, level: contents.featureLevel, firstID: old.firstID)
     }

@@ -9,10 +9,12 @@ public struct Failure: Error, Sendable, Hashable {
         case deadlineExceeded = 4
         case notFound = 5
         case alreadyExists = 6
+        case permissionDenied = 7
         case resourceExhausted = 8
         case failedPrecondition = 9
         case outOfRange = 11
         case unavailable = 14
+        case unauthenticated = 16
     }
 
     public var code: Code

@@ -6,6 +6,7 @@ public struct FrozenKeyspace: Sendable {
 
     public var revision: UInt64 { contents.revision }
     public var appliedIndex: Index { contents.appliedIndex }
+    public var auth: AuthTable { contents.auth }
     public var count: Int { contents.map.count }
     /// The earliest revision that can be read.
     public var compactedRevision: UInt64 { contents.earliest }

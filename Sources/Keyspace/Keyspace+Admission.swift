@@ -15,6 +15,7 @@ extension Keyspace {
                 if !isPlain { _ = try Command(decoding: entry.data, version: entry.version) }
             case .lease: _ = try LeaseChange(decoding: entry.data, version: entry.version)
             case .mirror: _ = try MirrorBatch(decoding: entry.data, version: entry.version)
+            case .auth: _ = try AuthChange(decoding: entry.data, version: entry.version)
             case .openSession: _ = try SessionLimits(decoding: entry.data, version: entry.version)
             case .compaction: _ = try Compaction.decode(entry.data)
             case .historyLimits: _ = try HistoryChange(decoding: entry.data)

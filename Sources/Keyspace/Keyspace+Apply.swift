@@ -24,11 +24,24 @@ extension Keyspace {
         guard entry.index == contents.appliedIndex.next else {
             throw .outOfOrder(entry: entry.index, applied: contents.appliedIndex)
         }
+        if contents.auth.isOn,
+            let refusal = refusal(
+                of: entry.kind, entry.data, version: entry.version, session: entry.sessionID, sequence: entry.sequence, to: entry.caller)
+        {
+            // A later version may know better what this entry needs.
+            guard entry.neededLevel != nil else { throw .unknownKind(index: entry.index, kind: entry.kind.rawValue) }
+            contents.enter(entry)
+            return refusal
+        }
         if entry.kind == .command, entry.sessionID == 0, !contents.isMirror,
             let outcome = contents.applyPlainSet(entry, wantsResult: wantsResult)
         {
             return outcome
         }
+        return try applyDecoded(entry, wantsResult: wantsResult)
+    }
+
+    private mutating func applyDecoded(_ entry: Entry, wantsResult: Bool) throws(Unapplicable) -> Outcome {
         let outcome: Outcome
         switch entry.kind {
         case .command:
@@ -48,7 +61,7 @@ extension Keyspace {
                 try SessionLimits(decoding: entry.data, version: entry.version)
             }
             contents.enter(entry)
-            let id = contents.sessions.open(entry.index, limits, timeMs: contents.timeMs)
+            let id = contents.sessions.open(entry.index, limits, owner: contents.auth.userID(of: entry.caller), timeMs: contents.timeMs)
             outcome = Outcome(revision: contents.revision, result: wantsResult ? .session(id) : .none)
         case .closeSession:
             contents.enter(entry)
@@ -66,6 +79,12 @@ extension Keyspace {
             }
             contents.enter(entry)
             outcome = contents.apply(batch)
+        case .auth:
+            let change = try Self.read(entry) { entry throws(Command.Failure) in
+                try AuthChange(decoding: entry.data, version: entry.version)
+            }
+            contents.enter(entry)
+            outcome = contents.apply(change)
         case .featureLevel:
             let level = try Self.read(entry) { entry throws(Command.Failure) in try FeatureLevel(decoding: entry.data) }
             guard level <= .newest else { throw .unknownKind(index: entry.index, kind: entry.kind.rawValue) }
@@ -105,6 +124,7 @@ extension KeyspaceContents {
         appliedIndex = entry.index
         timeMs = max(timeMs, entry.timeMs)
         sessions.expire(at: timeMs)
+        auth.expireTokens(at: timeMs)
         history.age(to: timeMs)
         leases.beginEntry()
     }

@@ -33,8 +33,11 @@ public struct Keyspace: ~Copyable {
     /// It follows an etcd: its revisions are that one's, clients do not write, and no lease ends by itself.
     public var isMirror: Bool { contents.isMirror }
 
-    /// No session ends before the log's time is beyond this; nil when none is open.
-    public var nextExpiryMs: UInt64? { sessionCount == 0 ? nil : contents.sessions.nextExpiry }
+    /// No session or token ends before the log's time is beyond this; nil when none is open.
+    public var nextExpiryMs: UInt64? {
+        let tokens = contents.auth.tokens.nextExpiryMs
+        return sessionCount > 0 ? min(contents.sessions.nextExpiry, tokens) : tokens == .max ? nil : tokens
+    }
 
     /// How many sessions are open.
     public var sessionCount: Int { contents.sessions.count }

@@ -10,6 +10,7 @@ struct KeyspaceContents: Sendable {
     var sessions = SessionTable()
     var history = History()
     var leases = LeaseTable()
+    var auth = AuthTable()
     /// See `Keyspace.isMirror`.
     var isMirror = false
     /// See `Keyspace.work`. No part of the state: it is in no snapshot.

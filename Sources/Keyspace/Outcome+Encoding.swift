@@ -205,6 +205,7 @@ extension OperationFailure {
         static let leaseExists: UInt8 = 17
         static let keyMissing: UInt8 = 24
         static let mirrors: UInt8 = 32
+        static let auth: UInt8 = 33
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -247,6 +248,9 @@ extension OperationFailure {
             writer.writeCounted(key)
         case .mirrors:
             writer.write(Code.mirrors)
+        case .auth(let refusal):
+            writer.write(Code.auth)
+            writer.write(refusal.rawValue)
         }
     }
 
@@ -286,6 +290,9 @@ extension OperationFailure {
             reason = .keyMissing(try fields.counted())
         case Code.mirrors:
             reason = .mirrors
+        case Code.auth:
+            guard let refusal = AuthRefusal(rawValue: try fields.byte()) else { throw .unknownOperation(Code.auth) }
+            reason = .auth(refusal)
         case let code:
             throw .unknownOperation(code)
         }

@@ -118,6 +118,7 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case leaseExists(UInt64)
         /// The store follows an etcd: see `Keyspace.isMirror`.
         case mirrors
+        case auth(AuthRefusal)
     }
 
     /// Whether it was only too much to be done or answered at once.
@@ -176,6 +177,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
             return Failure(.notFound, "\(place)there is no lease \(id), or no more: grant another one\(nothing)")
         case .leaseExists(let id):
             return Failure(.alreadyExists, "there is a lease \(id) already: choose another id, or none")
+        case .auth(let refusal):
+            return refusal.failure
         case .mirrors:
             return Failure(
                 .unavailable,
@@ -187,5 +190,5 @@ public struct OperationFailure: Error, Hashable, Sendable {
 
 extension Bytes {
     /// For messages: a long key is cut.
-    var brief: String { count <= 100 ? "\"\(self)\"" : "\"\(self[0..<100])…\" (\(count) bytes)" }
+    public var brief: String { count <= 100 ? "\"\(self)\"" : "\"\(self[0..<100])…\" (\(count) bytes)" }
 }

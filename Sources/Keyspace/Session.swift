@@ -9,6 +9,8 @@ struct Session: Sendable, Equatable {
     let id: UInt64
     let idleMs: UInt64
     let window: UInt64
+    /// The user who opened it.
+    var owner = Caller.anonymous
     /// The log's time and index when it was last used.
     var lastUsedMs: UInt64
     var lastUsed: Index

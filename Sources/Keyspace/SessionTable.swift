@@ -55,6 +55,8 @@ struct SessionTable: Sendable, Equatable {
         return low < places.count && places[low].id == id && !places[low].isOver ? low : nil
     }
 
+    func owner(of id: UInt64) -> Caller? { place(of: id).map { places[$0].owner } }
+
     // MARK: Requests
 
     enum Finding {
@@ -173,7 +175,7 @@ struct SessionTable: Sendable, Equatable {
     // MARK: Beginning and end
 
     /// Opens a session, and gives back its id. The one that was not used for longest makes room for it.
-    mutating func open(_ index: Index, _ new: SessionLimits, timeMs: UInt64) -> UInt64 {
+    mutating func open(_ index: Index, _ new: SessionLimits, owner: Caller = .anonymous, timeMs: UInt64) -> UInt64 {
         let old = limits
         limits = new
         if countsAnswers, count > 0 {
@@ -185,8 +187,9 @@ struct SessionTable: Sendable, Equatable {
             if let place = place(of: oldest) { end(place) }
             uses.dropFirst()
         }
-        let session = Session(
+        var session = Session(
             id: firstID + index.rawValue, idleMs: new.idleMs, window: new.window, lastUsedMs: timeMs, lastUsed: index)
+        if level >= .users { session.owner = owner }
         places.append(session)
         count += 1
         leastIdleMs = min(leastIdleMs, new.idleMs)

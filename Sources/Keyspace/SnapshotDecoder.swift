@@ -22,6 +22,7 @@ public struct SnapshotDecoder: ~Copyable {
     private var builder = MapBuilder()
     /// Once all keys are in; nil in one that only checks.
     private var map: OrderedMap?
+    private var auth = AuthTable()
     private var leases = LeaseTable()
     private var history = History()
     private var lastKey: Bytes?
@@ -63,6 +64,7 @@ public struct SnapshotDecoder: ~Copyable {
         var keyspace = Keyspace()
         keyspace.contents.map = map ?? builder.finish()
         keyspace.contents.history = history
+        keyspace.contents.auth = auth
         keyspace.contents.leases = leases
         keyspace.contents.revision = head.revision
         keyspace.contents.appliedIndex = head.index
@@ -141,6 +143,8 @@ public struct SnapshotDecoder: ~Copyable {
             if let head, let past = head.past { history = History(past, head.featureLevel) }
         case .sessions:
             while fields.remaining > 0 { try readSession(&fields) }
+        case .auth:
+            auth = try AuthTable(from: &fields)
         case .leases:
             while fields.remaining > 0 { try leases.restore(from: &fields) }
         case .keys:
@@ -185,6 +189,9 @@ public struct SnapshotDecoder: ~Copyable {
         case SnapshotFormat.SessionRecord.floor:
             guard !sessions.isEmpty else { throw .tooLong(at: at) }
             try sessions[sessions.count - 1].restoreFloor(from: &fields)
+        case SnapshotFormat.SessionRecord.owner:
+            guard !sessions.isEmpty else { throw .tooLong(at: at) }
+            sessions[sessions.count - 1].owner = try fields.caller()
         case SnapshotFormat.SessionRecord.answer:
             guard !sessions.isEmpty else { throw .tooLong(at: at) }
             try sessions[sessions.count - 1].restore(from: &fields)

@@ -10,6 +10,7 @@ public struct SnapshotEncoder: Sendable {
     public private(set) var keysGiven = 0
 
     private let sessions: [Session]
+    private let auth: AuthTable
     private let keyCount: Int
     /// The keys that are not written yet.
     private var keys: LeafWalk
@@ -53,6 +54,7 @@ public struct SnapshotEncoder: Sendable {
         precondition(configurationIndex <= frozen.appliedIndex, "a configuration that the snapshot does not cover")
         let sessions = frozen.contents.sessions.sessions
         self.sessions = sabotage == .answersNotInSnapshot ? sessions.map(\.withoutAnswers) : sessions
+        auth = frozen.contents.auth
         keyCount = frozen.contents.map.count
         keys = LeafWalk(frozen.contents.map)
         leases = frozen.contents.leases
@@ -101,6 +103,9 @@ public struct SnapshotEncoder: Sendable {
                 }
                 writer.write(record)
             }
+            stage = .auth
+        case .auth:
+            large = auth.encode()
             stage = .leases
         case .leases:
             fillLeases(&writer)
@@ -246,6 +251,10 @@ extension Session {
     func encode(into writer: inout ByteWriter) {
         writer.write(SnapshotFormat.SessionRecord.session)
         for number in [id, idleMs, window, lastUsedMs, lastUsed.rawValue, highest] { writer.writeVarint(number) }
+        if owner != .anonymous {
+            writer.write(SnapshotFormat.SessionRecord.owner)
+            writer.write(owner)
+        }
         guard floor > windowFloor else { return }
         writer.write(SnapshotFormat.SessionRecord.floor)
         writer.writeVarint(floor)

@@ -118,7 +118,7 @@ public enum SnapshotFault: Error, Sendable, Equatable, CustomStringConvertible {
 /// | --- | --- | --- |
 /// | 0 | 4 | `SWsk` |
 /// | 4 | 2 | format: 1; 2 when the head ends with a feature level; 3 when there is a history; 4 when the store follows an etcd, too |
-/// | 6 | 1 | kind: 1 head, 2 sessions, 6 leases, 3 keys, 5 history, 4 end |
+/// | 6 | 1 | kind: 1 head, 2 sessions, 7 users, 6 leases, 3 keys, 5 history, 4 end |
 /// | 7 | 1 | 1 when the chunk's only record goes on in the next chunk, else 0 |
 /// | 8 | 4 | bytes of payload behind the head |
 /// | 12 | 4 | CRC32C of the number that stands here in the chunk before (0 in the first), bytes 0 to 11, and the payload |
@@ -141,6 +141,7 @@ public enum SnapshotFormat {
         case end = 4
         case history = 5
         case leases = 6
+        case auth = 7
 
         /// In the order in which they stand in a snapshot.
         static func < (a: ChunkKind, b: ChunkKind) -> Bool { a.place < b.place }
@@ -148,10 +149,11 @@ public enum SnapshotFormat {
             switch self {
             case .head: 0
             case .sessions: 1
-            case .leases: 2
-            case .keys: 3
-            case .history: 4
-            case .end: 5
+            case .auth: 2
+            case .leases: 3
+            case .keys: 4
+            case .history: 5
+            case .end: 6
             }
         }
     }
@@ -163,6 +165,8 @@ public enum SnapshotFormat {
         static let answer: UInt8 = 2
         /// Up to where the client of the session before it has given up.
         static let floor: UInt8 = 3
+        /// The user who opened the session before it.
+        static let owner: UInt8 = 4
     }
 
     enum AnswerCode {

@@ -128,7 +128,7 @@ extension Node {
             turns[group].requests.append(
                 Request(
                     id: id, deadline: write.deadlineLeft.map { now + $0 } ?? .never,
-                    body: .forwarded(write.proposal)))
+                    caller: write.proposal.caller, body: .forwarded(write.proposal)))
         }
     }
 

@@ -35,7 +35,8 @@ extension Node {
                 return refuse(newcomer, Failure(.failedPrecondition, "the member at \(newcomer.address) \(objection)"), into: &effects)
             }
             turns[0].requests.append(
-                Request(id: newcomer.id, deadline: newcomer.deadline, body: .changeMembers(change(for: newcomer, hello.from))))
+                Request(
+                    id: newcomer.id, deadline: newcomer.deadline, caller: .member, body: .changeMembers(change(for: newcomer, hello.from))))
         }
     }
 

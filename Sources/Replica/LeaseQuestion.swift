@@ -25,14 +25,14 @@ extension LeaseQuestion {
         static let timeToLive: UInt8 = 33
     }
 
-    var proposal: Proposal {
+    func proposal(by caller: Caller) -> Proposal {
         var writer = ByteWriter(capacity: 11)
         switch self {
         case .keepAlive: writer.write(Code.keepAlive)
         case .timeToLive: writer.write(Code.timeToLive)
         }
         writer.writeVarint(id)
-        return Proposal(kind: Self.kind, data: writer.finish())
+        return Proposal(kind: Self.kind, caller: caller, data: writer.finish())
     }
 
     /// Nil for every other proposal.

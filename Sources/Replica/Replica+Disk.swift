@@ -1,3 +1,4 @@
+import Keyspace
 import Base
 import Consensus
 import DequeModule
@@ -50,8 +51,13 @@ extension Replica {
             apply(entries, into: &effects)
         case .load(let token):
             input.loaded.append(Loaded(token: token, entries: entries))
-        case .log(let id, let commitIndex):
-            answer(id, size: 0, .log(entries, commitIndex: commitIndex), into: &effects)
+        case .log(let id, let from, let maxBytes, let judged, let commitIndex):
+            let open = entries.prefix { $0.index <= judged || $0.kind != .auth || $0.data != AuthChange.enable.encode() }
+            if open.count == entries.count, let last = open.last?.index, last < min(from, raft.durableIndex) {
+                let purpose = DiskRead.log(id, from: from, maxBytes: maxBytes, judged: judged, commitIndex: commitIndex)
+                return read(purpose, from: last.next, through: raft.durableIndex, maxBytes: maxBytes)
+            }
+            answer(id, size: 0, .log(open.filter { $0.index >= from }, commitIndex: commitIndex), into: &effects)
         case nil:
             preconditionFailure("the disk answered a read that nobody asked for")
         }
@@ -68,7 +74,11 @@ extension Replica {
             answer(id, size: 0, .log([], commitIndex: raft.commitIndex), into: &effects)
             return
         }
-        read(.log(id, commitIndex: raft.commitIndex), from: from, through: last, maxBytes: maxBytes)
+        // A member that lags, or has just started, may hold an entry that turns authentication on and is not applied yet. The caller was not
+        // judged by it, so the log ends there for now: all that is not applied is looked through.
+        let judged = keyspace.isAuthOn ? last : keyspace.appliedIndex
+        let purpose = DiskRead.log(id, from: from, maxBytes: maxBytes, judged: judged, commitIndex: raft.commitIndex)
+        read(purpose, from: max(min(from, judged.next), firstIndex), through: last, maxBytes: maxBytes)
     }
 
     mutating func read(_ purpose: DiskRead, from: Index, through: Index, maxBytes: Int) {

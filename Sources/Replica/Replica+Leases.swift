@@ -34,7 +34,7 @@ extension Replica {
         }
         let ids = leases.takeDue(now: now)
         guard !ids.isEmpty else { return nil }
-        input.proposals.append(Proposal(kind: .lease, version: LeaseChange.version, data: LeaseChange.end(ids).encode()))
+        input.proposals.append(Proposal(kind: .lease, version: LeaseChange.version, caller: .member, data: LeaseChange.end(ids).encode()))
         return (ids, input.proposals.count - 1)
     }
 
@@ -63,7 +63,7 @@ extension Replica {
         } else if isForwarded {
             answer(request.id, size: 0, .failed(.notLeader), into: &effects)
         } else {
-            forward(question.proposal, of: request, expiry, into: &effects)
+            forward(question.proposal(by: request.caller), of: request, expiry, into: &effects)
         }
     }
 

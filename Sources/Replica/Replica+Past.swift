@@ -15,7 +15,7 @@ extension Replica {
         else { return }
         relievedTo = isFull ? keyspace.revision : keyspace.middleOfPast
         relievesAt = now + limits.tickPause
-        input.proposals.append(Proposal(kind: .compaction, data: Compaction.encode(isFull ? nil : relievedTo)))
+        input.proposals.append(Proposal(kind: .compaction, caller: .member, data: Compaction.encode(isFull ? nil : relievedTo)))
     }
 
     /// Whether a snapshot may be tried, as the last one has not failed lately, or most of the past is gone that it had no room for.

@@ -104,6 +104,7 @@ extension Replica {
     var age: LocalAge { LocalAge(appliedIndex: keyspace.appliedIndex, leaderHeard: leaderHeard) }
 
     mutating func answerRead(_ request: Request, age: LocalAge? = nil, into effects: inout ReplicaEffects) {
+        guard !forbids(request, into: &effects) else { return }
         switch request.body {
         case .read(let command, _):
             // A transaction of half a million reads would hold up the loop as long as an election takes.

@@ -17,7 +17,8 @@ extension Replica {
 
     /// What a request was answered the first time; nil when it is no repeat, as far as this member has applied the log.
     func firstAnswer(to body: Request.Body) -> Outcome? {
-        guard case .propose(let proposal, _) = body, proposal.kind == .command, proposal.sessionID != 0, proposal.sequence > 0
+        guard case .propose(let proposal, _) = body, proposal.kind == .command, proposal.sessionID != 0, proposal.sequence > 0,
+            refusal(of: proposal) == nil
         else { return nil }
         return keyspace.answer(to: proposal.sequence, in: proposal.sessionID)
     }

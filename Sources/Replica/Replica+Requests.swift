@@ -45,19 +45,22 @@ extension Replica {
         switch request.body {
         case .propose(let proposal, _):
             dispatchWrite(request, proposal, expiry, into: &effects)
-        case .read(_, .local), .freeze(.local):
+        case .read(_, .local), .freeze(.local, _):
             answerRead(request, age: age, into: &effects)
-        case .read(_, .linearizable), .freeze(.linearizable):
+        case .read(_, .linearizable), .freeze(.linearizable, _):
             gather(request, expiry)
-        case .read(_, .lease), .freeze(.lease):
+        case .read(_, .lease), .freeze(.lease, _):
             readByLease(request, expiry, into: &effects)
         case .lease(let question, let isForwarded):
             dispatch(question, request, isForwarded: isForwarded, expiry, into: &effects)
         case .log(let from, let maxBytes):
+            guard !forbids(request, into: &effects) else { return }
             readLog(request.id, from: from, maxBytes: maxBytes, into: &effects)
         case .changeMembers(let change):
+            guard !forbids(request, into: &effects) else { return }
             beginChange(request, change, into: &effects)
         case .transferLeadership(let target):
+            guard !forbids(request, into: &effects) else { return }
             beginTransfer(request.id, to: target, into: &effects)
         }
     }
@@ -67,11 +70,24 @@ extension Replica {
     ) {
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > keyspace.featureLevel {
-            let failure = level == .history ? Failure.needsUpgrade : level == .leases ? .leasesUnknown : .rangesUnknown
+            let failure: Failure =
+                switch level {
+                case .history: .needsUpgrade
+                case .leases: .leasesUnknown
+                case .users: .usersUnknown
+                default: .rangesUnknown
+                }
             return answer(request.id, size: request.body.size, .failed(failure), into: &effects)
         }
         if raft.role == .leader {
-            if let failure = judge(proposal) {
+            if keyspace.isAuthOn, let refusal = refusal(of: proposal) {
+                // It stays out of the log. But a new leader may not have applied a right that was granted: then the write waits.
+                guard raft.term(at: keyspace.appliedIndex) == raft.term else {
+                    pauseDispatch()
+                    return hold(request, until: expiry)
+                }
+                answer(request.id, size: request.body.size, .outcome(refusal), into: &effects)
+            } else if let failure = judge(proposal) {
                 refuse(HeldRequest(request: request, expiry: expiry), failure, into: &effects)
             } else {
                 gathered.append(HeldRequest(request: request, expiry: expiry))
@@ -121,6 +137,9 @@ extension Replica {
                 // when it is applied.
                 guard revision > keyspace.revision, raft.term(at: keyspace.appliedIndex) == raft.term else { return nil }
                 return OperationFailure(operation: 0, reason: .revisionAhead(newest: keyspace.revision)).refusal(inTransaction: false)
+            case .auth:
+                _ = try AuthChange(decoding: proposal.data, version: proposal.version)
+                return nil
             case .historyLimits:
                 _ = try HistoryChange(decoding: proposal.data)
                 return nil

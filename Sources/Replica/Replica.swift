@@ -82,6 +82,7 @@ public struct Replica: ~Copyable {
     var isLoadingToApply = false
 
     var watchers: Watchers
+    var watchRights = WatchRights()
     /// A leader's alone.
     var leases = LeaseDeadlines()
 
@@ -147,7 +148,7 @@ public struct Replica: ~Copyable {
     enum DiskRead {
         case apply
         case load(LoadToken)
-        case log(RequestID, commitIndex: Index)
+        case log(RequestID, from: Index, maxBytes: Int, judged: Index, commitIndex: Index)
     }
 
     struct PendingTransfer {
@@ -217,9 +218,10 @@ public struct Replica: ~Copyable {
         applyCommitted(into: &effects)
         watchLeases()
         keyspace.sweep()
-        for watch in turn.watches { watchers.take(watch) }
+        watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)
         turn.watches.clear()
         watchers.tell(keyspace, now: now, hasLeader: raft.leader != nil, into: &effects.news)
+        watchRights.note(effects.news)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)
         dropOvertakenSnapshot(into: &effects)

@@ -18,6 +18,7 @@ public struct Request: Sendable {
     public var id: RequestID
     /// From here on nobody waits for the answer; `.never` when the caller named no time.
     public var deadline: Instant
+    public let caller: Caller
     public var body: Body
 
     public enum Body: Sendable {
@@ -26,8 +27,8 @@ public struct Request: Sendable {
         case propose(Proposal, isForwarded: Bool)
         /// A command that only reads, answered with its outcome.
         case read(Command, Freshness)
-        /// A read too long for one answer: answered with a frozen keyspace.
-        case freeze(Freshness)
+        /// A read too long for one answer: answered with a frozen keyspace, to a caller who has the right to what will be read of it.
+        case freeze(Freshness, for: Right)
         /// Something about a client's lease that the leader knows. What a follower passed on is never passed on again.
         case lease(LeaseQuestion, isForwarded: Bool = false)
         /// Entries of this member's own log, from its disk.
@@ -39,10 +40,15 @@ public struct Request: Sendable {
         case transferLeadership(to: MemberID?)
     }
 
-    public init(id: RequestID, deadline: Instant = .never, body: Body) {
+    public init(id: RequestID, deadline: Instant = .never, caller: Caller = .anonymous, body: Body) {
         self.id = id
         self.deadline = deadline
+        self.caller = caller
         self.body = body
+        if caller != .anonymous, case .propose(var proposal, let isForwarded) = body {
+            proposal.caller = caller
+            self.body = .propose(proposal, isForwarded: isForwarded)
+        }
     }
 }
 
@@ -190,6 +196,8 @@ extension Failure {
         .unavailable,
         "some member runs an older version, which neither reads nor deletes ranges in transactions: upgrade all members. Or this one is still catching up"
     )
+    static let usersUnknown = Failure(
+        .unavailable, "some member runs an older version, which knows no users: upgrade all members. Or this one is still catching up")
     static let mirrors = OperationFailure(operation: 0, reason: .mirrors).refusal(inTransaction: false)
     /// To whoever brings what changed there.
     public static let mirrorsNothing = Failure(

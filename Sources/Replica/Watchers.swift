@@ -37,7 +37,7 @@ public struct WatchRequest: Sendable, Hashable {
 
 public enum WatchInput: Sendable {
     /// `from`: the first revision whose changes are wanted.
-    case begin(WatchID, WatchRequest, from: UInt64)
+    case begin(WatchID, WatchRequest, from: UInt64, by: Caller = .anonymous)
     /// It cannot take more, and is told nothing until it is `ready` again.
     case busy(WatchID)
     case ready(WatchID)
@@ -53,6 +53,8 @@ public struct WatchNews: Sendable, Equatable {
         case compacted(earliest: UInt64)
         /// This member has heard from no leader for some seconds: it may be cut off, and others know more.
         case leaderless
+        /// The caller may not read these keys, or no longer. This news tells no revision.
+        case forbidden(AuthRefusal)
     }
 
     public var watchers: [WatchID]
@@ -140,7 +142,7 @@ struct Watchers: Sendable {
 extension Watchers {
     mutating func take(_ input: WatchInput) {
         switch input {
-        case .begin(let id, let request, let from):
+        case .begin(let id, let request, let from, _):
             // No change is of revision 1, at which a store begins: from there on is from the beginning.
             let first = max(from, 2) + (limits.sabotage == .watchMissesFirst ? 1 : 0)
             laggards.append(Laggard(id: id, request: request, cursor: ChangeCursor(after: first - 1), isNew: true))

@@ -151,7 +151,7 @@ private struct BackupPieces: Sendable {
 extension Member {
     func beginBackup(_ call: ServerCall, forEtcd isEtcd: Bool = false) {
         guard backups < BackupStream.limit else { return call.fail(.manyBackups) }
-        ask(.freeze(.linearizable), deadline: call.deadline, for: .backup(BackupStream(call, of: self, isEtcd: isEtcd)))
+        ask(.freeze(.linearizable, for: .inspect), by: call, for: .backup(BackupStream(call, of: self, isEtcd: isEtcd)))
     }
 }
 

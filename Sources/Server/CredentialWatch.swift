@@ -14,7 +14,6 @@ final class CredentialWatch {
     private var warnAt = Instant.zero
 
     private static let pause = Interval.seconds(1)
-    private static let warnedDays = 30
 
     init(_ loop: Loop, _ store: CredentialStore, log: Logger) {
         (self.loop, self.store, self.log) = (loop, store, log)
@@ -32,7 +31,8 @@ final class CredentialWatch {
 
     private func saw(_ found: Result<Credentials, TLSFailure>?) {
         switch found {
-        case .success?:
+        case .success(let credentials)?:
+            TLSLedger.shared(on: loop).revoked = credentials.revoked
             log.notice("new certificates: new connections use them")
             warnAt = .zero
         case .failure(let failure)?: log.error("the certificates have changed and cannot be used; the old ones stay: \(failure)")
@@ -45,8 +45,8 @@ final class CredentialWatch {
     private func warnIfEnding() {
         guard let own = store.current.own else { return }
         let days = own.secondsLeft / 86_400
-        guard days < Self.warnedDays else { return }
-        warnAt = loop.now + .seconds(3600)
+        guard own.secondsLeft < Certificate.warnedSeconds else { return }
+        warnAt = loop.now + .seconds(UInt64(own.secondsLeft < 0 ? 3600 : min(own.secondsLeft + 1, 3600)))
         let file = store.files.certificate ?? ""
         if own.secondsLeft < 0 {
             log.error("this member's certificate has ended: nobody connects to it. Replace \(file); it is read without a restart")

@@ -7,7 +7,10 @@ import TLS
 /// A client that speaks HTTP/1.1 at the other end of a socket. Whoever gets it closes the socket.
 public struct HTTPVisitor: Sendable {
     public var socket: Int32
-    /// It speaks TLS and shows no certificate: it may ask whether this member is well, and nothing else.
+    /// HOST:PORT.
+    public var peer: String
+    public var certificate: Certificate?
+    /// It speaks TLS and shows no certificate.
     public var isStranger: Bool
 }
 
@@ -89,7 +92,8 @@ final class HTTPDoor {
             if bridges.isEmpty { tick.stop() }
         }
         if !tick.isActive { tick.start(after: .seconds(2), repeating: .seconds(2)) }
-        serve(HTTPVisitor(socket: bridge.socket, isStranger: Access(client) == .stranger))
+        let certificate = (client.filter as? TLSFilter)?.peer
+        serve(HTTPVisitor(socket: bridge.socket, peer: peer, certificate: certificate, isStranger: Access(client) == .stranger))
     }
 
     /// Has the gateway answer a request that came over HTTP/2.
@@ -100,7 +104,7 @@ final class HTTPDoor {
         }
         exchanges += 1
         exchange.onEnd = { [unowned self] in exchanges -= 1 }
-        serve(HTTPVisitor(socket: exchange.socket, isStranger: call.isStranger))
+        serve(HTTPVisitor(socket: exchange.socket, peer: call.peerAddress, certificate: call.certificate, isStranger: call.isStranger))
     }
 
     /// Lets nobody in any more.

@@ -71,7 +71,7 @@ extension Member {
             guard let asking = keepAlives[stream] else { return }
             do throws(Wire.DecodeFailure) {
                 let id = isEtcd ? try codec.decodeEtcdKeepAlive(span) : try codec.decodeKeepAlive(span)
-                ask(.lease(.keepAlive(id)), deadline: nil, for: .keepAlive(stream, question: asking.ask()))
+                ask(.lease(.keepAlive(id)), deadline: nil, as: asking.call.caller, for: .keepAlive(stream, question: asking.ask()))
             } catch {
                 keepAlives.take(stream)?.call.fail(error)
             }

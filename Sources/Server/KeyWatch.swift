@@ -7,6 +7,7 @@ public import Replica
 ///
 /// Confined to the member's loop.
 public final class KeyWatch: @unchecked Sendable {
+    let caller = Visit.current?.caller ?? .anonymous
     fileprivate var id = WatchID(0)
     /// What came in one turn.
     private var news: [WatchNews] = []
@@ -16,6 +17,7 @@ public final class KeyWatch: @unchecked Sendable {
     fileprivate init() {}
 
     func hear(_ more: WatchNews) {
+        if case .forbidden = more.ending { return }
         news.append(more)
         wake()
     }
@@ -53,8 +55,10 @@ extension Member {
         guard !isStopping else { throw .stopping }
         guard node.replica.featureLevel >= .history else { throw .pastUnknown }
         guard keyWatches < most else { throw .tooManyWaiting }
-        keyWatches += 1
         let watch = KeyWatch()
+        Visit.current?.note("watch \(request.keys.brief)")
+        if let refusal = node.replica.refusal(of: .read(request.keys), to: watch.caller) { throw refusal.failure }
+        keyWatches += 1
         watch.id = WatchID(listeners.add(.local(watch)))
         begin(watch.id, request, from: first)
         return watch
@@ -63,6 +67,7 @@ extension Member {
     /// Waits for news, at most about ten seconds; nil when the watch is over.
     public func next(_ watch: KeyWatch) async -> [WatchNews]? {
         let news = await watch.take(isolation: self)
+        noteUse(by: watch.caller)
         input.turn.watches.append(.ready(watch.id))
         return news
     }

@@ -20,6 +20,7 @@ final class LogStream: @unchecked Sendable {
     private let last: Index
     private let commitIndex: Index
     private var isReading = false
+    private var hasAsked = false
 
     init(call: ServerCall, member: isolated Member, request: Wire.RequestLogRequest) {
         self.call = call
@@ -38,10 +39,12 @@ final class LogStream: @unchecked Sendable {
 
     private func readSlice() {
         guard !isReading, !call.isClosed, call.isWritable else { return }
-        guard next <= last, remaining > 0 else { return call.finish() }
+        // The replica judges the caller, so it is asked once at least.
+        guard !hasAsked || next <= last && remaining > 0 else { return call.finish() }
+        hasAsked = true
         isReading = true
         member.assumeIsolated { [self] in
-            $0.ask(.log(from: next, maxBytes: Self.sliceBytes), deadline: call.deadline, for: .log(self))
+            $0.ask(.log(from: next, maxBytes: Self.sliceBytes), by: call, for: .log(self))
         }
     }
 

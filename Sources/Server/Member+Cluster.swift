@@ -1,3 +1,4 @@
+import TLS
 import Base
 import Consensus
 import EventLoop
@@ -26,7 +27,7 @@ extension Member {
         server.register(reading: Wire.Path.clusterOpenSession) { [unowned self] call, message throws(Wire.DecodeFailure) in
             try codec.decodeOpenSessionRequest(message)
             ask(
-                .openSession(SessionLimits(at: node.replica.featureLevel)), deadline: call.deadline, for: .session(call))
+                .openSession(SessionLimits(at: node.replica.featureLevel)), by: call, for: .session(call))
         }
         server.register(reading: Wire.Path.clusterBackup) { [unowned self] call, message throws(Wire.DecodeFailure) in
             try codec.decodeBackupRequest(message)
@@ -63,6 +64,7 @@ extension Member {
         status.memberID = node.identity.member
         status.clusterID = node.identity.cluster
         status.address = node.address
+        status.certificateSecondsLeft = options.credentials?.current.own?.secondsLeft
         status.isRemoved = node.replica.isRemoved
         for peer in view.peers {
             guard let through = peer.lostThrough else { continue }
@@ -101,8 +103,9 @@ extension Member {
             }
             guard member.id != view.id else { return call.reply(codec.encode(changeResponse(.ok))) }
             target = member.id
+            call.visit?.note("hand leadership to \(member.name)")
         }
-        ask(.transferLeadership(to: target), deadline: call.deadline, for: .transfer(call))
+        ask(.transferLeadership(to: target), by: call, for: .transfer(call))
     }
 
     func reply(toTransfer call: ServerCall, _ result: Answer.Result) {

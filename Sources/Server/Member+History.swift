@@ -7,12 +7,12 @@ import Wire
 extension Member {
     func registerHistoryCalls() {
         server.register(reading: Wire.Path.kvCompact) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            ask(.compact(to: try codec.decodeCompactRequest(message)), deadline: call.deadline, for: .unary(call))
+            ask(.compact(to: try codec.decodeCompactRequest(message)), by: call, for: .unary(call))
         }
         server.register(reading: Wire.Path.clusterSetHistory) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let change = try codec.decodeHistoryChange(message)
             if let refusal = change.refusal { return call.fail(refusal) }
-            ask(.setHistory(change), deadline: call.deadline, for: .unary(call))
+            ask(.setHistory(change), by: call, for: .unary(call))
         }
     }
 }

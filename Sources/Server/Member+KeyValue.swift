@@ -64,7 +64,7 @@ extension Member {
     }
 
     private func read(_ command: Command, _ freshness: Freshness, for call: ServerCall) {
-        ask(.read(command, freshness), deadline: call.deadline, for: .read(call, command, freshness))
+        ask(.read(command, freshness), by: call, for: .read(call, command, freshness))
     }
 
     /// Answers a read. A client that asked for more than it reads gets the rest as it reads: what was found is not kept for it, but
@@ -85,12 +85,12 @@ extension Member {
             .write(
                 command, session: id?.sessionID ?? 0, sequence: id?.sequence ?? 0, awaited: id?.lowestAwaited ?? 0,
                 at: node.replica.featureLevel),
-            deadline: call.deadline, for: .unary(call))
+            by: call, for: .unary(call))
     }
 
     private func list(_ content: KeyStream.Content, _ scan: KeyScan, _ consistency: Wire.Consistency, for call: ServerCall) {
         let stream = KeyStream(call, of: self, content, scan: scan)
-        ask(.freeze(consistency.freshness), deadline: call.deadline, for: .keys(stream))
+        ask(.freeze(consistency.freshness, for: .read(scan.keys)), by: call, for: .keys(stream))
     }
 
     /// Answers one call of the KV service.

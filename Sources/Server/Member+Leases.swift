@@ -24,17 +24,17 @@ extension Member {
     func registerLeaseService() {
         server.register(reading: Wire.Path.leaseGrant) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let lease = try codec.decodeGrant(message)
-            ask(.grantLease(lease.id, ttlMs: lease.ttlMs), deadline: call.deadline, for: .lease(call, .grant))
+            ask(.grantLease(lease.id, ttlMs: lease.ttlMs), by: call, for: .lease(call, .grant))
         }
         server.register(reading: Wire.Path.leaseRevoke) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            ask(.revokeLease(try codec.decodeRevoke(message)), deadline: call.deadline, for: .lease(call, .revoke))
+            ask(.revokeLease(try codec.decodeRevoke(message)), by: call, for: .lease(call, .revoke))
         }
         server.register(reading: Wire.Path.leaseTimeToLive) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let query = try codec.decodeLeaseQuery(message)
-            ask(.lease(.timeToLive(query.id)), deadline: call.deadline, for: .lease(call, .timeToLive(query)))
+            ask(.lease(.timeToLive(query.id)), by: call, for: .lease(call, .timeToLive(query)))
         }
         server.register(reading: Wire.Path.leaseList) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            ask(.freeze(.linearizable), deadline: call.deadline, for: .lease(call, .list(try codec.decodeLeaseList(message))))
+            ask(.freeze(.linearizable, for: .signedIn), by: call, for: .lease(call, .list(try codec.decodeLeaseList(message))))
         }
         server.register(stream: MethodPath(Wire.Path.leaseKeepAlive)) { [unowned self] call in acceptKeepAlives(call) }
     }
@@ -60,7 +60,7 @@ extension Member {
         switch asked {
         case .grant: call.reply(codec.encodeGrantResponse(lease))
         case .timeToLive(let query) where query.wantsKeys && lease.ttlMs > 0:
-            ask(.freeze(.linearizable), deadline: call.deadline, for: .lease(call, .keys(lease, after: query.after)))
+            ask(.freeze(.linearizable, for: .readLease(lease.id)), by: call, for: .lease(call, .keys(lease, after: query.after)))
         case .timeToLive: call.reply(codec.encode(Wire.LeaseReport(lease)))
         case .revoke, .keys, .list: preconditionFailure("these are answered with something else")
         }

@@ -1,3 +1,4 @@
+import TLS
 public import Base
 public import Consensus
 public import EventLoop
@@ -23,7 +24,10 @@ extension Member {
         guard !isStopping else { return Answer(id: RequestID(0), result: .failed(.stopping)) }
         let deadline = loop.now + patience
         return await withCheckedContinuation { continuation in
-            ask(body, deadline: deadline, for: .local(LocalCall(loop, continuation, patience: patience)))
+            Visit.current?.note(body)
+            ask(
+                body, deadline: deadline, as: Visit.current?.caller ?? .anonymous,
+                for: .local(LocalCall(loop, continuation, patience: patience)))
         }
     }
 
@@ -48,6 +52,7 @@ extension Member {
     public func report() -> MemberReport {
         let now = loop.now
         var report = MemberReport(status: status(), counters: counters)
+        report.tlsFailures = TLSLedger.shared(on: loop).failures
         report.turnTimes = loop.turnTimes
         let view = node.replica.view
         report.durableIndex = view.durableIndex
@@ -99,6 +104,8 @@ public struct MemberReport: Sendable {
     /// Until the replica next acts by itself: on a follower that nobody writes to, until it campaigns.
     public var deadlineIn = Interval.zero
     public var peers: [Peer] = []
+    /// Connections that TLS has refused or ended, by reason.
+    public var tlsFailures: [String: UInt64] = [:]
     /// HOST:PORT of this member's gateway.
     public var httpAddress: String?
 
@@ -121,6 +128,10 @@ public struct MemberReport: Sendable {
         public var reads: UInt64 = 0
         public var writes: UInt64 = 0
         public var leaderChanges: UInt64 = 0
+        /// Requests that were refused because of their callers.
+        public var unauthenticated: UInt64 = 0
+        public var denied: UInt64 = 0
+        public var overQuota: UInt64 = 0
         /// Clients' requests that were answered, and how long all of them have waited together: what the one grows by divided by
         /// what the other grows by is the mean time to an answer (Little's law).
         public var answered: UInt64 = 0

@@ -35,6 +35,7 @@ extension Member {
         guard let address = HostPort(request.address) else {
             return call.fail(Failure(.invalidArgument, "'\(request.address)' is no HOST:PORT"))
         }
+        call.visit?.note("add member \(request.name) at \(address)")
         input.newcomers.append(
             Newcomer(
                 id: calls.add(.change(call)), deadline: deadline(of: call) ?? .never, name: request.name,
@@ -44,12 +45,15 @@ extension Member {
     // MARK: Removing
 
     private func removeServer(_ call: ServerCall, _ request: Wire.ChangeRequest) {
+        call.visit?.note("remove member \(request.name.prefix(64))")
         if let known = node.replica.configuration[name: request.name], !request.address.isEmpty, request.address != known.address {
             return call.fail(
                 Failure(
                     .invalidArgument, "'\(known.name)' is at \(known.address), not at \(request.address)"))
         }
-        ask(.changeMembers(.remove(name: request.name, isForced: request.isForced)), deadline: deadline(of: call), for: .change(call))
+        ask(
+            .changeMembers(.remove(name: request.name, isForced: request.isForced)), deadline: deadline(of: call), as: call.caller,
+            for: .change(call))
     }
 
     // MARK: The answer

@@ -13,7 +13,7 @@ extension Member {
             [unowned self] call, message throws(Wire.DecodeFailure) in
             let batch = try codec.decodeMirrorBatch(message)
             ask(
-                .mirror(batch), deadline: call.deadline,
+                .mirror(batch), by: call,
                 for: .then { [unowned self] answer in
                     switch answer.outcome {
                     case .success(let outcome): call.reply(codec.encodeFollowResponse(revision: outcome.revision))

@@ -11,13 +11,26 @@ extension Member {
     public func callItself(_ path: String, _ message: Bytes, within patience: Interval) async -> OwnAnswer {
         guard !isStopping else { return .failed(.stopping) }
         return await withCheckedContinuation { continuation in
-            channel.unary(MethodPath(path), message: message, timeout: patience) { continuation.resume(returning: OwnAnswer($0)) }
+            callItself(path, message, for: Visit.current, within: patience) { continuation.resume(returning: OwnAnswer($0)) }
+        }
+    }
+
+    func callItself(
+        _ path: String, _ message: Bytes, for visit: Visit?, within patience: Interval, _ answer: @escaping (UnaryResult) -> Void
+    ) {
+        let (number, metadata) = handOver(visit)
+        channel.unary(MethodPath(path), message: message, timeout: patience, metadata: metadata) { [self] result in
+            if let number { _ = gate.handedOver.take(number) }
+            answer(result)
         }
     }
 
     /// Any number of messages, and of answers: `next` gives them. Without `patience` it may take for ever, until `end`.
-    public func open(_ path: String, _ messages: [Bytes], _ metadata: Metadata, within patience: Interval?) -> OwnStream {
-        let stream = OwnStream(channel.stream(MethodPath(path), timeout: patience, metadata: metadata))
+    public func open(_ path: String, _ messages: [Bytes], within patience: Interval?) -> OwnStream {
+        let (number, metadata) = handOver(Visit.current)
+        let stream = OwnStream(channel.stream(MethodPath(path), timeout: patience, metadata: metadata)) { [unowned self] in
+            if let number { _ = gate.handedOver.take(number) }
+        }
         for message in messages { stream.call.send(message) }
         stream.call.finishSending()
         return stream
@@ -41,7 +54,7 @@ public final class OwnStream: @unchecked Sendable {
     private var isOver = false
     public private(set) var status = Status.ok
 
-    fileprivate init(_ call: ClientStream) {
+    fileprivate init(_ call: ClientStream, onEnd: @escaping () -> Void) {
         self.call = call
         call.onMessage = { [unowned self] in
             answers.append(Bytes(copying: $0))
@@ -51,6 +64,7 @@ public final class OwnStream: @unchecked Sendable {
         call.onEnd = { [self] status, _ in
             self.status = status
             isOver = true
+            onEnd()
             wake()
         }
     }

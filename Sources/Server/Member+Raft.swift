@@ -20,7 +20,7 @@ extension Member {
         server.register(reading: Wire.Path.raftHello) { [unowned self] call, span throws(Wire.DecodeFailure) in
             let peer = try codec.decodeHello(span)
             guard faults?.answersHello(of: peer.name) ?? true else { return }
-            if let caller = call.caller, caller.name != peer.name, !peer.name.isEmpty {
+            if let caller = call.certificate, caller.name != peer.name, !peer.name.isEmpty {
                 let contradiction = "this member says that it is '\(peer.name)', and its certificate '\(caller.name)'"
                 return call.fail(Status(.permissionDenied, contradiction))
             }
@@ -74,7 +74,7 @@ extension Member {
     /// Whether a message is meant for this member; otherwise the call is refused and the message not looked at. (What a
     /// fault drops is not even refused.)
     func accepts(_ header: Header, _ call: ServerCall) -> Bool {
-        guard let reason = node.objection(to: header, from: call.caller?.name) else { return hears(header.from) }
+        guard let reason = node.objection(to: header, from: call.certificate?.name) else { return hears(header.from) }
         log.warning("a peer was refused: \(reason)", metadata: ["peer": "\(call.peerAddress)"])
         call.fail(Status(.failedPrecondition, reason), trailers: .notApplied)
         return false

@@ -11,6 +11,14 @@ enum WatchListener {
     /// A task of this process.
     case local(KeyWatch)
     case etcd(EtcdWatch)
+
+    var caller: Caller {
+        switch self {
+        case .call(let call): call.caller
+        case .local(let watch): watch.caller
+        case .etcd(let watch): watch.stream.call.caller
+        }
+    }
 }
 
 // KV.Watch: the replica knows who watches (`Watchers`); here the news goes to the streams.
@@ -27,9 +35,16 @@ extension Member {
             call.onWritable = { [unowned self] in input.turn.watches.append(.ready(id)) }
             call.onCancel = { [unowned self] in leave(id) }
             let wanted = WatchRequest(request.keys, wantsBefore: request.wantsBefore, only: request.only)
-            guard request.from == 0 else { return begin(id, wanted, from: request.from) }
-            ask(Self.presentRevision, deadline: call.deadline, for: .watch(id, wanted))
+            call.visit?.note("watch \(request.keys.brief)")
+            guard request.from == 0 else { return resume(id, wanted, from: request.from, by: call.caller) }
+            ask(Self.presentRevision, by: call, for: .watch(id, wanted))
         }
+    }
+
+    /// A right that the caller seems to lack may be newer than what this member has applied.
+    private func resume(_ id: WatchID, _ request: WatchRequest, from revision: UInt64, by caller: Caller) {
+        guard node.replica.refusal(of: .read(request.keys), to: caller) != nil else { return begin(id, request, from: revision) }
+        catchUp { [self] _ in begin(id, request, from: revision) }
     }
 
     /// "From now on" is after all writes that were acknowledged so far, also on a member that has not applied them yet.
@@ -44,9 +59,9 @@ extension Member {
     }
 
     func begin(_ id: WatchID, _ request: WatchRequest, from revision: UInt64) {
-        guard listeners[id.rawValue] != nil else { return }
+        guard let listener = listeners[id.rawValue] else { return }
         guard node.replica.featureLevel >= .history else { return end(id, Status(Failure.pastUnknown)) }
-        input.turn.watches.append(.begin(id, request, from: revision))
+        input.turn.watches.append(.begin(id, request, from: revision, by: listener.caller))
     }
 
     func leave(_ id: WatchID) {
@@ -70,6 +85,7 @@ extension Member {
         for id in news.watchers {
             switch listeners[id.rawValue] {
             case .call(let call):
+                if case .forbidden = news.ending { break }
                 call.send(message)
                 if news.ending == nil { waitForRoom(id, call) }
             case .local(let watch):
@@ -111,6 +127,7 @@ extension WatchNews.Ending {
         switch self {
         case .compacted(let earliest):
             Status(.outOfRange, "revision \(revision + 1) is compacted: read the keys, and watch from \(earliest + 1) on")
+        case .forbidden(let refusal): Status(refusal.failure)
         case .leaderless: Status(.unavailable, "this member has heard from no leader for a while: go on with another")
         }
     }

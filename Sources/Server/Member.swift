@@ -33,6 +33,9 @@ public actor Member {
     let health: HealthService
     var healthTimer: EventLoop.Timer!
     private var credentialWatch: CredentialWatch?
+    var gate = Gate()
+    let passwords: Passwords
+    let audit: AuditTrail
     /// To this member's own services.
     let channel: Channel
     let codec = Wire.Codec()
@@ -114,6 +117,8 @@ public actor Member {
         startedAt = started.loop.now
         faults = started.faults
         tap = EventTap(started.loop)
+        passwords = Passwords(started.loop)
+        audit = started.audit
         node = started.node
     }
 
@@ -130,6 +135,8 @@ public actor Member {
         timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
         tap.onChange = { [unowned self] in watchedChanged($0) }
         watchedChanged(false)
+        openGate()
+        registerAuthService()
         registerKeyValueService()
         registerLeaseService()
         registerMirrorService()
@@ -197,15 +204,20 @@ public actor Member {
         timer.start(at: deadline)
     }
 
-    /// Hands a request to the next turn.
-    func ask(_ body: Request.Body, deadline: Instant?, for waiter: PendingCalls.Waiter) {
+    /// Hands a client's request to the next turn.
+    func ask(_ body: Request.Body, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+        call.visit?.note(body)
+        ask(body, deadline: call.deadline, as: call.caller, for: waiter)
+    }
+
+    func ask(_ body: Request.Body, deadline: Instant?, as caller: Caller, for waiter: PendingCalls.Waiter) {
         let id = calls.add(waiter)
         switch body {
         case .propose(_, isForwarded: false): counters.writes += 1
         case .read, .freeze: counters.reads += 1
         case .propose, .lease, .log, .changeMembers, .transferLeadership: break
         }
-        input.turn.requests.append(Request(id: id, deadline: deadline ?? .never, body: body))
+        input.turn.requests.append(Request(id: id, deadline: deadline ?? .never, caller: caller, body: body))
     }
 
     private func give(_ answer: Answer) {
@@ -243,6 +255,7 @@ public actor Member {
         tap.close()
         log.info("shutting down")
         healthTimer.close()
+        gate.timer?.close()
         credentialWatch?.close()
         setHealth(.notServing)
         await handOver()
@@ -259,6 +272,7 @@ public actor Member {
         timer.close()
         encoders.stop()
         disk.stop()
+        audit.flush()
         log.info("stopped")
     }
 
@@ -266,7 +280,7 @@ public actor Member {
     private func handOver() async {
         guard node.replica.role == .leader, node.replica.view.transferCandidate != nil else { return }
         let started = loop.now
-        input.turn.requests.append(Request(id: calls.add(.none), body: .transferLeadership(to: nil)))
+        input.turn.requests.append(Request(id: calls.add(.none), caller: .member, body: .transferLeadership(to: nil)))
         while node.replica.role == .leader, loop.now - started < .seconds(1) {
             await pause(.milliseconds(5))
         }

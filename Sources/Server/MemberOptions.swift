@@ -36,6 +36,10 @@ public struct MemberOptions: Sendable {
     /// Without TLS: serves whoever reaches it, also from other machines. With it: serves those without TLS as well, and speaks so to members
     /// that have none yet, while a cluster changes over.
     public var isInsecure = false
+    /// A file, or "syslog". Nil: changes of users and members go to the ordinary log.
+    public var auditLog: String?
+    /// Every read and write gets a line there.
+    public var auditsData = false
     /// Serves the Fault service: for experiments and tests, never where anything depends on this member.
     public var enableFaults = false
 
@@ -70,7 +74,9 @@ public struct MemberOptions: Sendable {
         }
         if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is no address at which others find anybody") }
         guard !isLearner || join != nil else { throw .usage("--learner goes with --join") }
+        guard auditLog != nil || !auditsData else { throw .usage("--audit-data goes with --audit-log") }
         try validateCluster()
+        try checkExposure()
     }
 
     private func validateCluster() throws(StartFailure) {

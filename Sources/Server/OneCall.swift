@@ -8,13 +8,15 @@ import Wire
 /// A call to an address that may never be called again: over a connection that is made for it, and closed with its answer.
 enum OneCall {
     static func make(
-        on loop: Loop, to address: String, by member: MemberOptions, _ path: MethodPath, _ message: Bytes, timeout: Interval,
+        on loop: Loop, to address: String, by member: MemberOptions, token: String? = nil, _ path: MethodPath, _ message: Bytes,
+        timeout: Interval,
         completion: @escaping (UnaryResult) -> Void
     ) {
         var options = ChannelOptions()
         options.connectTimeout = min(.seconds(1), timeout)
         options.maxMessageBytes = Member.maxPeerMessageBytes
         options.userAgent = "swiftwaterd"
+        options.token = token
         options.secure(by: member)
         // Else a member that speaks no TLS yet fails the call before it is tried without.
         options.waitForReady = options.allowsPlain

@@ -28,34 +28,18 @@ extension ChannelOptions {
     }
 }
 
-extension Access {
-    /// Who may call a method where there is TLS: what members say to each other is for nobody else; whether this one is well, everybody may
-    /// ask.
-    init(to method: MethodPath) {
-        if method.isOf("swiftwater.v1.Raft") {
-            self = .member
-        } else if method.isOf("grpc.health.v1.Health") {
-            self = .stranger
-        } else {
-            self = .client
-        }
-    }
-}
-
-extension MethodPath {
-    fileprivate func isOf(_ service: String) -> Bool { description.hasPrefix("/\(service)/") }
-}
-
-extension Startup {
+extension MemberOptions {
     /// Without TLS whoever reaches a port reads and writes everything.
-    func warnOfStrangers() {
-        guard options.credentials == nil, !options.isInsecure else { return }
-        for address in [options.listen] + options.alsoListen + (options.http.map { [$0] } ?? []) where !address.isLoopback {
-            log.warning(
-                """
-                whoever reaches \(address) can read and change everything: there is no TLS. `swiftwater certs` makes what --cert, --key and \
-                --ca need; --insecure says that the network keeps others away
-                """)
-        }
+    func checkExposure() throws(StartFailure) {
+        let addresses = [listen] + alsoListen + (http.map { [$0] } ?? [])
+        guard credentials == nil, !isInsecure, let open = addresses.first(where: { !$0.isLoopback }) else { return }
+        let (name, host) = (name ?? "n1", advertise?.host ?? (open.isUnspecified ? "HOST" : open.host))
+        throw .usage(
+            """
+            without TLS, whoever reaches \(open) could read and change everything. Make certificates:
+              swiftwater certs ca
+              swiftwater certs member \(name) \(host)
+            and start with --ca certs/ca.crt --cert certs/\(name).crt --key certs/\(name).key. Or say --insecure, where the network keeps others away
+            """)
     }
 }

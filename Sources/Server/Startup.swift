@@ -1,3 +1,4 @@
+import TLS
 import Base
 import Consensus
 public import EventLoop
@@ -32,6 +33,7 @@ public actor Startup {
     /// must then end at once.
     public func start(onFailure: @escaping @Sendable (ReplicaFailure) -> Void) async throws(StartFailure) -> Member {
         try options.validate()
+        let audit = try AuditTrail(options, log: log)
         let directory = try open(options.dataDirectory)
         var recovered = try leaveEmptyCluster(try recover(directory), in: directory)
         try options.checkCertificate(of: recovered.identity.name)
@@ -39,7 +41,7 @@ public actor Startup {
         let health = HealthService(on: server)
         registerReflection(on: server)
         let faults = options.enableFaults ? enableFaults(on: server, recovered) : nil
-        warnOfStrangers()
+        TLSLedger.shared(on: loop).revoked = options.credentials?.current.revoked ?? []
         let address = try listen(server, recovered)
         try openDoor(beside: server)
         if recovered.bootstrap == nil {
@@ -54,7 +56,8 @@ public actor Startup {
             replica, on: writeAheadLog, identity: recovered.identity, address: reached,
             httpAddress: httpAddress(advertised: address, reached),
             version: softwareVersion, join: options.join?.description, isLearner: options.isLearner, now: loop.now)
-        let started = StartedMember(loop: loop, directory: directory, server: server, health: health, faults: faults, node: node)
+        let started = StartedMember(
+            loop: loop, directory: directory, server: server, health: health, faults: faults, audit: audit, node: node)
         let member = Member(started, options: options, log: log)
         await member.run(onFailure: onFailure)
         return member
@@ -158,7 +161,7 @@ public actor Startup {
         server.maxMessageBytes = Member.maxClientMessageBytes
         server.refusalTrailers = .notApplied
         server.security = options.security
-        server.access = { Access(to: $0) }
+        server.policy = { Clearance(method: $0.description).policy }
         server.maxConnections = min(server.maxConnections, ConnectionBudget.ofThisProcess().grpc)
         let connections = ConnectionLog(loop, log)
         server.onEvent = { connections.note($0) }
@@ -211,5 +214,6 @@ struct StartedMember: ~Copyable, @unchecked Sendable {
     let server: GRPCServer
     let health: HealthService
     let faults: Faults?
+    let audit: AuditTrail
     var node: Node
 }

@@ -1,3 +1,5 @@
+import Glibc
+import Base
 import COpenSSL
 
 /// Who somebody is, by a certificate of an authority that we trust.
@@ -6,17 +8,45 @@ public struct Certificate: Hashable, Sendable {
     public let name: String
     /// Whether the authority says that its owner may serve (extended key usage, RFC 5280, 4.2.1.12). Members' say so, and clients' do not.
     public let mayServe: Bool
+    /// The user that it names: its SPIFFE ID, else its common name.
+    public let user: Bytes
+    /// Its issuer and its serial number, by which it is revoked.
+    public let id: String
+    private let endsAt: Int
+
     /// Seconds until it ends; negative: it has ended.
-    public let secondsLeft: Int
+    public var secondsLeft: Int { endsAt - time(nil) }
+    /// From here on its end is worth a warning.
+    public static let warnedSeconds = 30 * 86_400
 
     init(_ certificate: OpaquePointer) {
         name = Self.commonName(X509_get_subject_name(certificate))
+        let workload = Self.spiffeID(of: certificate)
+        user = workload ?? Bytes(utf8: name)
+        id = Self.id(X509_get_issuer_name(certificate), X509_get0_serialNumber(certificate))
         // Without the extension all uses are said to be allowed: that is not enough to be taken for a member.
         let uses = X509_get_extended_key_usage(certificate)
-        mayServe = uses != .max && uses & UInt32(XKU_SSL_SERVER) != 0
+        // Every SPIFFE workload may serve something, and is no member for that.
+        mayServe = workload == nil && !name.isEmpty && uses != .max && uses & UInt32(XKU_SSL_SERVER) != 0
         var (days, seconds): (Int32, Int32) = (0, 0)
         ASN1_TIME_diff(&days, &seconds, nil, X509_get0_notAfter(certificate))
-        secondsLeft = Int(days) * 86_400 + Int(seconds)
+        endsAt = time(nil) + Int(days) * 86_400 + Int(seconds)
+    }
+
+    static func id(_ issuer: OpaquePointer?, _ serial: UnsafePointer<ASN1_INTEGER>?) -> String {
+        "\(commonName(issuer))/\(CertificateMaker.writing { i2a_ASN1_INTEGER($0, serial) })"
+    }
+
+    private static func spiffeID(of certificate: OpaquePointer) -> Bytes? {
+        guard let names = OpaquePointer(X509_get_ext_d2i(certificate, NID_subject_alt_name, nil, nil)) else { return nil }
+        defer { GENERAL_NAMES_free(names) }
+        for place in 0..<OPENSSL_sk_num(names) {
+            let name = OPENSSL_sk_value(names, place).assumingMemoryBound(to: GENERAL_NAME.self).pointee
+            guard name.type == GEN_URI, let text = name.d.uniformResourceIdentifier?.pointee else { continue }
+            let uri = Bytes(copying: UnsafeRawBufferPointer(start: text.data, count: Int(text.length)))
+            if uri.hasPrefix("spiffe://") { return uri }
+        }
+        return nil
     }
 
     static func commonName(_ name: OpaquePointer?) -> String {

@@ -62,6 +62,35 @@ public struct CertificateMaker: ~Copyable {
         return try Self.make(name, days: days, extensions: extensions, issuer: (certificate, key))
     }
 
+    /// A list of revoked certificates: those of `earlier`, and one more. All in PEM.
+    public func revocations(_ earlier: String?, adding revoked: String?) throws(TLSFailure) -> String {
+        guard let list = earlier.map({ Self.reading($0) { PEM_read_bio_X509_CRL($0, nil, nil, nil) } }) ?? X509_CRL_new() else {
+            throw .ofOpenSSL("the list of revoked certificates cannot be read")
+        }
+        let now = X509_gmtime_adj(nil, 0)
+        defer {
+            X509_CRL_free(list)
+            ASN1_TIME_free(now)
+        }
+        if let revoked {
+            let other = Self.reading(revoked) { PEM_read_bio_X509($0, nil, nil, nil) }
+            defer { X509_free(other) }
+            guard other != nil, X509_verify(other, key) == 1 else {
+                throw TLSFailure("this is no certificate that the authority has signed")
+            }
+            let entry = X509_REVOKED_new()
+            X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(other))
+            X509_REVOKED_set_revocationDate(entry, now)
+            X509_CRL_add0_revoked(list, entry)
+        }
+        X509_CRL_set_version(list, 1)
+        X509_CRL_set_issuer_name(list, X509_get_subject_name(certificate))
+        X509_CRL_set1_lastUpdate(list, now)
+        X509_CRL_set1_nextUpdate(list, X509_get0_notAfter(certificate))
+        guard X509_CRL_sign(list, key, EVP_sha256()) > 0 else { throw .ofOpenSSL("the list cannot be signed") }
+        return Self.writing { PEM_write_bio_X509_CRL($0, list) }
+    }
+
     public static func isAddress(_ host: String) -> Bool {
         guard let address = a2i_IPADDRESS(host) else {
             ERR_clear_error()

@@ -51,7 +51,7 @@ public final class CredentialStore: Sendable {
     }
 
     private static func stamps(of files: CredentialFiles) -> [Stamp] {
-        [files.certificate, files.key, files.authorities].compactMap { $0 }.map(Stamp.init)
+        [files.certificate, files.key, files.authorities, files.revocations].compactMap { $0 }.map(Stamp.init)
     }
 }
 

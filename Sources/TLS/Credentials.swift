@@ -8,9 +8,11 @@ public struct CredentialFiles: Sendable, Hashable {
     public var key: String?
     /// Whom we trust to say who somebody is: one authority or several.
     public var authorities: String
+    /// Lists of revoked certificates (RFC 5280, 5).
+    public var revocations: String?
 
-    public init(certificate: String?, key: String?, authorities: String) {
-        (self.certificate, self.key, self.authorities) = (certificate, key, authorities)
+    public init(certificate: String?, key: String?, authorities: String, revocations: String? = nil) {
+        (self.certificate, self.key, self.authorities, self.revocations) = (certificate, key, authorities, revocations)
     }
 }
 
@@ -19,9 +21,12 @@ public final class Credentials: @unchecked Sendable {
     /// OpenSSL counts who uses it, from any thread.
     let context: OpaquePointer
     public let own: Certificate?
+    /// By `Certificate.id`.
+    public let revoked: Set<String>
 
     public init(_ files: CredentialFiles) throws(TLSFailure) {
         ERR_clear_error()
+        revoked = try files.revocations.map(Self.revoked) ?? []
         guard let context = SSL_CTX_new(TLS_method()) else { throw .ofOpenSSL("TLS cannot begin") }
         do throws(TLSFailure) {
             try Self.setUp(context)
@@ -54,6 +59,28 @@ public final class Credentials: @unchecked Sendable {
         }
         // Told to clients, which choose their certificate by it.
         SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(file))
+    }
+
+    /// The file is the operator's, as the authorities' is: neither the lists' signatures nor their dates are checked.
+    private static func revoked(in file: String) throws(TLSFailure) -> Set<String> {
+        guard let bio = BIO_new_file(file, "r") else { throw .ofOpenSSL("\(file) cannot be read") }
+        defer { BIO_free(bio) }
+        var (revoked, lists) = (Set<String>(), 0)
+        while let list = PEM_read_bio_X509_CRL(bio, nil, nil, nil) {
+            let entries = X509_CRL_get_REVOKED(list)
+            for place in 0..<max(OPENSSL_sk_num(entries), 0) {
+                let serial = X509_REVOKED_get0_serialNumber(OpaquePointer(OPENSSL_sk_value(entries, place)))
+                revoked.insert(Certificate.id(X509_CRL_get_issuer(list), serial))
+            }
+            X509_CRL_free(list)
+            lists += 1
+        }
+        // Any other end is that of a file that is half written.
+        guard lists > 0, ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE else {
+            throw .ofOpenSSL("no list of revoked certificates can be read from \(file)")
+        }
+        ERR_clear_error()
+        return revoked
     }
 
     private static func identify(_ files: CredentialFiles, _ context: OpaquePointer) throws(TLSFailure) -> Certificate? {

@@ -19,6 +19,8 @@ public final class TLSFilter: ByteFilter {
     private let connection: OpaquePointer
     private let credentials: Credentials
     private let buffers: TLSBuffers
+    private let ledger: TLSLedger
+    private var hasFailed = false
     private let isServer: Bool
     private let takesPlain: Bool
     private var hasBegun = false
@@ -50,13 +52,24 @@ public final class TLSFilter: ByteFilter {
         self.isServer = isServer
         self.takesPlain = takesPlain
         buffers = TLSBuffers.shared(on: loop)
+        ledger = TLSLedger.shared(on: loop)
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         BIO_set_init(bio, 1)
         SSL_set_bio(connection, bio, bio)
         if isServer { SSL_set_accept_state(connection) } else { SSL_set_connect_state(connection) }
     }
 
-    deinit { SSL_free(connection) }
+    deinit {
+        if isServer, hasBegun, !isReady, !isPlain { count("unfinished") }
+        SSL_free(connection)
+    }
+
+    private func count(_ reason: String) {
+        if !hasFailed { ledger.failures[reason, default: 0] += 1 }
+        hasFailed = true
+    }
+
+    private var isRevoked: Bool { !ledger.revoked.isEmpty && peer.map { ledger.revoked.contains($0.id) } ?? false }
 
     /// The one that a BIO of ours belongs to.
     static func of(_ bio: OpaquePointer?) -> TLSFilter { Unmanaged<TLSFilter>.fromOpaque(BIO_get_data(bio)).takeUnretainedValue() }
@@ -102,6 +115,10 @@ public final class TLSFilter: ByteFilter {
             lent = UnsafeRawBufferPointer(start: nil, count: 0)
         }
         if !isReady { try shakeHands(first: wire.first) }
+        if isRevoked {
+            count("certificate revoked")
+            throw FilterFailure("its certificate is revoked")
+        }
         while isReady, !hasEnded, isWanted() {
             let count = try readPlain()
             guard count > 0 else { break }
@@ -123,6 +140,11 @@ public final class TLSFilter: ByteFilter {
         guard result == 1 else { return }
         isReady = true
         if let certificate = SSL_get0_peer_certificate(connection) { peer = Certificate(certificate) }
+        // A session that is resumed may have outlived its certificate.
+        if let peer, peer.secondsLeft < 0 {
+            count("certificate has expired")
+            throw FilterFailure("its certificate has expired")
+        }
         guard !early.isEmpty else { return }
         let waiting = early
         early = Bytes()
@@ -157,10 +179,13 @@ public final class TLSFilter: ByteFilter {
         let verdict = SSL_get_verify_result(connection)
         if verdict != Int(X509_V_OK) {
             ERR_clear_error()
-            return "its certificate is not accepted: \(String(cString: X509_verify_cert_error_string(verdict)))"
+            let reason = String(cString: X509_verify_cert_error_string(verdict))
+            count(reason)
+            return "its certificate is not accepted: \(reason)"
         }
         let complaint = TLSFailure.lastComplaint
         let speaksTLS = first.map { (20...23).contains($0) } ?? true
+        count(speaksTLS ? "protocol" : "plain text")
         return speaksTLS ? "TLS fails: \(complaint)" : "it does not speak TLS"
     }
 
@@ -168,6 +193,7 @@ public final class TLSFilter: ByteFilter {
 
     public func send(_ plain: RawSpan) {
         if isPlain { return toWire?(plain) ?? () }
+        guard !isRevoked else { return }
         guard isReady else {
             early = early.appending(plain.byteCount) { room in plain.withUnsafeBytes { room.copyMemory(from: $0) } }
             return

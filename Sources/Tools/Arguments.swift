@@ -24,6 +24,7 @@ struct Arguments {
         .init(name: "--ca", value: "FILE", meaning: "speak TLS, and believe members that this authority has signed ($SWIFTWATER_CA)"),
         .init(name: "--cert", value: "FILE", meaning: "your certificate ($SWIFTWATER_CERT)"),
         .init(name: "--key", value: "FILE", meaning: "its key ($SWIFTWATER_KEY)"),
+        .init(name: "--user", value: "NAME[:PW]", meaning: "sign in for this command; see also login, and $SWIFTWATER_TOKEN"),
     ]
 
     private var known: [CommandReference.Option] {
@@ -182,6 +183,7 @@ extension Grammar.Connection {
         case "--ca": authorities = value
         case "--cert": certificate = value
         case "--key": key = value
+        case "--user": user = value
         default:
             return false
         }
@@ -192,6 +194,7 @@ extension Grammar.Connection {
     func overridden(by other: Self) -> Self {
         Self(
             endpoints: other.endpoints ?? endpoints, timeout: other.timeout ?? timeout, output: other.output ?? output,
-            certificate: other.certificate ?? certificate, key: other.key ?? key, authorities: other.authorities ?? authorities)
+            certificate: other.certificate ?? certificate, key: other.key ?? key, authorities: other.authorities ?? authorities,
+            user: other.user ?? user)
     }
 }

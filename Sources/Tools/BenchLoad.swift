@@ -115,6 +115,7 @@ final class BenchLoad: @unchecked Sendable {
 
     private var channelOptions: ChannelOptions {
         var options = ChannelOptions()
+        options.token = settings.token
         if let store = settings.credentials { options.credentials = { store.current } }
         return options
     }

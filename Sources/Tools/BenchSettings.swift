@@ -33,6 +33,7 @@ struct BenchSettings: Equatable, Sendable {
     var watches = false
     /// Nil: without TLS.
     var credentials: CredentialStore?
+    var token: String?
 
     static let maxKeys = 1_000_000_000
 

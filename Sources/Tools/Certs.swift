@@ -12,6 +12,7 @@ struct CertsArguments: ParsableCommand {
               swiftwater certs ca                       an authority: once for each cluster
               swiftwater certs member n1 10.0.0.1 …     for the member n1, and the hosts by which it is reached
               swiftwater certs client ann               for a person or a program
+              swiftwater certs revoke ann               adds it to ca.crl, which members read with --crl
               swiftwater certs show [FILE …]            what is in them, and when they end
 
             They lie in DIR: ca.crt, and NAME.crt with NAME.key. A member needs ca.crt and its own two; a client the same. ca.key signs new \
@@ -21,9 +22,9 @@ struct CertsArguments: ParsableCommand {
             Members read files again when they change. To replace one, make it anew and copy it over the old one.
             """)
 
-    enum Action: String, ExpressibleByArgument, CaseIterable { case ca, member, client, show }
+    enum Action: String, ExpressibleByArgument, CaseIterable { case ca, member, client, revoke, show }
 
-    @Argument(help: "ca, member, client or show.") var action: Action
+    @Argument(help: "ca, member, client, revoke or show.") var action: Action
     @Argument(help: "A name, and a member's hosts; or files to show.") var words: [String] = []
     @Option(help: ArgumentHelp("Where the certificates lie.", valueName: "DIR")) var dir = "certs"
     @Option(help: "For how long they are good: 3650 days for an authority, 365 for others.") var days: Int?
@@ -39,6 +40,7 @@ extension CertsArguments: Tool {
             case .member:
                 return Printed(lines: try directory.make(words[0], for: .member(hosts: Array(words.dropFirst())), days: days ?? 365))
             case .client: return Printed(lines: try directory.make(words[0], for: .client, days: days ?? 365))
+            case .revoke: return Printed(lines: try directory.revoke(words[0]))
             case .show: return Printed(lines: try directory.show(words))
             }
         } catch {
@@ -50,9 +52,10 @@ extension CertsArguments: Tool {
         if let days, !(1...36_500).contains(days) { throw UsageError("--days is a number from 1 to 36500") }
         func refuse(_ what: String) -> UsageError { UsageError(what, hint: "try: swiftwater certs --help") }
         switch action {
-        case .ca where words.count > 1, .client where words.count != 1: throw refuse("certs \(action.rawValue) takes one name")
+        case .ca where words.count > 1, .client where words.count != 1, .revoke where words.count != 1:
+            throw refuse("certs \(action.rawValue) takes one name")
         case .member where words.count < 2: throw refuse("certs member takes the member's name and the hosts by which it is reached")
-        case .ca, .member, .client, .show: break
+        case .ca, .member, .client, .revoke, .show: break
         }
         guard action != .show else { return }
         for word in words where !Self.isPlain(word) { throw refuse("'\(word)' is no name for a certificate") }
@@ -71,6 +74,7 @@ struct CertificateDirectory {
 
     var authority: String { "\(path)/ca.crt" }
     private var authorityKey: String { "\(path)/ca.key" }
+    private var revocations: String { "\(path)/ca.crl" }
     func certificate(_ name: String) -> String { "\(path)/\(name).crt" }
     func key(_ name: String) -> String { "\(path)/\(name).key" }
 
@@ -81,19 +85,17 @@ struct CertificateDirectory {
         guard !hasAuthority else { throw Failure("there is an authority in \(path) already: name another --dir for a new one") }
         try makeDirectory(path)
         try write(try convert { () throws(TLSFailure) in try CertificateMaker.authority(name, days: days) }, authority, authorityKey)
+        try writeRevocations(nil, adding: nil)
         return [
             "\(authority)   for everybody: whose certificates to believe", "\(authorityKey)   signs them: keep it to yourself",
+            "\(revocations)   for members, with --crl: which of them are revoked",
             "Next, for each member: swiftwater certs member n1 HOST …",
         ]
     }
 
     func make(_ name: String, for purpose: CertificateMaker.Purpose, days: Int) throws(Failure) -> [String] {
         guard name != "ca" else { throw Failure("'ca' is the authority's own name here") }
-        guard let certificate = try readSmallFile(authority), let key = try readSmallFile(authorityKey) else {
-            throw Failure("there is no authority in \(path): make one with swiftwater certs ca")
-        }
-        let own = CertificateMaker.Pair(
-            certificate: String(decoding: certificate, as: UTF8.self), key: String(decoding: key, as: UTF8.self))
+        let own = try ownPair()
         let pair = try convert { () throws(TLSFailure) in try CertificateMaker(own).sign(name, for: purpose, days: days) }
         try write(pair, self.certificate(name), self.key(name))
         let program = if case .client = purpose { "swiftwater" } else { "swiftwaterd" }
@@ -102,6 +104,29 @@ struct CertificateDirectory {
             "  \(program) --ca \(authority) --cert \(self.certificate(name)) --key \(self.key(name)) …",
         ]
     }
+
+    func revoke(_ name: String) throws(Failure) -> [String] {
+        guard name != "ca", let revoked = try text(certificate(name)) else {
+            throw Failure("there is no member's or client's \(certificate(name))")
+        }
+        try writeRevocations(try text(revocations), adding: revoked)
+        return ["\(certificate(name)) is revoked. Copy \(revocations) over the file that each member was given with --crl"]
+    }
+
+    private func writeRevocations(_ earlier: String?, adding revoked: String?) throws(Failure) {
+        let own = try ownPair()
+        try writeSmallFile(
+            revocations, try convert { () throws(TLSFailure) in try CertificateMaker(own).revocations(earlier, adding: revoked) })
+    }
+
+    private func ownPair() throws(Failure) -> CertificateMaker.Pair {
+        guard let certificate = try text(authority), let key = try text(authorityKey) else {
+            throw Failure("there is no authority in \(path): make one with swiftwater certs ca")
+        }
+        return CertificateMaker.Pair(certificate: certificate, key: key)
+    }
+
+    private func text(_ file: String) throws(Failure) -> String? { try readSmallFile(file).map { String(decoding: $0, as: UTF8.self) } }
 
     func show(_ files: [String]) throws(Failure) -> [String] {
         var table = TextTable([

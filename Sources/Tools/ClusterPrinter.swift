@@ -1,3 +1,4 @@
+import TLS
 import Base
 import Client
 import Consensus
@@ -33,12 +34,17 @@ struct ClusterPrinter: Sendable {
                         name, "\(report.endpoint)", Self.role(status), "\(status.term)",
                         status.leader.isEmpty ? "-" : status.leader, "\(status.lastLogIndex)", "\(status.commitIndex)",
                         "\(status.appliedIndex)", Durations.text(report.roundTrip),
-                    ], note: losses.last { $0.name == name }.map(Self.note))
+                    ], note: losses.last { $0.name == name }.map(Self.note) ?? status.certificateSecondsLeft.flatMap(Self.warning))
             case .failure(let failure):
                 table.add([name, "\(report.endpoint)"], note: "unreachable: \(failure.brief)")
             }
         }
         return Printed(lines: table.lines, code: code)
+    }
+
+    private static func warning(secondsLeft: Int) -> String? {
+        guard secondsLeft < Certificate.warnedSeconds else { return nil }
+        return secondsLeft < 0 ? "its certificate has ended" : "its certificate ends in \(secondsLeft / 86_400) days"
     }
 
     private static func note(_ loss: Wire.LostEntries) -> String {
@@ -60,6 +66,7 @@ struct ClusterPrinter: Sendable {
                 ("uptime_ms", status.uptimeMs), ("member_id", "\(status.memberID)"), ("cluster_id", "\(status.clusterID)"),
                 ("round_trip_ms", Double(report.roundTrip.nanoseconds / 1000) / 1000),
             ]
+            if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
             if !status.lostEntries.isEmpty { members.append(("lost_entries", status.lostEntries.map(json))) }
         }
         return .of(members)

@@ -238,8 +238,14 @@ extension CommandReference {
             name: "check-history", chapter: .tools, synopsis: ["FILE.jsonl"],
             summary: "could what clients saw have happened one operation at a time?"),
         CommandReference(
-            name: "certs", chapter: .tools, synopsis: ["ca", "member NAME HOST…", "client NAME", "show [FILE…]"],
+            name: "certs", chapter: .tools, synopsis: ["ca", "member NAME HOST…", "client NAME", "revoke NAME", "show [FILE…]"],
             summary: "certificates for members and clients"),
+        CommandReference(name: "auth", chapter: .tools, synopsis: ["enable|disable|status"], summary: "turn users and roles on or off"),
+        CommandReference(name: "user", chapter: .tools, synopsis: ["add|passwd|grant|revoke|limit|delete|list …"], summary: "who may ask"),
+        CommandReference(name: "role", chapter: .tools, synopsis: ["add|grant|revoke|delete|list …"], summary: "what they may do"),
+        CommandReference(name: "login", chapter: .tools, synopsis: ["NAME"], summary: "sign in, for the commands that follow"),
+        CommandReference(name: "logout", chapter: .tools, synopsis: [""], summary: "sign out"),
+        CommandReference(name: "whoami", chapter: .tools, synopsis: [""], summary: "your user, and what its roles allow"),
         CommandReference(
             name: "backup", chapter: .tools, synopsis: ["FILE [--from DATA-DIR]"], summary: "the whole store at one moment, into a file"),
         CommandReference(

@@ -17,6 +17,9 @@ struct Grammar: Sendable {
         var certificate: String?
         var key: String?
         var authorities: String?
+        /// NAME or NAME:PASSWORD, and what signing in gave.
+        var user: String?
+        var token: String?
     }
 
     enum Command: Equatable, Sendable {

@@ -14,6 +14,7 @@ struct Invocation: ParsableCommand {
     @Option(help: "Speak TLS, and believe members that this authority has signed") var ca: String?
     @Option(help: "Your certificate") var cert: String?
     @Option(help: "Its key") var key: String?
+    @Option(help: "Sign in for this command, NAME[:PASSWORD]") var user: String?
     @Flag(help: "Say which version this is") var version = false
     @Flag(name: [.customShort("h"), .long], help: "Explain the commands") var help = false
     /// From the first word that is none of the above.

@@ -53,6 +53,7 @@ struct LogPrinter: Sendable {
         case .historyLimits: "history"
         case .lease: "lease"
         case .mirror: "mirror"
+        case .auth: "auth"
         default: "kind \(kind.rawValue)"
         }
     }

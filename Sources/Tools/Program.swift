@@ -43,7 +43,8 @@ public struct Program: Sendable {
             "up": UpArguments.self, "bench": BenchArguments.self, "simulate": SimulateArguments.self,
             "check-history": CheckHistoryArguments.self, "inspect": InspectArguments.self, "backup": BackupArguments.self,
             "restore": RestoreArguments.self, "certs": CertsArguments.self, "import": ImportArguments.self, "mirror": MirrorArguments.self,
-            "lab report": LabReportArguments.self,
+            "lab report": LabReportArguments.self, "auth": AuthArguments.self, "user": UserArguments.self, "role": RoleArguments.self,
+            "login": LoginArguments.self, "logout": LogoutArguments.self, "whoami": WhoAmIArguments.self,
         ]
     }
 
@@ -51,7 +52,8 @@ public struct Program: Sendable {
         let texts = words.map { String(decoding: $0.array, as: UTF8.self) }
         guard let invocation = try Invocation.read(texts) else { return .print(Help(.commandLine).overview) }
         if invocation.version { return .print(["swiftwater \(Self.version)"]) }
-        let certificates = Grammar.Connection(certificate: invocation.cert, key: invocation.key, authorities: invocation.ca)
+        let certificates = Grammar.Connection(
+            certificate: invocation.cert, key: invocation.key, authorities: invocation.ca, user: invocation.user)
         let connection = try certificates.overridden(
             endpoints: invocation.endpoints, timeout: invocation.timeout, output: invocation.output)
         let command = invocation.words
@@ -87,15 +89,18 @@ public struct Program: Sendable {
         switch try task(words) {
         case .print(let lines):
             return finish(Printed(lines: lines))
-        case .prompt(let connection):
+        case .prompt(var connection):
+            if let failure = try signIn(&connection) { return finish(failure) }
             let client = try client(connection)
             let style: Style? = connection.output == .json ? .json : nil
             let code = Prompt(client: client, style: style ?? .prompt).run()
             blocking { await client.close() }
             return code
-        case .one(let command, let connection):
+        case .one(let command, var connection):
+            if let failure = try signIn(&connection) { return finish(failure) }
             return try one(command, connection)
-        case .tool(let name, let words, let connection):
+        case .tool(let name, let words, var connection):
+            if let failure = try signIn(&connection) { return finish(failure) }
             return finish(try Self.tools[name]!.run(words, in: self, connection))
         }
     }
@@ -142,6 +147,7 @@ public struct Program: Sendable {
     func client(_ connection: Grammar.Connection) throws(UsageError) -> Client {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
         options.credentials = try credentials(connection)
+        options.token = try token(connection)
         return Client(endpoints: try endpoints(connection), options: options)
     }
 
@@ -195,6 +201,7 @@ extension BenchArguments: Tool {
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         let all = try before.overridden(endpoints: endpoints, timeout: timeout, output: output)
         var settings = try settings(try program.endpoints(all), timeout: all.timeout ?? .seconds(5))
+        settings.token = try program.token(all)
         settings.credentials = try program.credentials(all)
         let report = blocking { [settings] in
             await Bench(settings: settings).run(progress: showProgress)

@@ -121,10 +121,10 @@ extension Up {
         }
     }
 
-    /// For what `up` itself asks the members.
+    /// For what `up` itself asks the members: by a member's certificate, which needs no user.
     func credentials() throws(Failure) -> CredentialStore? {
         guard plan.usesTLS else { return nil }
-        let (certificates, name) = (plan.certificates, UpPlan.clientName)
+        let (certificates, name) = (plan.certificates, plan.members[0].name)
         let files = CredentialFiles(
             certificate: certificates.certificate(name), key: certificates.key(name), authorities: certificates.authority)
         do { return try CredentialStore(files) } catch { throw Failure("\(error)") }

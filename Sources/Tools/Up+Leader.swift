@@ -1,3 +1,4 @@
+import GRPC
 import Base
 import Client
 import EventLoop
@@ -21,6 +22,10 @@ extension Up {
                 await client.close()
                 return
             }
+            if reports.contains(where: \.wantsUser) {
+                feed.yield(.wantsUser)
+                return await client.close()
+            }
             await sleep(Self.pollInterval)
         }
         await client.close()
@@ -38,4 +43,11 @@ extension Up {
     }
 
     static let pollInterval = Interval.milliseconds(50)
+}
+
+extension MemberReport {
+    fileprivate var wantsUser: Bool {
+        guard case .failure(let failure) = answer, case .rejected(let status) = failure.kind else { return false }
+        return status.code == .unauthenticated
+    }
 }

@@ -25,6 +25,8 @@ struct Up: Sendable {
         case ended(String, ChildProcess.Ending)
         case leader(String, term: UInt64)
         case noLeader(String)
+        /// The members run, and tell only users who leads.
+        case wantsUser
         case graceOver
         case order(UpOrder, Answer)
     }
@@ -129,6 +131,9 @@ struct Up: Sendable {
                 print("\(name) leads, in term \(term).\n")
                 let leader = members.running[name] ?? members.running.values.first
                 plan.suggestions(process: leader?.id ?? 0, token: members.token).forEach(print)
+            case .wantsUser:
+                members.hasLeader = true
+                print("The members run, and authentication is on: swiftwater --endpoints \(plan.members[0].address) login NAME")
             case .noLeader(let why):
                 print("No leader after \(Durations.short(Self.patience)): \(why)")
                 print("Their logs are in \(plan.directory)/*.log; Ctrl-C stops them all.")

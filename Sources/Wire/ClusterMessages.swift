@@ -39,6 +39,8 @@ extension Wire {
         public var address = ""
         /// A committed change has taken it out of its cluster.
         public var isRemoved = false
+        /// Negative: the certificate has ended. Nil without TLS.
+        public var certificateSecondsLeft: Int?
         /// Members whose disks lost what they had acknowledged, as far as a leader has noticed.
         public var lostEntries: [LostEntries] = []
 

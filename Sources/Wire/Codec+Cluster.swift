@@ -31,6 +31,7 @@ extension Wire.Codec {
         message.pointee.member_id = status.memberID.rawValue
         message.pointee.cluster_id = status.clusterID.rawValue
         message.pointee.address = arena.copy(status.address)
+        message.pointee.certificate_seconds_left = Int64(status.certificateSecondsLeft ?? 0)
         message.pointee.removed = status.isRemoved ? 1 : 0
         (message.pointee.n_lost_entries, message.pointee.lost_entries) = build(status.lostEntries.map(build))
         return pack(message)
@@ -78,6 +79,7 @@ extension Wire.Codec {
             status.memberID = MemberID(message.member_id)
             status.clusterID = ClusterID(message.cluster_id)
             status.address = try message.address.text("address")
+            status.certificateSecondsLeft = message.certificate_seconds_left == 0 ? nil : Int(message.certificate_seconds_left)
             status.isRemoved = message.removed != 0
             for number in 0..<message.n_lost_entries {
                 let loss = message.lost_entries[number]!.pointee

@@ -29,7 +29,9 @@ extension Wire.Codec {
         message.pointee.version = proposal.version
         message.pointee.command = ProtobufCBinaryData(borrowing: proposal.data)
         message.pointee.kind = proposal.kind == .command ? 0 : proposal.kind.rawValue
-        return withExtendedLifetime(proposal) { pack(message) }
+        let caller = proposal.caller == .anonymous ? Bytes() : proposal.caller.withUnsafeBytes { Bytes(copying: $0) }
+        message.pointee.caller_digest = ProtobufCBinaryData(borrowing: caller)
+        return withExtendedLifetime((proposal, caller)) { pack(message) }
     }
 
     public func decodePropose(_ span: RawSpan) throws(Wire.DecodeFailure) -> (header: Header, writes: [Forward]) {
@@ -53,7 +55,8 @@ extension Wire.Codec {
                 id: RequestID(message.proposal_id), deadlineLeft: left == 0 || left > UInt64.max / 1_000_000 ? nil : .milliseconds(left),
                 proposal: Proposal(
                     kind: message.kind == 0 ? .command : Entry.Kind(rawValue: message.kind), sessionID: message.session_id,
-                    sequence: message.sequence, version: message.version, data: command.finish()))
+                    sequence: message.sequence, version: message.version, caller: Caller(decoding: message.caller_digest.buffer),
+                    data: command.finish()))
         }
     }
 

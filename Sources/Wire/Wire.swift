@@ -31,6 +31,11 @@ public enum Wire {
         public static let leaseTimeToLive = "/swiftwater.v1.Lease/TimeToLive"
         public static let leaseList = "/swiftwater.v1.Lease/List"
 
+        public static let authSignIn = "/swiftwater.v1.Auth/SignIn"
+        public static let authSignOut = "/swiftwater.v1.Auth/SignOut"
+        public static let authDescribe = "/swiftwater.v1.Auth/DescribeAuth"
+        public static let authChange = "/swiftwater.v1.Auth/ChangeAuth"
+
         public static let mirrorFollow = "/swiftwater.v1.Mirror/Follow"
 
         public static let clusterStatus = "/swiftwater.v1.Cluster/Status"
@@ -64,7 +69,8 @@ public enum Wire {
         /// All others.
         public static let all = [
             kvPing, kvGet, kvSet, kvStrlen, kvDelete, kvAppend, kvKeys, kvRange, kvTransact, kvWatch, kvCompact,
-            leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, mirrorFollow,
+            leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, mirrorFollow, authSignIn, authSignOut, authDescribe,
+            authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,

@@ -95,6 +95,15 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("Whose certificates open this member's doors: one authority or several.", valueName: "file"))
     var ca: String?
 
+    @Option(help: ArgumentHelp("Certificates that are revoked: `swiftwater certs revoke` writes the list.", valueName: "file"))
+    var crl: String?
+
+    @Option(help: ArgumentHelp("Where it writes who changed users or members, signed in, or was refused.", valueName: "file|syslog"))
+    var auditLog: String?
+
+    @Flag(help: "With --audit-log: a line for every read and write, too. Keys, never values.")
+    var auditData = false
+
     @Flag(
         help: ArgumentHelp(
             "Without --cert: serve everybody who reaches this member. With it: serve those without TLS as well, and speak to members that "
@@ -133,6 +142,7 @@ struct Command: ParsableCommand {
         options.enableFaults = enableFaults
         options.credentials = try credentials()
         options.isInsecure = insecure
+        (options.auditLog, options.auditsData) = (auditLog, auditData)
         options.http = http
         var gateway = GatewayOptions()
         gateway.names = httpNames?.split(separator: ",").map(String.init) ?? []
@@ -142,10 +152,10 @@ struct Command: ParsableCommand {
     }
 
     private func credentials() throws -> CredentialStore? {
-        guard cert != nil || key != nil || ca != nil else { return nil }
+        guard cert != nil || key != nil || ca != nil || crl != nil else { return nil }
         guard let cert, let key, let ca else { throw ValidationError("--cert, --key and --ca go together") }
         do {
-            return try CredentialStore(CredentialFiles(certificate: cert, key: key, authorities: ca))
+            return try CredentialStore(CredentialFiles(certificate: cert, key: key, authorities: ca, revocations: crl))
         } catch {
             throw ValidationError("\(error)")
         }

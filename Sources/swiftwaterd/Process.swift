@@ -8,7 +8,7 @@ import Server
 /// The life of the process: one loop on a thread of its own, signals, and the exit code that says how it ended.
 enum Process {
     static func run(_ options: MemberOptions, gateway: GatewayOptions, logLevel: Logger.Level) throws {
-        let lines = LineWriter(descriptor: STDERR_FILENO) { count in
+        let lines = LineWriter(to: .descriptor(STDERR_FILENO)) { count in
             "\(count) lines of this log are missing here: they came faster than they were read\n"
         }
         LoggingSystem.bootstrap { StreamLogHandler(label: $0, stream: lines) }

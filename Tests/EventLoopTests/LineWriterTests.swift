@@ -17,7 +17,7 @@ struct LineWriterTests {
             (reader, writer) = (ends[0], ends[1])
             // F_SETPIPE_SZ, which Swift's Glibc does not show.
             try #require(fcntl(writer, 1031, 4096) == 4096)
-            lines = LineWriter(descriptor: writer, capacity: capacity) { "\($0) dropped\n" }
+            lines = LineWriter(to: .descriptor(writer), capacity: capacity) { "\($0) dropped\n" }
         }
 
         /// What comes until a line ends with `end`.

@@ -235,7 +235,7 @@ struct FaultTests {
         }
         for number in 1...3 { cluster.restart(number) }
         let again = cluster.electLeader()
-        let read = cluster.ask(again.number, .freeze(.linearizable))
+        let read = cluster.ask(again.number, .freeze(.linearizable, for: .inspect))
         guard case .frozen(let frozen) = cluster.answer(to: read, at: again.number) else {
             Issue.record("no answer after the restart")
             return

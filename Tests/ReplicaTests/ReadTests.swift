@@ -222,7 +222,7 @@ struct ReadTests {
             let write = cluster.write(.set(key: Bytes(utf8: "key\(number)"), value: .data("v")), at: 1)
             #expect(cluster.answer(to: write, at: 1)?.outcome != nil)
         }
-        let freeze = cluster.ask(1, .freeze(.linearizable))
+        let freeze = cluster.ask(1, .freeze(.linearizable, for: .inspect))
         guard case .frozen(let frozen) = cluster.answer(to: freeze, at: 1) else {
             Issue.record("no frozen keyspace")
             return

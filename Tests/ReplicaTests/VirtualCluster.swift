@@ -190,9 +190,11 @@ final class VirtualCluster {
     }
 
     @discardableResult
-    func ask(_ number: Int, _ body: Request.Body, of group: Int = 0, deadline: Instant = .never) -> RequestID {
+    func ask(_ number: Int, _ body: Request.Body, by caller: Caller = .anonymous, of group: Int = 0, deadline: Instant = .never)
+        -> RequestID
+    {
         let id = nextRequest()
-        self[number].ask(Request(id: id, deadline: deadline, body: body), of: group)
+        self[number].ask(Request(id: id, deadline: deadline, caller: caller, body: body), of: group)
         return id
     }
 

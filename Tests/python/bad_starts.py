@@ -119,8 +119,13 @@ def check_port_in_use(world):
         refused(world, BIND, [str(port)], "--name", "y", "--data-dir", world.directory / "busy", "--listen", f"127.0.0.1:{port}")
 
 
+def check_open_to_other_machines_without_tls(world):
+    for flags in (["--listen", "0.0.0.0:7401"], ["--http", "[::]:8401"]):
+        refused(world, USAGE, ["swiftwater certs ca", "swiftwater certs member y", "--insecure"], "--name", "y", "--data-dir", world.directory / "open", *flags)
+
+
 def check_address_of_another_machine(world):
-    refused(world, BIND, ["192.0.2.1"], "--name", "y", "--data-dir", world.directory / "far", "--listen", "192.0.2.1:7401")
+    refused(world, BIND, ["192.0.2.1"], "--name", "y", "--data-dir", world.directory / "far", "--insecure", "--listen", "192.0.2.1:7401")
 
 
 def check_another_members_directory(world):

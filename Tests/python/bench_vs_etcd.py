@@ -126,6 +126,9 @@ class Store:
     name = None
     # Kind of load: path, and request.
     calls = {}
+    # With TLS on all connections. h2load can show no certificate, so clients of ours name a user by a token.
+    certificates = None
+    metadata = ()
 
     def __init__(self, directory, ports, value):
         self.directory, self.value = directory / self.name, value
@@ -148,8 +151,11 @@ class Store:
                 process.kill()
                 process.wait()
 
+    def connect(self, endpoint):
+        return self.certificates.channel(endpoint, "root") if self.certificates else grpc.insecure_channel(endpoint)
+
     def call(self, port, path, body, timeout=5):
-        channel = self.channels.setdefault(port, grpc.insecure_channel(f"127.0.0.1:{port}"))
+        channel = self.channels.setdefault(port, self.connect(f"127.0.0.1:{port}"))
         return channel.unary_unary(path)(body, timeout=timeout)
 
     def wait_for_leader(self, seconds=30):
@@ -215,14 +221,22 @@ class Etcd(EtcdAPI):
         super().__init__(directory, ports[:3], value)
         self.use_etcd_api()
         peers = ports[3:6]
-        cluster = ",".join(f"e{i}=http://127.0.0.1:{peer}" for i, peer in enumerate(peers))
+        scheme = "https" if self.certificates else "http"
+        cluster = ",".join(f"e{i}={scheme}://127.0.0.1:{peer}" for i, peer in enumerate(peers))
         for i in range(3):
-            client, peer = f"http://127.0.0.1:{ports[i]}", f"http://127.0.0.1:{peers[i]}"
+            client, peer = f"{scheme}://127.0.0.1:{ports[i]}", f"{scheme}://127.0.0.1:{peers[i]}"
             self.spawn(f"e{i}", [
                 ETCD, "--name", f"e{i}", "--data-dir", str(self.directory / f"e{i}"),
                 "--listen-client-urls", client, "--advertise-client-urls", client,
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                "--initial-cluster", cluster, "--initial-cluster-state", "new", "--logger", "zap", "--log-level", "warn"])
+                "--initial-cluster", cluster, "--initial-cluster-state", "new", "--logger", "zap", "--log-level", "warn", *self.security(f"n{i}")])
+
+    def security(self, name):
+        if not self.certificates:
+            return []
+        authority, certificate, key = self.certificates.flags(name)[1::2]
+        return ["--cert-file", certificate, "--key-file", key, "--peer-cert-file", certificate, "--peer-key-file", key,
+                "--peer-trusted-ca-file", authority, "--peer-client-cert-auth"]
 
     @staticmethod
     def version():
@@ -246,7 +260,14 @@ class Swiftwater(Store):
         cluster = ",".join(f"n{i}=127.0.0.1:{port}" for i, port in enumerate(self.ports))
         for i, port in enumerate(self.ports):
             self.spawn(f"n{i}", [binary, "--name", f"n{i}", "--data-dir", str(self.directory / f"n{i}"),
-                                 "--listen", f"127.0.0.1:{port}", "--initial-cluster", cluster])
+                                 "--listen", f"127.0.0.1:{port}", "--initial-cluster", cluster,
+                                 *(self.certificates.flags(f"n{i}") if self.certificates else [])])
+
+    def sign_in(self, program):
+        words = [program, "--endpoints", f"127.0.0.1:{self.wait_for_leader()}", *self.certificates.flags("root")]
+        for line in ("user add root", "user grant root root", "auth enable", "login root --print"):
+            token = subprocess.run(words + line.split(), input="password", capture_output=True, text=True, check=True).stdout.strip()
+        self.metadata = ("-H", f"token: {token}")
 
     def leader(self):
         for port in self.ports:
@@ -317,13 +338,13 @@ class Run:
     server_cpu_us: float  # the three members' processor time for one request
 
 
-def h2load(port, path, body, clients, streams, requests):
+def h2load(port, path, body, clients, streams, requests, scheme="http", metadata=()):
     with tempfile.NamedTemporaryFile(suffix=".grpc") as file:
         file.write(b"\0" + len(body).to_bytes(4, "big") + body)
         file.flush()
         said = subprocess.run(
             ["h2load", "-n", str(requests), "-c", str(clients), "-m", str(streams), "-d", file.name,
-             "-H", "content-type: application/grpc", "-H", "te: trailers", f"http://127.0.0.1:{port}{path}"],
+             "-H", "content-type: application/grpc", "-H", "te: trailers", *metadata, f"{scheme}://127.0.0.1:{port}{path}"],
             capture_output=True, text=True, check=False, timeout=600)
     out = said.stdout
     finished = re.search(r"^finished in ([\d.]+)(ms|s|us|m), ([\d.]+) req/s", out, re.M)
@@ -368,7 +389,7 @@ def prove(store, kind, leader, requests, clients, streams):
     before, _ = store.state(leader)
     expected = expected_bytes(store, kind, leader, before, requests)
     cpu = store.cpu_seconds()
-    seconds, rate, data_bytes = h2load(leader, path, body, clients, streams, requests)
+    seconds, rate, data_bytes = h2load(leader, path, body, clients, streams, requests, "https" if store.certificates else "http", store.metadata)
     cpu = store.cpu_seconds() - cpu
     if store.leader() != leader:
         return None
@@ -464,6 +485,7 @@ def arguments():
     parser.add_argument("--loads", default="100x10,100x1,1x1", help="clients x streams, comma-separated")
     parser.add_argument("--kinds", default="writes,reads,transactions,keepalives")
     parser.add_argument("--stores", default="etcd,swiftwater,through-etcd")
+    parser.add_argument("--tls", action="store_true", help="TLS 1.3 on all connections; for ours authentication, too")
     parser.add_argument("--value-size", type=int, default=256, help="bytes")
     parser.add_argument("--data-dir", help="where both keep their data; a new directory under .build by default")
     parser.add_argument("--json", help="also write every run and the table to this file")
@@ -495,8 +517,16 @@ def main():
     ours = (value, str(options.binaries / "swiftwaterd"), compiled_messages(directory))
     make = {"etcd": lambda: Etcd(directory, ports[:6], value), "swiftwater": lambda: Swiftwater(directory, ports[6:9], *ours),
             "through-etcd": lambda: ThroughEtcd(directory, ports[9:], *ours)}
+    if options.tls:
+        from tls import Certificates
+        Store.certificates = Certificates(options.binaries, directory / "certs")
+        Store.certificates.make("client", "root")
+        for i in range(3):
+            Store.certificates.member(f"n{i}")
     for name in wanted:
         stores.append(make[name]())
+        if options.tls and name != "etcd":
+            stores[-1].sign_in(options.binaries / "swiftwater")
 
     machine = {"processors": os.cpu_count(), "file_system": kind_of_disk, "fdatasync_us": sync_microseconds(directory),
                "value_bytes": options.value_size, "kernel": os.uname().release,

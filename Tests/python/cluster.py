@@ -1,5 +1,6 @@
 """A cluster of three real members for tests, and the stubs that any gRPC toolchain makes from proto/."""
 
+import os
 import pathlib
 import shutil
 import socket
@@ -25,12 +26,12 @@ def generate_stubs():
 
 def free_ports(count, skip=0):
     """Ports below the ephemeral range, so that no outgoing connection takes one between our look and the bind. The first
-    `skip` are left to others."""
+    `skip` are left to others. Suites that run side by side each begin at a SWIFTWATER_FIRST_PORT of their own."""
     low = int(pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
     ports = []
     if count == 0:
         return ports
-    for port in range(max(10000, low - 4000) + skip, low):
+    for port in range(int(os.environ.get("SWIFTWATER_FIRST_PORT", max(10000, low - 4000))) + skip, low):
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))

@@ -22,7 +22,7 @@ from runner import Runner
 
 # What differs, with the reason: lines of the script, or whole commands that are not in it.
 DIFFERENT = {
-    "auth": "not there yet", "user": "not there yet", "role": "not there yet",
+    "auth": "compared in `users.py`", "user": "compared in `users.py`", "role": "compared in `users.py`",
     "snapshot restore": "reads etcd's files: `swiftwater restore`", "snapshot status": "reads etcd's files",
     "check": "loads the cluster for a minute: run by hand",
     "member add n4 --peer-urls=http://127.0.0.1:1 --learner": "a new member adds itself: `swiftwaterd --join`",

@@ -68,7 +68,7 @@ class Members(Cluster):
 
     def arguments(self, i):
         inside = ["ip", "netns", "exec", self.wires.names[i]] if self.wires else []
-        return inside + super().arguments(i) + self.flags
+        return inside + super().arguments(i) + self.flags + (["--insecure"] if self.wires else [])
 
     def strike(self, fault, place):
         if fault == "cut":

@@ -8,11 +8,15 @@ ended or a client's gets nothing that is not theirs, by any method that reflecti
 authority are exchanged under load without a failed request, and a cluster without TLS gets it member by member.
 """
 
+import contextlib
 import json
 import os
 import pathlib
+import re
+import resource
 import shutil
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -21,7 +25,7 @@ import time
 
 import grpc
 
-from cluster import Cluster, generate_stubs
+from cluster import ROOT, Cluster, generate_stubs
 from etcd_stores import ETCDCTL, Etcd
 from expect import equal, true
 from runner import Runner
@@ -40,6 +44,20 @@ class Certificates:
 
     def member(self, name):
         self.make("member", name, "127.0.0.1", "localhost")
+
+    def forge(self, name, extensions, begins=-60, ends=3600):
+        """One that `swiftwater certs` would not make: its times are in seconds from now."""
+        def openssl(*words):
+            subprocess.run(["openssl", *words], cwd=self.directory, check=True, capture_output=True)
+        stamps = [time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + seconds)) for seconds in (begins, ends)]
+        (self.directory / "index").write_text("")
+        (self.directory / "config").write_text(f"[own]\ndatabase=index\npolicy=any\nserial=serial\n[any]\ncommonName=supplied\n[more]\n{extensions}\n")
+        if not (self.directory / f"{name}.key").exists():
+            self.make("client", name)
+        openssl("req", "-new", "-key", f"{name}.key", "-subj", f"/CN={name}", "-out", "request")
+        openssl(*f"ca -batch -config config -name own -extensions more -rand_serial -outdir . -md sha256 -cert ca.crt -keyfile ca.key -in request "
+                 f"-notext -out draft -startdate {stamps[0]} -enddate {stamps[1]}".split())
+        (self.directory / "draft").rename(self.file(f"{name}.crt"))
 
     def file(self, name):
         return str(self.directory / name)
@@ -64,7 +82,7 @@ class SecureCluster(Cluster):
         super().__init__(binaries, **options)
 
     def arguments(self, i):
-        flags = self.certificates.flags(f"n{i + 1}") if i in self.secured else []
+        flags = self.certificates.flags(f"n{i + 1}") + ["--crl", self.certificates.file("ca.crl")] if i in self.secured else []
         return super().arguments(i) + flags + (["--insecure"] if i in self.insecure else [])
 
 
@@ -206,6 +224,18 @@ def methods(certificates, endpoint):
         return sorted(set(found))
 
 
+def routes(certificates, endpoint):
+    """Every route that the member's OpenAPI document names, and those of the page and of etcd's gateway, which it does not."""
+    paths = json.loads(curl(certificates, f"https://{endpoint}/openapi.json")[0])["paths"]
+    found = [(method.upper(), re.sub("[{}]", "", path)) for path in paths for method in paths[path] if method in ("get", "post")]
+    table = (ROOT / "Sources/Gateway/Etcd/EtcdPaths.swift").read_text()
+    found += [("POST", f"/v3/{path}") for path in re.findall(r'"([a-z/]+)": "/', table)]
+    for start, calls in re.findall(r'"([a-z/]+)", "\w+\.\w+",\s+\[(.*?)\]', table, re.S):
+        found += [("POST", f"/v3/{start}/{path}") for path in re.findall(r'"([a-z-]+)":', calls)]
+    true(len(found) > 70, found)
+    return found + [("GET", path) for path in ("/", "/openapi.json", "/version", "/health", "/nothing")]
+
+
 def check_strangers(cluster, certificates):
     """No method answers who has no certificate, but for the health probe; nor does a route, but for the probes."""
     known = methods(certificates, cluster.endpoints[0])
@@ -217,14 +247,14 @@ def check_strangers(cluster, certificates):
                 if method.endswith("Check"):
                     true(call(), method)
                 continue
-            equal((method, refusal(call)), (method, grpc.StatusCode.UNAUTHENTICATED))
-    paths = json.loads(curl(certificates, f"https://{cluster.endpoints[0]}/openapi.json")[0])["paths"]
-    true(len(paths) > 20, paths)
-    for path in [*paths, "/", "/keys/a", "/admin/status", "/metrics", "/v3/kv/range", "/version", "/nothing"]:
+            is_sign_in = method.endswith(("/SignIn", "/Authenticate"))
+            equal((method, refusal(call)), (method, grpc.StatusCode.FAILED_PRECONDITION if is_sign_in else grpc.StatusCode.UNAUTHENTICATED))
+    for method, path in routes(certificates, cluster.endpoints[0]):
         for version in ("--http1.1", "--http2"):
-            code, _ = curl(certificates, f"https://{cluster.endpoints[0]}{path.replace('{', '').replace('}', '')}", version, "-o", "/dev/null",
-                           "-w", "%{http_code}", name=None)
-            equal((path, code), (path, "200" if path in ("/livez", "/readyz") else "401"))
+            code, _ = curl(certificates, f"https://{cluster.endpoints[0]}{path}", version, "-o", "/dev/null", "-w", "%{http_code}",
+                           *(["-d", "{}"] if method == "POST" else []), name=None)
+            is_sign_in = path.endswith(("/sign-in", "/authenticate"))
+            equal((path, code), (path, "200" if path in ("/livez", "/readyz", "/health") else "400" if is_sign_in else "401"))
 
 
 def check_members_alone_speak_raft(cluster, certificates):
@@ -253,6 +283,62 @@ def check_others_certificates(cluster, certificates):
         equal(refusal(lambda: get_key(kv_of(channel), b"a", timeout=3)), grpc.StatusCode.UNAVAILABLE)
     answer, error = curl(other, f"https://{cluster.endpoints[0]}/livez", name="eve")
     true(error and not answer, f"{answer} {error}")
+
+
+def check_dates_and_revocation(cluster, certificates):
+    """Each has its sentence in the log and its counter. A revoked certificate loses the connections that it has."""
+    certificates.forge("late", "extendedKeyUsage=clientAuth", ends=-30)
+    certificates.forge("early", "extendedKeyUsage=clientAuth", begins=600)
+    certificates.make("client", "fired")
+    with certificates.channel(cluster.endpoints[0], "fired") as channel:
+        get_key(kv_of(channel), b"a")
+        certificates.make("revoke", "fired")
+        patiently(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), 15)
+    for name, reason in [("late", "has expired"), ("early", "is not yet valid"), ("fired", "revoked")]:
+        equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez", name=name)[0], "")
+        true(f'tls_failures_total{{reason="certificate {reason}"}}' in curl(certificates, f"https://{cluster.endpoints[0]}/metrics")[0], reason)
+        patiently(lambda reason=reason: true(reason in (cluster.directory / "n1.log").read_text(), reason), 5)
+
+
+def check_spiffe(cluster, certificates):
+    """A workload's certificate may serve, too: it names a user by its URI, and is no member's."""
+    certificates.forge("workload", "extendedKeyUsage=clientAuth,serverAuth\nsubjectAltName=URI:spiffe://example.org/billing")
+    program = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], *certificates.flags("workload"), "--output", "json"]
+    subprocess.run([*program, "user", "add", "spiffe://example.org/billing", "--no-password"], capture_output=True, check=True)
+    equal(json.loads(subprocess.check_output([*program, "whoami"]))["users"][0]["name"], "spiffe://example.org/billing")
+    with certificates.channel(cluster.endpoints[0], "workload") as channel:
+        equal(refusal(lambda: channel.unary_unary("/swiftwater.v1.Raft/Hello")(b"")), grpc.StatusCode.PERMISSION_DENIED)
+
+
+def check_ended_member(cluster, certificates):
+    program = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], *certificates.flags("ann"), "status"]
+    status = lambda: subprocess.run(program, capture_output=True, text=True, check=False).stdout  # noqa: E731
+    extensions = "extendedKeyUsage=clientAuth,serverAuth\nsubjectAltName=IP:127.0.0.1"
+    certificates.forge("n3", extensions, ends=86_400 * 10 + 600)
+    patiently(lambda: true("its certificate ends in 10 days" in status(), status()), 15)
+    certificates.forge("n3", extensions, ends=2)
+    patiently(lambda: true("certificate has ended" in (cluster.directory / "n3.log").read_text(), "the log says so"), 15)
+    true("expired" in status(), status())
+    certificates.member("n3")
+    patiently(lambda: true("certificate" not in status(), status()), 15)
+
+
+def check_many_handshakes(cluster, certificates):
+    """A thousand at once at each member, and no election."""
+    term = lambda: json.loads(curl(certificates, f"https://{cluster.endpoints[0]}/v1/cluster/status")[0])["term"]  # noqa: E731
+    context = ssl.create_default_context(cafile=certificates.file("ca.crt"))
+    wire = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), wire, server_hostname="localhost").do_handshake()
+    hello, before = wire.read(), term()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    for endpoint in cluster.endpoints:
+        with contextlib.ExitStack() as stack:
+            connections = [stack.enter_context(socket.create_connection(tuple(endpoint.split(":")), 20)) for _ in range(1000)]
+            for connection in connections:
+                connection.sendall(hello)
+            equal({connection.recv(1) for connection in connections}, {b"\x16"})
+    equal(term(), before)
 
 
 def check_versions_and_ciphers(cluster, _):
@@ -292,6 +378,7 @@ class Load:
 
     def __init__(self, cluster, client, count=6):
         self.cluster, self.client, self.failures, self.writes, self.isOver = cluster, client, [], 0, False
+        self.rounds = [0] * count
         self.threads = [threading.Thread(target=self.run, args=(place,)) for place in range(count)]
 
     def run(self, place):
@@ -306,7 +393,13 @@ class Load:
                 self.failures.append(f"{error.code()}: {error.details()}")
             if channel is not kept:
                 channel.close()
-            time.sleep(0.01)
+            self.rounds[place] += 1
+            time.sleep(0.002 * len(self.threads))
+
+    def wait_for_round(self):
+        """Until no client is still connecting by the files as they were."""
+        before = list(self.rounds)
+        patiently(lambda: true(all(now > then for now, then in zip(self.rounds, before)), "a client stands still"), 30)
 
     def __enter__(self):
         for thread in self.threads:
@@ -338,16 +431,22 @@ def check_exchange(cluster, certificates):
     for name in ("n1", "n2", "n3"):
         new.member(name)
     new.make("client", "ann")
-    with Load(cluster, lambda endpoint: certificates.channel(endpoint, "ann")) as load:
+    # A client reads its key and its certificate one after the other: the new pair has another name.
+    client = ["ann"]
+    new.make("client", "anna")
+    with Load(cluster, lambda endpoint: certificates.channel(endpoint, client[0]), count=100) as load:
         patiently(lambda: true(load.writes > 50, load.failures), 20)
         both = pathlib.Path(certificates.file("ca.crt")).read_text() + pathlib.Path(new.file("ca.crt")).read_text()
         pathlib.Path(certificates.file("both")).write_text(both)
         pathlib.Path(certificates.file("both")).rename(certificates.file("ca.crt"))
         read_anew(cluster, 1)
-        replace(new, certificates.directory, *(f"{name}.{kind}" for name in ("n1", "n2", "n3", "ann") for kind in ("key", "crt")))
+        load.wait_for_round()
+        replace(new, certificates.directory, *(f"{name}.{kind}" for name in ("n1", "n2", "n3", "anna") for kind in ("key", "crt")))
+        client[0] = "anna"
         patiently(lambda: [true("new certificates" in (cluster.directory / f"n{i}.log").read_text().split("new certificates", 1)[1], i)
                             for i in (1, 2, 3)], 15)
-        replace(new, certificates.directory, "ca.crt")
+        load.wait_for_round()
+        replace(new, certificates.directory, "ca.crt", "ca.key", "ca.crl", "ann.key", "ann.crt")
         time.sleep(3)
         before = load.writes
         patiently(lambda: true(load.writes > before + 50, load.failures), 20)
@@ -435,7 +534,11 @@ def main():
                     ("no version before 1.2, no weak cipher, no compression", check_versions_and_ciphers),
                     ("plain text and endless greetings harm nobody else", check_wrong_protocol),
                     ("a key that does not fit changes nothing", check_half_written),
-                    ("all certificates and the authority are exchanged under load", check_exchange)]:
+                    ("all certificates and the authority are exchanged under load", check_exchange),
+                    ("certificates that have ended, not begun or are revoked open nothing", check_dates_and_revocation),
+                    ("a SPIFFE ID names a user", check_spiffe),
+                    ("a member whose certificate ends says so, and is well again with a new file", check_ended_member),
+                    ("a thousand handshakes at once cause no election", check_many_handshakes)]:
                 if not runner.check(title, check, cluster, certificates):
                     print(cluster.logs())
         runner.check("a cluster without TLS gets it member by member", check_changeover, binaries, directory + "/changeover")

@@ -6,6 +6,7 @@
 #include "etcd/kv.pb-c.h"
 #include "etcd/lock.pb-c.h"
 #include "etcd/rpc.pb-c.h"
+#include "swiftwater/v1/auth.pb-c.h"
 #include "swiftwater/v1/cluster.pb-c.h"
 #include "swiftwater/v1/fault.pb-c.h"
 #include "swiftwater/v1/kv.pb-c.h"

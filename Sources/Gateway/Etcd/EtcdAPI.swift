@@ -1,3 +1,4 @@
+import Keyspace
 import Base
 import FoundationEssentials
 import GRPC
@@ -27,11 +28,8 @@ struct EtcdAPI: Sendable {
         } catch {
             return Self.refusal(Status(.invalidArgument, error.message))
         }
-        var metadata = Metadata()
-        // The token, as etcd's clients send it over HTTP.
-        if let authorization = asked.authorization { metadata.add("authorization", authorization) }
         let waits = call.answersInStream || Self.waiting.contains(path)
-        let stream = await member.open(path, messages, metadata, within: waits ? nil : limits.patience)
+        let stream = await member.open(path, messages, within: waits ? nil : limits.patience)
         asked.whenGone { Task { await member.end(stream) } }
         guard let first = await member.next(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
@@ -90,13 +88,17 @@ struct EtcdAPI: Sendable {
         Reply(status, contentType: "application/json", body: Data(value.text.utf8))
     }
 
+    static func refusal(of failure: Failure) -> Reply { refusal(Status(etcd: failure)) }
+
     private static func refusal(_ status: Status, inStream: Bool = false) -> Reply {
         var status = status
         // The deadline was ours: in etcd it is the server's.
         if status.code == .deadlineExceeded { status = Status(.unavailable, "etcdserver: request timed out") }
         let message = JSONText.string(status.message)
         let body = JSONText.object([("error", message), ("code", .unsigned(UInt64(status.code.rawValue))), ("message", message)])
-        return json(status.code.httpStatus, inStream ? streamError(status) : body)
+        var reply = json(status.code.httpStatus, inStream ? streamError(status) : body)
+        reply.outcome = status.countedCode.name
+        return reply
     }
 
     private static func streamError(_ status: Status) -> JSONText {

@@ -1,18 +1,20 @@
 // Puts the views together, and draws the one that is chosen in each frame.
 
+import { enter, leaveIfSignedOut } from './account.js';
 import { Clock } from './clock.js';
 import { ClusterView } from './cluster.js';
 import { ConsoleView } from './console.js';
 import { $, text } from './dom.js';
-import { API, Feed, takeToken } from './feed.js';
+import { API, Feed, shown, takeToken } from './feed.js';
 import { History } from './history.js';
 import { KeysView } from './keys.js';
 import { LabView } from './lab.js';
 import { LogView } from './log.js';
 import { MembersView } from './members.js';
 
+const may = await enter();
 const history = new History();
-const feed = new Feed(history);
+const feed = new Feed(history, leaveIfSignedOut);
 const api = new API(feed);
 const clock = new Clock(history);
 const cluster = new ClusterView(history, feed, api, clock);
@@ -20,6 +22,13 @@ const views = {
   cluster, log: new LogView(history, feed, api, clock), keys: new KeysView(history, api, clock), console: new ConsoleView(history, feed, api),
   lab: new LabView(history, feed, api, cluster), members: new MembersView(history, api, cluster),
 };
+
+for (const [name, isAllowed] of [['log', may.administers && may.readsAll], ['lab', may.administers], ['members', may.administers]]) {
+  if (isAllowed) continue;
+  delete views[name];
+  $(`nav a[href="#${name}"]`).hidden = true;
+}
+if (may.prefix) $('#browse').elements.prefix.value = shown(may.prefix);
 
 function chosen() { return Object.hasOwn(views, location.hash.slice(1)) ? location.hash.slice(1) : 'cluster'; }
 

@@ -12,7 +12,7 @@ export const LOOK_MS = 1_500;
 const LOOPBACK = ['127.0.0.1', 'localhost', '[::1]'];
 
 // Where a browser finds what a member has announced: its loopback is ours only under the name by which we came.
-function url(announced) {
+export function url(announced) {
   const { hostname } = location;
   const found = new URL(`${location.protocol}//${announced}`);
   if (LOOPBACK.includes(found.hostname)) found.hostname = hostname;
@@ -23,7 +23,9 @@ function url(announced) {
 export const SHOWN = { withCredentials: true };
 
 export class Feed {
-  constructor(history) {
+  // `lost` is called when the stream of the member ends that served the page.
+  constructor(history, lost) {
+    this.lost = lost;
     this.history = history;
     this.sources = new Map(); // by origin
     this.origins = new Map(); // member's name → origin
@@ -70,6 +72,7 @@ export class Feed {
     });
     source.addEventListener('error', () => {
       source.close();
+      if (origin === location.origin) this.lost();
       setTimeout(() => {
         if (this.sources.get(origin) !== source) return;
         this.sources.delete(origin);

@@ -4,18 +4,18 @@ import Replica
 
 extension Status {
     /// The same in etcd's words, where it has some.
-    init(etcd failure: Failure) {
+    public init(etcd failure: Failure) {
         switch failure {
-        case .noLeader, .notLeader, .removed: self = EtcdStatus.noLeader
+        case .noLeader, .notLeader, .removed, .unjudged: self = EtcdStatus.noLeader
         case .behind: self = EtcdStatus.timedOut
-        case .tooManyWaiting: self = EtcdStatus.tooManyRequests
+        case .tooManyWaiting, .overQuota, .tooManyAttempts: self = EtcdStatus.tooManyRequests
         case .diskFull, .disksFull: self = EtcdStatus.noSpace
         case .tooLarge: self = EtcdStatus.requestTooLarge
         // A compaction that the leader refuses.
         case _ where failure.code == .outOfRange: self = EtcdStatus.futureRevision
         case .stopping: self = EtcdStatus.stopped
         case _ where failure.code == .unknown: self = EtcdStatus.leaderFailed
-        default: self.init(failure)
+        default: self = AuthRefusal.allCases.first { $0.failure == failure }.map { Status(etcd: $0) } ?? Status(failure)
         }
     }
 
@@ -25,6 +25,7 @@ extension Status {
         case .leaseExists: self = EtcdStatus.leaseExists
         case .revisionCompacted: self = EtcdStatus.compacted
         case .revisionAhead: self = EtcdStatus.futureRevision
+        case .auth(let refusal): self.init(etcd: refusal)
         case .keyMissing: self = EtcdStatus.keyNotFound
         case .looksTooMuch, .resultTooLarge: self = EtcdStatus.requestTooLarge
         default: self.init(failure.refusal(inTransaction: false))

@@ -91,6 +91,7 @@ final class EtcdRangeStream {
 
     static func begin(_ call: ServerCall, _ found: FoundRange, _ header: Wire.Etcd.Header, _ codec: Wire.Codec) {
         let stream = EtcdRangeStream(call, found, header, codec)
+        call.countUnsent(found.page.entries.capacity * EtcdRangeMessage.entryBytes)
         // The call holds the stream, as long as it is open.
         call.onWritable = { stream.goOn() }
         stream.goOn()

@@ -16,9 +16,7 @@ extension Member {
         registerEtcdCluster()
         registerEtcdLocks()
         registerEtcdElections()
-        server.register(etcd: "/etcdserverpb.Auth/AuthStatus", of: self) { [unowned self] call, _ in
-            call.reply(codec.encodeEtcdAuthStatus(etcdHeader(revision: node.replica.revision)))
-        }
+        registerEtcdAuth()
     }
 
     /// Asks for a client of etcd's, who gets what `encode` makes of the outcome.
@@ -32,11 +30,13 @@ extension Member {
                 call.fail(Status(etcd: error))
             }
         }
-        ask(body, deadline: call.deadline, for: waiter)
+        ask(body, by: call, for: waiter)
     }
 
     /// Lends a version of the store to `encode`, on a thread where nobody waits for it.
-    func read(for call: ServerCall, _ encode: @escaping @Sendable (FrozenKeyspace, Wire.Etcd.Header) throws(Status) -> Bytes) {
+    func read(
+        for call: ServerCall, _ right: Right, _ encode: @escaping @Sendable (FrozenKeyspace, Wire.Etcd.Header) throws(Status) -> Bytes
+    ) {
         let waiter = PendingCalls.Waiter.then { [self] result in
             switch result.frozen {
             case .success(let keyspace):
@@ -50,10 +50,10 @@ extension Member {
                     }
                 }
                 if !isUnderWay { call.fail(EtcdStatus.tooManyRequests) }
-            case .failure(let failure): call.fail(Status(etcd: failure))
+            case .failure(let failure): call.fail(Dismissal(failure: failure))
             }
         }
-        ask(.freeze(.linearizable), deadline: call.deadline, for: waiter)
+        ask(.freeze(.linearizable, for: right), by: call, for: waiter)
     }
 }
 

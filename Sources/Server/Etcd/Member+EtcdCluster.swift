@@ -1,3 +1,4 @@
+import Keyspace
 import Base
 import Consensus
 import EventLoop
@@ -30,6 +31,7 @@ extension Member {
             guard !node.replica.configuration.members.contains(where: { $0.address == address }) else {
                 return call.fail(EtcdStatus.peerURLExists)
             }
+            call.visit?.note("add the member at \(address)")
             add(call, address, isLearner: isLearner)
         }
         server.register(etcd: "/etcdserverpb.Cluster/MemberRemove", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
@@ -57,6 +59,7 @@ extension Member {
     private func member(_ id: MemberID, for call: ServerCall) -> Configuration.Member? {
         let member = node.replica.configuration[id]
         if member == nil { call.fail(EtcdStatus.memberNotFound) }
+        call.visit?.note("member \(member?.name ?? "\(id)")")
         return member
     }
 
@@ -78,8 +81,18 @@ extension Member {
         }
     }
 
-    /// Asks the leader, who may be this member. `added`: who is new, for MemberAdd.
+    /// `added`: who is new, for MemberAdd.
     private func changeMembers(for call: ServerCall, _ path: String, _ request: Bytes, added: String? = nil) {
+        // The leader will see this member's certificate, not the client's: so the client is judged here, by the present roles.
+        let waiter = PendingCalls.Waiter.then { [unowned self] answer in
+            if case .failed(let failure) = answer { return call.fail(Status(etcd: failure)) }
+            askLeader(for: call, path, request, added: added)
+        }
+        ask(.freeze(.linearizable, for: .administer), by: call, for: waiter)
+    }
+
+    /// The leader may be this member.
+    private func askLeader(for call: ServerCall, _ path: String, _ request: Bytes, added: String?) {
         guard let leader = node.replica.leader.flatMap({ node.replica.configuration[$0] }) else { return call.fail(EtcdStatus.noLeader) }
         let patience = call.deadline.map { $0 - loop.now } ?? .seconds(60)
         let answered = { [self] (result: UnaryResult) in
@@ -98,9 +111,11 @@ extension Member {
             }
         }
         if leader.id == node.identity.member {
-            channel.unary(MethodPath(path), message: request, timeout: patience, completion: answered)
+            callItself(path, request, for: call.visit, within: patience, answered)
         } else {
-            OneCall.make(on: loop, to: leader.address, by: options, MethodPath(path), request, timeout: patience, completion: answered)
+            let token = call.metadata("token") ?? call.metadata("authorization")
+            OneCall.make(
+                on: loop, to: leader.address, by: options, token: token, MethodPath(path), request, timeout: patience, completion: answered)
         }
     }
 }

@@ -36,16 +36,16 @@ extension Member {
         server.register(etcd: "/etcdserverpb.KV/Compact", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let revision = try codec.decodeEtcdCompaction(message)
             guard revision >= 0 else { return call.fail(EtcdStatus.compacted) }
-            ask(.compact(to: UInt64(revision), isOnce: true), deadline: call.deadline, for: .etcdWrite(call))
+            ask(.compact(to: UInt64(revision), isOnce: true), by: call, for: .etcdWrite(call))
         }
     }
 
     private func write(_ command: Bytes, for call: ServerCall) {
-        ask(.write(command, session: 0, sequence: 0), deadline: call.deadline, for: .etcdWrite(call))
+        ask(.write(command, session: 0, sequence: 0), by: call, for: .etcdWrite(call))
     }
 
     private func read(_ command: Command, _ freshness: Freshness, for call: ServerCall) {
-        ask(.read(command, needed(freshness)), deadline: call.deadline, for: .etcdRead(call, command, freshness))
+        ask(.read(command, needed(freshness)), by: call, for: .etcdRead(call, command, freshness))
     }
 
     /// A client finds what it has written or compacted at the same member, though the leader has applied it first.
@@ -109,7 +109,7 @@ extension Member {
                 if !isUnderWay { call.fail(EtcdStatus.tooManyRequests) }
             }
         }
-        ask(.freeze(needed(freshness)), deadline: call.deadline, for: waiter)
+        ask(.freeze(needed(freshness), for: .read(query.keys)), by: call, for: waiter)
     }
 }
 

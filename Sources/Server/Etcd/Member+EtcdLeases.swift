@@ -19,7 +19,7 @@ extension Member {
         }
         server.register(etcd: "/etcdserverpb.Lease/LeaseLeases", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             try codec.decodeEtcdLeases(message)
-            read(for: call) { keyspace, header in
+            read(for: call, .signedIn) { keyspace, header in
                 Wire.Codec().encodeEtcdLeases(keyspace.leases(after: 0, most: .max), header)
             }
         }
@@ -47,7 +47,7 @@ extension Member {
                 call.fail(Status(etcd: error))
             }
         }
-        ask(.revokeLease(id), deadline: call.deadline, for: waiter)
+        ask(.revokeLease(id), by: call, for: waiter)
     }
 
     /// The keys of a large lease go in several entries: its client is answered after the last.
@@ -59,7 +59,7 @@ extension Member {
             case .success(let outcome): call.reply(codec.encodeEtcdRevoke(etcdHeader(revision: outcome.revision)))
             }
         }
-        ask(Self.presentRevision, deadline: call.deadline, for: waiter)
+        ask(Self.presentRevision, by: call, for: waiter)
     }
 
     private func tellTimeToLive(_ call: ServerCall, _ query: (id: UInt64, wantsKeys: Bool)) {
@@ -70,7 +70,7 @@ extension Member {
                 guard query.wantsKeys, lease.ttlMs > 0 else {
                     return call.reply(codec.encode(Wire.Etcd.LeaseReport(lease), etcdHeader(revision: outcome.revision)))
                 }
-                read(for: call) { keyspace, header in
+                read(for: call, .readLease(lease.id)) { keyspace, header in
                     let keys = keyspace.keys(ofLease: lease.id, after: Bytes(), most: .max, maxBytes: .max)
                     return Wire.Codec().encode(Wire.Etcd.LeaseReport(lease, keys: keys), header)
                 }
@@ -78,6 +78,6 @@ extension Member {
                 call.fail(Status(etcd: error))
             }
         }
-        ask(.lease(.timeToLive(query.id)), deadline: call.deadline, for: waiter)
+        ask(.lease(.timeToLive(query.id)), by: call, for: waiter)
     }
 }

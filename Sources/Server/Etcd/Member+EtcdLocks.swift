@@ -51,14 +51,16 @@ extension Member {
     func answer(_ call: ServerCall, _ work: @escaping () async throws(Status) -> Bytes?) {
         guard etcdWaiters < Self.mostEtcdWaiters else { return call.fail(EtcdStatus.tooManyRequests) }
         etcdWaiters += 1
-        let task = Task {
-            do throws(Status) {
-                if let message = try await work() { call.reply(message) } else { call.finish() }
-            } catch {
-                // etcd's own client, which does this there, gives errors no code.
-                call.fail(Status(.unknown, error.message))
+        let task = Visit.$current.withValue(call.visit ?? Visit(call)) {
+            Task {
+                do throws(Status) {
+                    if let message = try await work() { call.reply(message) } else { call.finish() }
+                } catch {
+                    // etcd's own client, which does this there, gives errors no code.
+                    call.fail(Status(.unknown, error.message))
+                }
+                etcdWaiters -= 1
             }
-            etcdWaiters -= 1
         }
         call.onCancel = { task.cancel() }
     }
@@ -98,7 +100,7 @@ extension Member {
     /// Gives back the store's revision when there is no older key.
     func waitForTurn(_ place: EtcdPlace) async throws(Status) -> UInt64 {
         while !Task.isCancelled {
-            let keyspace = try await etcdKeyspace()
+            let keyspace = try await etcdKeyspace(for: place.name)
             let queue = await keyspace.queue(place.name)
             guard queue.contains(where: { $0.key == place.key && $0.created == place.created }) else { throw EtcdStatus.sessionExpired }
             guard let next = queue.filter({ $0.created < place.created }).max(by: { $0.created < $1.created }) else {
@@ -134,7 +136,7 @@ extension Member {
     func leave(_ place: EtcdPlace) {
         let isOwn = Condition(.key(place.key), .equal, .created(place.created))
         let command = Command.transaction(Transaction(if: [isOwn], [.delete(key: place.key)]))
-        ask(.write(command.encode(), session: 0, sequence: 0), deadline: nil, for: .none)
+        ask(.write(command.encode(), session: 0, sequence: 0), deadline: nil, as: .member, for: .none)
     }
 
     func transact(_ transaction: Transaction) async throws(Status) -> Outcome {
@@ -148,8 +150,9 @@ extension Member {
         return outcome
     }
 
-    func etcdKeyspace() async throws(Status) -> FrozenKeyspace {
-        do { return try await submit(.freeze(.linearizable), within: Self.etcdPatience).frozen.get() } catch { throw Status(etcd: error) }
+    func etcdKeyspace(for queue: Bytes) async throws(Status) -> FrozenKeyspace {
+        let request = LocalRequest.freeze(.linearizable, for: .read(.prefix(queue.appending("/"))))
+        do { return try await submit(request, within: Self.etcdPatience).frozen.get() } catch { throw Status(etcd: error) }
     }
 }
 

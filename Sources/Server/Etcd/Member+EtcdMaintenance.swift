@@ -28,7 +28,7 @@ extension Member {
         // There is nothing to be tidied up.
         server.register(etcd: "/etcdserverpb.Maintenance/Defragment", of: self) { call, _ in call.reply(Bytes()) }
         server.register(etcd: "/etcdserverpb.Maintenance/Hash", of: self) { [unowned self] call, _ in
-            read(for: call) { keyspace, header in
+            read(for: call, .inspect) { keyspace, header in
                 Wire.Codec().encodeEtcdHash(UInt32(truncatingIfNeeded: keyspace.digest(at: keyspace.revision)), header)
             }
         }
@@ -69,7 +69,7 @@ extension Member {
     }
 
     private func tellHash(_ call: ServerCall, at revision: Int64) {
-        read(for: call) { keyspace, header throws(Status) in
+        read(for: call, .inspect) { keyspace, header throws(Status) in
             let revision = revision <= 0 ? keyspace.revision : UInt64(revision)
             guard revision <= keyspace.revision else { throw EtcdStatus.futureRevision }
             guard revision >= keyspace.compactedRevision else { throw EtcdStatus.compacted }
@@ -90,6 +90,6 @@ extension Member {
                 call.fail(failure.code == .deadlineExceeded ? EtcdStatus.transferTooLong : Status(etcd: failure))
             }
         }
-        ask(.transferLeadership(to: target), deadline: call.deadline, for: waiter)
+        ask(.transferLeadership(to: target), by: call, for: waiter)
     }
 }

@@ -29,6 +29,7 @@ extension Member {
             call.onMessage = { [unowned self] span in
                 do throws(Wire.DecodeFailure) {
                     stream.requests.append(try codec.decodeEtcdWatch(span))
+                    stream.holdOrResume()
                     obeyRequests(of: stream)
                 } catch {
                     end(stream, Status(.invalidArgument, error.message))
@@ -52,7 +53,7 @@ extension Member {
             stream.holdOrResume()
             obeyRequests(of: stream)
         }
-        ask(Self.presentRevision, deadline: nil, for: waiter)
+        ask(Self.presentRevision, deadline: nil, as: .member, for: waiter)
     }
 
     private func obey(_ request: Wire.Etcd.WatchRequest, on stream: EtcdWatchStream, at revision: UInt64) {
@@ -93,7 +94,9 @@ extension Member {
 
     /// In etcd's words; nil when there is nothing against it.
     private func refusal(of wanted: Wire.Etcd.WatchCreation, on stream: EtcdWatchStream) -> String? {
-        if wanted.keys == nil { return "mvcc: watcher range is empty" }
+        guard let keys = wanted.keys else { return "mvcc: watcher range is empty" }
+        stream.call.visit?.note("watch \(keys.brief)")
+        if let refusal = node.replica.refusal(of: .read(keys), to: stream.call.caller) { return Status(etcd: refusal).etcdReason }
         if wanted.id != 0, stream.watches[wanted.id] != nil { return "mvcc: duplicate watch ID provided on the WatchStream" }
         if node.replica.featureLevel < .history { return Failure.pastUnknown.message }
         return listeners.count < Self.maxWatchers ? nil : EtcdStatus.tooManyRequests.message
@@ -135,6 +138,7 @@ extension Member {
         switch news.ending {
         // From there on it can be had: many clients go on there.
         case .compacted: return cancel(watch, at: node.replica.revision, compacted: node.replica.earliestChange)
+        case .forbidden(let refusal): return cancel(watch, at: node.replica.revision, reason: Status(etcd: refusal).etcdReason)
         case .leaderless where stream.needsLeader: return end(stream, EtcdStatus.noLeader)
         case .leaderless: return begin(watch, from: news.revision + 1)
         case nil: break

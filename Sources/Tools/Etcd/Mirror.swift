@@ -51,6 +51,7 @@ extension MirrorArguments: Tool {
         // To count the keys of a large store takes longer than a member usually has.
         options.readAttempt = min(options.timeout, .seconds(5))
         var ownOptions = options
+        ownOptions.token = try program.token(connection)
         ownOptions.credentials = try program.credentials(connection)
         let store = Client(endpoints: try program.endpoints(connection), options: ownOptions)
         options.credentials = try etcdFiles.credentials(for: address)

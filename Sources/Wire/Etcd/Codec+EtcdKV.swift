@@ -13,6 +13,7 @@ extension Wire.Etcd {
         case tooManyOperations = "etcdserver: too many operations in txn request"
         case duplicateKey = "etcdserver: duplicate key given in txn request"
         case invalidSortOption = "etcdserver: invalid sort option"
+        case noPermission = "etcdserver: permission not given"
         case requestTooLarge = "etcdserver: request is too large"
     }
 

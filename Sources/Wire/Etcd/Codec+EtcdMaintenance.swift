@@ -117,12 +117,4 @@ extension Wire.Codec {
             return pack(message)
         }
     }
-
-    /// Nobody has to say who he is.
-    public func encodeEtcdAuthStatus(_ header: Wire.Etcd.Header) -> Bytes {
-        let message = arena.make(etcdserverpb__auth_status_response__init)
-        message.pointee.header = build(header)
-        message.pointee.authrevision = 1
-        return pack(message)
-    }
 }

@@ -1124,7 +1124,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[20] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[21] =
 {
   {
     "role",
@@ -1366,10 +1366,23 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "certificate_seconds_left",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, certificate_seconds_left),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
   5,   /* field[5] = applied_index */
+  20,   /* field[20] = certificate_seconds_left */
   11,   /* field[11] = cluster_id */
   4,   /* field[4] = commit_index */
   18,   /* field[18] = compacted_revision */
@@ -1393,7 +1406,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 20 }
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -1403,7 +1416,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  20,
+  21,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
@@ -2621,7 +2634,7 @@ const ProtobufCEnumDescriptor swiftwater__v1__standing__descriptor =
   swiftwater__v1__standing__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[11] =
+static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[12] =
 {
   { "ENTRY_KIND_UNSPECIFIED", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED", 0 },
   { "ENTRY_KIND_NO_OPERATION", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_NO_OPERATION", 1 },
@@ -2634,12 +2647,14 @@ static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_numbe
   { "ENTRY_KIND_HISTORY_LIMITS", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_HISTORY_LIMITS", 8 },
   { "ENTRY_KIND_LEASE", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_LEASE", 9 },
   { "ENTRY_KIND_MIRROR", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_MIRROR", 10 },
+  { "ENTRY_KIND_AUTH", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_AUTH", 11 },
 };
 static const ProtobufCIntRange swiftwater__v1__entry_kind__value_ranges[] = {
-{0, 0},{0, 11}
+{0, 0},{0, 12}
 };
-static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[11] =
+static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[12] =
 {
+  { "ENTRY_KIND_AUTH", 11 },
   { "ENTRY_KIND_CLOSE_SESSION", 5 },
   { "ENTRY_KIND_COMMAND", 2 },
   { "ENTRY_KIND_COMPACTION", 7 },
@@ -2659,9 +2674,9 @@ const ProtobufCEnumDescriptor swiftwater__v1__entry_kind__descriptor =
   "EntryKind",
   "Swiftwater__V1__EntryKind",
   "swiftwater.v1",
-  11,
+  12,
   swiftwater__v1__entry_kind__enum_values_by_number,
-  11,
+  12,
   swiftwater__v1__entry_kind__enum_values_by_name,
   1,
   swiftwater__v1__entry_kind__value_ranges,

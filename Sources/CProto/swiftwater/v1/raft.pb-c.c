@@ -817,7 +817,7 @@ void   swiftwater__v1__read_index_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__read_index_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor swiftwater__v1__entry__field_descriptors[8] =
+static const ProtobufCFieldDescriptor swiftwater__v1__entry__field_descriptors[9] =
 {
   {
     "term",
@@ -915,8 +915,21 @@ static const ProtobufCFieldDescriptor swiftwater__v1__entry__field_descriptors[8
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "caller_digest",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Entry, caller_digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__entry__field_indices_by_name[] = {
+  8,   /* field[8] = caller_digest */
   7,   /* field[7] = data */
   1,   /* field[1] = index */
   2,   /* field[2] = kind */
@@ -929,7 +942,7 @@ static const unsigned swiftwater__v1__entry__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__entry__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor =
 {
@@ -939,7 +952,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor =
   "Swiftwater__V1__Entry",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Entry),
-  8,
+  9,
   swiftwater__v1__entry__field_descriptors,
   swiftwater__v1__entry__field_indices_by_name,
   1,  swiftwater__v1__entry__number_ranges,
@@ -2540,7 +2553,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__propose_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__propose_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__proposal__field_descriptors[9] =
+static const ProtobufCFieldDescriptor swiftwater__v1__proposal__field_descriptors[10] =
 {
   {
     "proposal_id",
@@ -2650,9 +2663,22 @@ static const ProtobufCFieldDescriptor swiftwater__v1__proposal__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "caller_digest",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Proposal, caller_digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__proposal__field_indices_by_name[] = {
   5,   /* field[5] = caller */
+  9,   /* field[9] = caller_digest */
   7,   /* field[7] = command */
   3,   /* field[3] = deadline_left_ms */
   8,   /* field[8] = kind */
@@ -2665,7 +2691,7 @@ static const unsigned swiftwater__v1__proposal__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__proposal__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__proposal__descriptor =
 {
@@ -2675,7 +2701,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__proposal__descriptor =
   "Swiftwater__V1__Proposal",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Proposal),
-  9,
+  10,
   swiftwater__v1__proposal__field_descriptors,
   swiftwater__v1__proposal__field_indices_by_name,
   1,  swiftwater__v1__proposal__number_ranges,

@@ -131,7 +131,11 @@ typedef enum _Swiftwater__V1__EntryKind {
   /*
    * Changes of the etcd that the store follows.
    */
-  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_MIRROR = 10
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_MIRROR = 10,
+  /*
+   * Users, roles or tokens change. RequestLog does not show how: the audit trail does.
+   */
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_AUTH = 11
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__ENTRY_KIND)
 } Swiftwater__V1__EntryKind;
 /*
@@ -287,10 +291,14 @@ struct  Swiftwater__V1__StatusResponse
    */
   uint64_t compacted_revision;
   Swiftwater__V1__History *history;
+  /*
+   * Until the certificate of the member that answers ends; negative: it has ended. 0 without TLS.
+   */
+  int64_t certificate_seconds_left;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0 }
 
 
 /*

@@ -92,10 +92,14 @@ struct  Swiftwater__V1__Entry
    * For a command, the store's own encoding (docs/DISK-FORMAT.md); for a configuration, its own.
    */
   ProtobufCBinaryData data;
+  /*
+   * Who asked for it: 16 bytes of the SHA-256 of a name or a token. It counts only as the first field of the encoding.
+   */
+  ProtobufCBinaryData caller_digest;
 };
 #define SWIFTWATER__V1__ENTRY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__entry__descriptor) \
-    , 0, 0, SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED, 0, 0, 0, 0, {0,NULL} }
+    , 0, 0, SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED, 0, 0, 0, 0, {0,NULL}, {0,NULL} }
 
 
 struct  Swiftwater__V1__HelloRequest
@@ -466,10 +470,14 @@ struct  Swiftwater__V1__Proposal
    * from what it knows.
    */
   uint64_t kind;
+  /*
+   * Entry.caller_digest.
+   */
+  ProtobufCBinaryData caller_digest;
 };
 #define SWIFTWATER__V1__PROPOSAL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__proposal__descriptor) \
-    , 0, 0, 0, 0, 0, {0,NULL}, {0,NULL}, {0,NULL}, 0 }
+    , 0, 0, 0, 0, 0, {0,NULL}, {0,NULL}, {0,NULL}, 0, {0,NULL} }
 
 
 struct  Swiftwater__V1__ProposeResponse

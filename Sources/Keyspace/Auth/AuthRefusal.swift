@@ -1,0 +1,42 @@
+/// Why a caller may not do something, or why users and roles cannot be changed so. The numbers stand in answers between members.
+public enum AuthRefusal: UInt8, Error, Sendable, CaseIterable {
+    case anonymous = 1, stranger, unknownCaller, denied
+    case wrongPassword, isOff
+    case noRootUser, noRootRole, needsRoot
+    case emptyUser, userExists, userMissing
+    case emptyRole, roleExists, roleMissing, roleNotGranted
+    case emptyRange, permissionNotGranted
+    case tooMuch
+
+    public var failure: Failure {
+        switch self {
+        // Of an unknown caller nobody can say whether an earlier attempt in its session was applied.
+        case .anonymous: Failure(.unauthenticated, "sign in (swiftwater login), or show a user's certificate", notApplied: false)
+        case .stranger: Failure(.unauthenticated, "show a certificate that this cluster's authority has signed", notApplied: false)
+        case .unknownCaller:
+            Failure(
+                .unauthenticated, "the token has ended, or the certificate names no user: sign in (swiftwater login)", notApplied: false)
+        case .denied: Failure(.permissionDenied, "permission denied: no role of yours allows this (swiftwater whoami shows them)")
+        case .wrongPassword: Failure(.unauthenticated, "wrong name or password")
+        case .isOff: Failure(.failedPrecondition, "authentication is off: nobody needs to sign in")
+        case .noRootUser: Failure(.failedPrecondition, "there is no user 'root' yet: swiftwater user add root")
+        case .noRootRole: Failure(.failedPrecondition, "the user 'root' lacks the role 'root': swiftwater user grant root root")
+        case .needsRoot: Failure(.failedPrecondition, "the user 'root' and its role 'root' stay while authentication is on")
+        case .emptyUser: Failure(.invalidArgument, "the user's name is empty")
+        case .userExists: Failure(.alreadyExists, "there is a user of this name already")
+        case .userMissing: Failure(.notFound, "there is no user of this name")
+        case .emptyRole: Failure(.invalidArgument, "the role's name is empty")
+        case .roleExists: Failure(.alreadyExists, "there is a role of this name already")
+        case .roleMissing: Failure(.notFound, "there is no role of this name")
+        case .roleNotGranted: Failure(.failedPrecondition, "the user does not have this role")
+        case .emptyRange: Failure(.invalidArgument, "no key lies in this range")
+        case .permissionNotGranted: Failure(.failedPrecondition, "the role has no permission for exactly these keys")
+        case .tooMuch:
+            Failure(
+                .resourceExhausted,
+                "over a limit: \(AuthTable.mostUsers) users and as many roles, \(AuthTable.mostRolesOfUser) roles of a user, "
+                    + "\(AuthTable.mostPermissionsOfRole) permissions of a role, \(AuthTable.mostPermissions) in all, "
+                    + "\(AuthTable.longestName) bytes of a name, \(AuthTable.longestKey) of a permission's key")
+        }
+    }
+}

@@ -1,0 +1,146 @@
+public import Base
+
+/// Users, roles and tokens: part of the state machine, so a change takes effect at one log index on every member. The rules for changes
+/// are etcd's. `Keyspace+Rights` says what a user may do.
+public struct AuthTable: Sendable {
+    /// Off: whoever gets through a member's door may do everything.
+    public internal(set) var isOn = false
+    /// Counts the changes of users and roles, as etcd's `authRevision` does.
+    public internal(set) var revision: UInt64 = 1
+    /// Grows whenever somebody may have lost a right.
+    public internal(set) var generation: UInt64 = 0
+    /// By the digest of the name.
+    var usersByID: [Caller: User] = [:]
+    var rolesByName: [Bytes: UserRole] = [:]
+    var tokens = TokenTable()
+
+    // They decide what an entry does, so another value needs another feature level.
+    static let mostUsers = 10_000
+    static let mostRolesOfUser = 100
+    static let mostPermissionsOfRole = 1_000
+    static let mostPermissions = 50_000
+    static let longestName = 512
+    static let longestKey = 1_024
+
+    /// In the order of their names.
+    public var users: [User] { usersByID.values.sorted { $0.name < $1.name } }
+    public var roles: [UserRole] { rolesByName.values.sorted { $0.name < $1.name } }
+
+    public subscript(user name: Bytes) -> User? { usersByID[Caller(name: name)] }
+    public subscript(role name: Bytes) -> UserRole? { rolesByName[name] }
+    /// The user that a certificate names, or that a token was given to.
+    public subscript(caller: Caller) -> User? { usersByID[userID(of: caller)] }
+
+    func userID(of caller: Caller) -> Caller { tokens[caller.credential]?.user ?? caller.credential }
+
+    mutating func expireTokens(at timeMs: UInt64) {
+        guard timeMs > tokens.nextExpiryMs else { return }
+        let count = tokens.tokens.count
+        tokens.removeAll { $0.expiryMs < timeMs }
+        if tokens.tokens.count < count { generation += 1 }
+    }
+
+    /// When it throws, nothing has changed.
+    mutating func apply(_ change: AuthChange, timeMs: UInt64) throws(AuthRefusal) {
+        switch change {
+        case .signIn(let name, let hash, let token):
+            guard isOn else { throw .isOff }
+            // The password may have changed while it was checked.
+            guard !hash.isEmpty, self[user: name]?.passwordHash == hash else { throw .wrongPassword }
+            return tokens.add(token, for: Caller(name: name), timeMs: timeMs)
+        case .renew(let used):
+            for token in used { tokens.renew(token, timeMs: timeMs) }
+            return
+        case .signOut(let token):
+            guard tokens[token] != nil else { return }
+            tokens.removeAll { $0.digest == token }
+        case .enable:
+            guard let root = self[user: User.root] else { throw .noRootUser }
+            guard root.isRoot else { throw .noRootRole }
+            isOn = true
+        case .disable:
+            guard isOn else { return }
+            (isOn, tokens) = (false, TokenTable())
+            revision += 1
+        case .user(let name, let change):
+            if case .grant(let role) = change, self[user: name]?.roles.contains(role) == true { return }
+            try apply(change, toUser: name)
+            revision += 1
+        case .role(let name, let change):
+            try apply(change, toRole: name)
+            revision += 1
+        }
+        generation += 1
+    }
+
+    private mutating func apply(_ change: AuthChange.OfUser, toUser name: Bytes) throws(AuthRefusal) {
+        let id = Caller(name: name)
+        guard var user = usersByID[id] else {
+            guard case .add(let hash) = change else { throw .userMissing }
+            guard !name.isEmpty else { throw .emptyUser }
+            guard name.count <= Self.longestName, usersByID.count < Self.mostUsers else { throw .tooMuch }
+            usersByID[id] = User(name, passwordHash: hash)
+            return
+        }
+        if isOn, name == User.root, change == .delete || change == .revoke(role: User.root) { throw .needsRoot }
+        switch change {
+        case .add: throw .userExists
+        case .delete:
+            usersByID[id] = nil
+            return tokens.removeAll { $0.user == id }
+        case .setPassword(let hash):
+            user.passwordHash = hash
+            tokens.removeAll { $0.user == id }
+        case .grant(let role):
+            guard role == User.root || rolesByName[role] != nil else { throw .roleMissing }
+            guard user.roles.count < Self.mostRolesOfUser else { throw .tooMuch }
+            user.roles.insert(rolesByName[role]?.name ?? role, at: user.roles.partitionPoint { $0 > role })
+        case .revoke(let role):
+            guard let place = user.roles.firstIndex(of: role) else { throw .roleNotGranted }
+            user.roles.remove(at: place)
+        case .limit(let quota): user.quota = quota
+        }
+        usersByID[id] = user
+    }
+
+    private mutating func apply(_ change: AuthChange.OfRole, toRole name: Bytes) throws(AuthRefusal) {
+        if isOn, name == User.root, change == .delete { throw .needsRoot }
+        guard var role = rolesByName[name] else {
+            guard change == .add else { throw .roleMissing }
+            guard !name.isEmpty else { throw .emptyRole }
+            guard name.count <= Self.longestName, rolesByName.count < Self.mostUsers else { throw .tooMuch }
+            rolesByName[name] = UserRole(name)
+            return
+        }
+        switch change {
+        case .add: throw .roleExists
+        case .delete:
+            rolesByName[name] = nil
+            usersByID = usersByID.mapValues {
+                User($0.name, passwordHash: $0.passwordHash, roles: $0.roles.filter { $0 != name }, quota: $0.quota)
+            }
+            return
+        case .grant(let permission):
+            if let place = role.permissions.firstIndex(where: { $0.keys == permission.keys }) {
+                role.permissions[place] = permission
+            } else {
+                try checkRoom(for: permission.keys, in: role)
+                role.permissions.insert(
+                    permission, at: role.permissions.partitionPoint { $0.keys.bounds.start > permission.keys.bounds.start })
+            }
+        case .revoke(let keys):
+            guard let place = role.permissions.firstIndex(where: { $0.keys == keys }) else { throw .permissionNotGranted }
+            role.permissions.remove(at: place)
+        case .administer(let administers): role.administers = administers
+        }
+        rolesByName[name] = role
+    }
+
+    private func checkRoom(for keys: KeyRange, in role: UserRole) throws(AuthRefusal) {
+        let (start, end) = keys.bounds
+        guard keys != .key(Bytes()), end.map({ start < $0 }) ?? true else { throw .emptyRange }
+        guard start.count <= Self.longestKey, end?.count ?? 0 <= Self.longestKey + 1, role.permissions.count < Self.mostPermissionsOfRole,
+            rolesByName.values.reduce(0, { $0 + $1.permissions.count }) < Self.mostPermissions
+        else { throw .tooMuch }
+    }
+}

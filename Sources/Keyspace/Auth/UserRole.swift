@@ -1,0 +1,75 @@
+public import Base
+
+/// The right to read or write some keys.
+public struct Permission: Equatable, Sendable {
+    /// The numbers are etcd's.
+    public enum Kind: UInt8, Sendable, CaseIterable {
+        case read, write, readWrite
+    }
+
+    public var kind: Kind
+    public var keys: KeyRange
+
+    public init(_ kind: Kind, _ keys: KeyRange) { (self.kind, self.keys) = (kind, keys) }
+}
+
+/// Permissions under a name. A user has those of all its roles.
+public struct UserRole: Equatable, Sendable {
+    public let name: Bytes
+    /// May change the members and the history: `Right.administer`.
+    public var administers: Bool
+    /// As they were granted, in the order of their first keys.
+    public var permissions: [Permission] { didSet { merge() } }
+    private(set) var readable = KeySpans()
+    private(set) var writable = KeySpans()
+
+    public init(_ name: Bytes, administers: Bool = false, permissions: [Permission] = []) {
+        (self.name, self.administers, self.permissions) = (name, administers, permissions)
+        merge()
+    }
+
+    private mutating func merge() {
+        readable = KeySpans(permissions.filter { $0.kind != .write }.map(\.keys))
+        writable = KeySpans(permissions.filter { $0.kind != .read }.map(\.keys))
+    }
+}
+
+/// The union of some ranges. Invariant: the spans ascend, and no two overlap or touch.
+struct KeySpans: Equatable, Sendable {
+    struct Span: Equatable {
+        var start: Bytes
+        /// Nil: to the last key.
+        var end: Bytes?
+    }
+
+    private var spans: [Span] = []
+
+    init(_ ranges: [KeyRange] = []) {
+        for (start, end) in ranges.map(\.bounds).sorted(by: { $0.start < $1.start }) {
+            guard let last = spans.last, last.end.map({ start <= $0 }) ?? true else {
+                spans.append(Span(start: start, end: end))
+                continue
+            }
+            spans[spans.count - 1].end = last.end.flatMap { known in end.map { max(known, $0) } }
+        }
+    }
+
+    /// O(log spans).
+    func span(containing key: Bytes) -> Span? {
+        let after = spans.partitionPoint { $0.start > key }
+        guard after > 0, spans[after - 1].end.map({ key < $0 }) ?? true else { return nil }
+        return spans[after - 1]
+    }
+}
+
+extension Array {
+    /// The first place at which `holds` is true, in an array where it stays true from there on. O(log count).
+    func partitionPoint(_ holds: (Element) -> Bool) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if holds(self[middle]) { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
+}

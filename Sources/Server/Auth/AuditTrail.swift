@@ -1,0 +1,48 @@
+import Base
+import EventLoop
+import Glibc
+import Logging
+
+/// Who did what, from where, with which outcome: one line of JSON for each, without values and without secrets (docs/USERS.md).
+struct AuditTrail {
+    /// Lines for reads and writes too.
+    let hasData: Bool
+    private let log: Logger
+    /// Each has a buffer of its own, so no flood of refusals or of data pushes out a change of users. Nil: changes go to the member's log.
+    private let changes: LineWriter?
+    private let others: LineWriter?
+
+    init(_ options: MemberOptions, log: Logger) throws(StartFailure) {
+        (hasData, self.log) = (options.auditsData, log)
+        guard let target = options.auditLog else {
+            (changes, others) = (nil, nil)
+            return
+        }
+        var destination = LineWriter.Destination.syslog
+        if target != "syslog" {
+            let file = open(target, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0o600)
+            guard file >= 0 else { throw .usage("the audit log \(target) cannot be opened: \(String(cString: strerror(errno)))") }
+            destination = .descriptor(file)
+        }
+        let notice = { @Sendable (count: Int) in #"{"time":"\#(wallTimeText())","lines_lost":\#(count)}"# + "\n" }
+        changes = LineWriter(to: destination, notice: notice)
+        others = LineWriter(to: destination, capacity: 16 << 20, notice: notice)
+    }
+
+    /// `outcome`: the name of a status code of gRPC's.
+    func record(_ visit: Visit, at member: String, outcome: String) {
+        let isRefused = outcome == "UNAUTHENTICATED" || outcome == "PERMISSION_DENIED"
+        // Anybody can sign in vain, as often as they like.
+        let isChange = visit.isAdmitted && visit.clearance.isAlwaysAudited && visit.clearance != .signIn
+        guard isChange || others != nil && (visit.isAudited || isRefused) else { return }
+        let line = JSONText.object([
+            ("time", .string(wallTimeText())), ("member", .string(member)), ("user", visit.name.isEmpty ? .null : .string("\(visit.name)")),
+            ("from", .string(visit.peer)), ("call", .string("\(visit.method)")), ("what", .array(visit.subjects.map { .string($0) })),
+            ("outcome", .string(outcome)),
+        ]).text
+        if let writer = isChange ? changes : others { writer.write(line + "\n") } else { log.info("audit \(line)") }
+    }
+
+    /// Before the process ends.
+    func flush() { for writer in [changes, others] { writer?.flush(within: .milliseconds(200)) } }
+}

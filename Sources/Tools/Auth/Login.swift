@@ -1,0 +1,131 @@
+import ArgumentParser
+import Base
+import Client
+import Consensus
+import Glibc
+import Wire
+
+/// `swiftwater login …`
+struct LoginArguments: Tool {
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater login", abstract: "Sign in with a password, for the commands that follow.",
+        discussion: """
+            The password is asked for, or read from standard input. The token is kept in ~/.config/swiftwater/tokens, and is shown to this \
+            cluster's members alone. It ends when it is not used for 12 hours.
+            """)
+
+    @Argument(help: "The user.") var name: String
+    @Flag(help: "Print the token instead of keeping it: for $SWIFTWATER_TOKEN, or another program.") var print = false
+
+    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+        var connection = before
+        if let failure = try program.signIn(name, try readPassword(of: name), &connection) { return failure }
+        let token = connection.token ?? ""
+        guard !print else { return Printed(line: connection.output == .json ? JSONText.of([("token", token)]).text : token) }
+        let (given, line) = (try program.endpoints(connection), connection.output == .json ? "{}" : "signed in as \(name)")
+        return try program.ask(connection) { client throws(ClientError) in
+            let members = try await client.status().members.compactMap { Endpoint($0.address) }
+            return TokenFile(program).keep(token, for: given + members) ?? Printed(line: line)
+        }
+    }
+}
+
+/// `swiftwater logout`
+struct LogoutArguments: Tool {
+    static let configuration = CommandConfiguration(commandName: "swiftwater logout", abstract: "End the token that `login` got.")
+
+    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+        guard let token = try program.token(before) else { throw UsageError("nobody is signed in at these endpoints") }
+        let printed = try program.ask(before) { client throws(ClientError) in
+            try await client.signOut()
+            return Printed(line: before.output == .json ? "{}" : "signed out")
+        }
+        return printed.code == .noAnswer ? printed : TokenFile(program).keep(token, for: []) ?? printed
+    }
+}
+
+/// `swiftwater whoami`
+struct WhoAmIArguments: Tool {
+    static let configuration = CommandConfiguration(commandName: "swiftwater whoami", abstract: "Show your user, and what its roles allow.")
+
+    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+        try program.describe(all: false, before) { printer in
+            guard printer.report.isOn else { return ["authentication is off: you may do everything"] }
+            guard !printer.report.users.isEmpty else { return ["this certificate is a member's: you may do everything"] }
+            return printer.users + (printer.report.roles.isEmpty ? [] : [""] + printer.roles)
+        }
+    }
+}
+
+extension Program {
+    /// What names the user, where no certificate does.
+    func token(_ connection: Grammar.Connection) throws(UsageError) -> String? {
+        if let token = connection.token ?? environment("SWIFTWATER_TOKEN") {
+            guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN holds no token") }
+            return token.isEmpty ? nil : token
+        }
+        return connection.certificate == nil ? TokenFile(self).token(for: try endpoints(connection)) : nil
+    }
+
+    /// Obeys `--user NAME[:PASSWORD]`. Gives what to print when that fails.
+    func signIn(_ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
+        guard let parts = connection.user?.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) else {
+            return nil
+        }
+        return try signIn(parts[0], parts.count > 1 ? parts[1] : try readPassword(of: parts[0]), &connection)
+    }
+
+    fileprivate func signIn(_ name: String, _ password: String, _ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
+        let answer = try ask(connection) { client throws(ClientError) in
+            Printed(output: Array(try await client.signIn(user: name, password: password).utf8))
+        }
+        guard answer.code == .done else { return answer }
+        connection.token = String(decoding: answer.output, as: UTF8.self)
+        return nil
+    }
+}
+
+/// From the terminal, unseen; else one line of standard input.
+func readPassword(of name: String, isNew: Bool = false) throws(UsageError) -> String {
+    func ask(_ prompt: String) -> String? { getpass(prompt).map { String(cString: $0) } }
+    let isTerminal = isatty(STDIN_FILENO) == 1
+    guard let password = isTerminal ? ask("\(isNew ? "New password" : "Password") of \(name): ") : readLine(), !password.isEmpty else {
+        throw UsageError("no password was given", hint: isNew ? "for a user with a certificate, say --no-password" : nil)
+    }
+    guard !isNew || !isTerminal || ask("Once more: ") == password else { throw UsageError("the two passwords differ") }
+    return password
+}
+
+/// The tokens that `login` got: a line for each, with the endpoints that may see it.
+private struct TokenFile {
+    private let directory: String
+    private var path: String { "\(directory)/tokens" }
+
+    init(_ program: Program) {
+        directory = (program.environment("XDG_CONFIG_HOME") ?? "\(program.environment("HOME") ?? "")/.config") + "/swiftwater"
+    }
+
+    /// A file that cannot be read holds no token: the member then says to sign in, and `login` says what is wrong with the file.
+    func token(for endpoints: [Endpoint]) -> String? {
+        (try? lines())?.last { line in endpoints.allSatisfy { line.contains($0.description) } }?.first
+    }
+
+    /// Takes the place of other tokens for these endpoints; for none, the token is forgotten. Gives what to print when that fails.
+    func keep(_ token: String, for endpoints: [Endpoint]) -> Printed? {
+        let own = [token] + Set(endpoints.map(\.description)).sorted()
+        do {
+            let kept = try lines().filter { !$0.contains(where: own.contains) } + (endpoints.isEmpty ? [] : [own])
+            try makeDirectory(directory)
+            try writeSmallFile(path, kept.map { $0.joined(separator: " ") + "\n" }.joined(), mode: 0o600)
+            return nil
+        } catch {
+            return error.printed
+        }
+    }
+
+    private func lines() throws(Failure) -> [[String]] {
+        String(decoding: try readSmallFile(path) ?? [], as: UTF8.self).split(separator: "\n").map {
+            $0.split(separator: " ").map(String.init)
+        }
+    }
+}

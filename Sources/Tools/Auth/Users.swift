@@ -1,0 +1,175 @@
+import ArgumentParser
+import Base
+import Client
+import Keyspace
+import Wire
+
+/// `swiftwater auth …`
+struct AuthArguments: Tool {
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater auth", abstract: "Turn users and roles on or off.",
+        discussion: """
+              swiftwater user add root
+              swiftwater user grant root root
+              swiftwater auth enable
+
+            From then on every request needs a user: by `swiftwater login`, or by a certificate with the user's name.
+            """)
+
+    enum Action: String, ExpressibleByArgument, CaseIterable { case enable, disable, status }
+
+    @Argument(help: "enable, disable or status.") var action: Action
+
+    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+        guard action == .status else { return try program.change(.change(action == .enable ? .enable : .disable), before) }
+        return try program.ask(before) { client throws(ClientError) in
+            let isOn = try await client.describeAuth().isOn
+            return Printed(
+                line: before.output == .json ? JSONText.of([("enabled", isOn)]).text : "authentication is \(isOn ? "on" : "off")")
+        }
+    }
+}
+
+/// `swiftwater user …`
+struct UserArguments: Tool {
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater user", abstract: "Say who may ask, and with which roles.",
+        discussion: """
+              swiftwater user add NAME [--no-password]
+              swiftwater user passwd NAME [--no-password]     ends the user's tokens
+              swiftwater user grant NAME ROLE
+              swiftwater user revoke NAME ROLE
+              swiftwater user limit NAME [--requests N] [--bytes SIZE]     without either: no limit
+              swiftwater user delete NAME
+              swiftwater user list
+
+            A password is asked for, or read from standard input.
+            """)
+
+    enum Action: String, ExpressibleByArgument, CaseIterable { case add, passwd, grant, revoke, limit, delete, list }
+
+    @Argument(help: "What to do.") var action: Action
+    @Argument(help: "The user; to grant or revoke, a role too.") var names: [String] = []
+    @Flag(help: "The user shows a certificate with its name.") var noPassword = false
+    @Option(help: ArgumentHelp("Requests a second, at each member.", valueName: "N")) var requests: UInt64 = 0
+    @Option(help: ArgumentHelp("Bytes of requests and answers a second, like 10MiB.", valueName: "SIZE")) var bytes = "0"
+
+    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+        let count = action == .list ? 0 : action == .grant || action == .revoke ? 2 : 1
+        guard names.count == count else {
+            throw UsageError(
+                "user \(action) takes \(["no name", "a user", "a user and a role"][count])", hint: "try: swiftwater user --help")
+        }
+        guard let bytes = Sizes.parse(bytes) else { throw UsageError("--bytes takes a size like 10MiB, not '\(bytes)'") }
+        let names = names.map(Bytes.init(utf8:))
+        let request: Wire.AuthRequest
+        switch action {
+        case .list: return try program.describe(all: true, before) { $0.users }
+        case .add: request = .addUser(names[0], password: try newPassword())
+        case .passwd: request = .setPassword(of: names[0], try newPassword())
+        case .grant: request = .change(.user(names[0], .grant(role: names[1])))
+        case .revoke: request = .change(.user(names[0], .revoke(role: names[1])))
+        case .limit: request = .change(.user(names[0], .limit(Quota(requests: requests, bytes: bytes))))
+        case .delete: request = .change(.user(names[0], .delete))
+        }
+        return try program.change(request, before)
+    }
+
+    private func newPassword() throws(UsageError) -> Bytes {
+        noPassword ? Bytes() : Bytes(utf8: try readPassword(of: names[0], isNew: true))
+    }
+}
+
+/// `swiftwater role …`
+struct RoleArguments: Tool {
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater role", abstract: "Say what the users of a role may do.",
+        discussion: """
+              swiftwater role add NAME
+              swiftwater role grant NAME read|write|readwrite KEYS
+              swiftwater role revoke NAME KEYS
+              swiftwater role grant|revoke NAME --administer
+              swiftwater role delete NAME
+              swiftwater role list
+
+            KEYS is one KEY, or START END for the keys from START on and before END, or --prefix PREFIX, or --from START.
+            """)
+
+    enum Action: String, ExpressibleByArgument, CaseIterable { case add, grant, revoke, delete, list }
+
+    @Argument(help: "What to do.") var action: Action
+    @Argument(help: "The role, and what it may do.") var words: [String] = []
+    @Option(help: "All keys that begin so; '' for all there are.") var prefix: String?
+    @Option(help: ArgumentHelp("All keys from this one on.", valueName: "start")) var from: String?
+    @Flag(help: "To change members, the leader and the history. With the right to read all keys: backups and the log, too.")
+    var administer = false
+
+    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+        if action == .list, words.isEmpty { return try program.describe(all: true, before) { $0.roles } }
+        guard let name = words.first, let change = change(words.dropFirst()) else {
+            throw UsageError("role \(action): these words do not fit", hint: "try: swiftwater role --help")
+        }
+        return try program.change(.change(.role(Bytes(utf8: name), change)), before)
+    }
+
+    private func change(_ rest: ArraySlice<String>) -> AuthChange.OfRole? {
+        let namesNoKeys = rest.isEmpty && prefix == nil && from == nil
+        switch (action, administer) {
+        case (.add, false) where namesNoKeys: return .add
+        case (.delete, false) where namesNoKeys: return .delete
+        case (.grant, true), (.revoke, true): return namesNoKeys ? .administer(action == .grant) : nil
+        case (.grant, false):
+            guard let kind = Permission.Kind.allCases.first(where: { $0.name == rest.first }) else { return nil }
+            return keys(rest.dropFirst()).map { .grant(Permission(kind, $0)) }
+        case (.revoke, false): return keys(rest).map { .revoke($0) }
+        default: return nil
+        }
+    }
+
+    private func keys(_ words: ArraySlice<String>) -> KeyRange? {
+        let keys = words.map(Bytes.init(utf8:))
+        return switch (keys.count, prefix, from) {
+        case (1, nil, nil): .key(keys[0])
+        // On the wire an empty end means one key.
+        case (2, nil, nil) where !keys[1].isEmpty: .span(from: keys[0], before: keys[1])
+        // All keys, as etcdctl names them.
+        case (0, "", nil), (0, nil, ""): .span(from: [0], before: nil)
+        case (0, let prefix?, nil): .prefix(Bytes(utf8: prefix))
+        case (0, nil, let start?): .span(from: Bytes(utf8: start), before: nil)
+        default: nil
+        }
+    }
+}
+
+extension Program {
+    /// Does something with a client of its own. An error is printed like everything else.
+    func ask(_ connection: Grammar.Connection, _ work: @escaping @Sendable (Client) async throws(ClientError) -> Printed) throws(UsageError)
+        -> Printed
+    {
+        let client = try client(connection)
+        return blocking {
+            var printed: Printed
+            do throws(ClientError) { printed = try await work(client) } catch {
+                printed = Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll).printed(error)
+            }
+            await client.close()
+            return printed
+        }
+    }
+
+    fileprivate func change(_ request: Wire.AuthRequest, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
+        try ask(connection) { client throws(ClientError) in
+            try await client.changeAuth(request)
+            return Printed(line: connection.output == .json ? "{}" : "OK")
+        }
+    }
+
+    func describe(all: Bool, _ connection: Grammar.Connection, _ part: @escaping @Sendable (AuthPrinter) -> [String]) throws(UsageError)
+        -> Printed
+    {
+        try ask(connection) { client throws(ClientError) in
+            let printer = AuthPrinter(report: try await client.describeAuth(all: all))
+            return Printed(lines: connection.output == .json ? [printer.json.text] : part(printer))
+        }
+    }
+}

@@ -1,0 +1,159 @@
+import Base
+import Consensus
+import Testing
+
+@testable import Keyspace
+@testable import Replica
+
+private let root = Caller(name: "root")
+private let ann = Caller(name: "ann")
+private let bob = Caller(name: "bob")
+
+private func setting(_ key: Bytes, session: UInt64 = 0) -> Request.Body {
+    .write(Command.single(.set(key: key, value: .data("v"))).encode(), session: session, sequence: session == 0 ? 0 : 1)
+}
+
+/// Ann may read and write below a/; Bob has no role.
+private let beginning: [AuthChange] = [
+    .user("root", .add(hash: "r")), .user("root", .grant(role: "root")), .role("app", .add),
+    .role("app", .grant(Permission(.readWrite, .prefix("a/")))), .user("ann", .add(hash: "a")), .user("ann", .grant(role: "app")),
+    .user("bob", .add(hash: "")), .enable,
+]
+
+extension VirtualCluster {
+    fileprivate static func withUsers(_ changes: [AuthChange] = beginning) -> (cluster: VirtualCluster, leader: Int, follower: Int) {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader().number
+        #expect(cluster.run { cluster.members.allSatisfy { $0.replica!.replica.featureLevel == .newest } })
+        for change in changes { #expect(cluster.outcome(.change(change), by: root, at: leader) == Outcome.Result.none) }
+        return (cluster, leader, leader % 3 + 1)
+    }
+
+    fileprivate func outcome(_ body: Request.Body, by caller: Caller, at number: Int) -> Outcome.Result? {
+        answer(to: ask(number, body, by: caller), at: number)?.outcome?.result
+    }
+}
+
+extension Outcome.Result {
+    fileprivate static func refused(_ refusal: AuthRefusal) -> Self { .failed(OperationFailure(operation: 0, reason: .auth(refusal))) }
+}
+
+extension Keyspace {
+    fileprivate init(after changes: [AuthChange]) throws {
+        self.init()
+        try apply(.featureLevel, FeatureLevel.newest.encode())
+        for change in changes { try apply(.auth, change.encode()) }
+    }
+
+    fileprivate mutating func apply(_ kind: Entry.Kind, _ data: Bytes = Bytes(), by caller: Caller = .member, hour: UInt64 = 1) throws {
+        let entry = Entry(term: 1, index: appliedIndex.next, kind: kind, timeMs: hour * 3_600_000, caller: caller, data: data)
+        if case .failed(let failure) = try apply(Entry(unpacking: entry.packed), wantsResult: true).result { throw failure }
+    }
+}
+
+@Suite("Users and roles")
+struct AuthTests {
+    @Test("a write behind the entry that takes its right away is applied nowhere, though the leader let it into the log")
+    func oneIndex() {
+        let (cluster, leader, _) = VirtualCluster.withUsers()
+        let before = cluster.ask(leader, setting("a/before"), by: ann)
+        _ = cluster.ask(leader, .change(.user("ann", .revoke(role: "app"))), by: root)
+        let after = cluster.ask(leader, setting("a/after"), by: ann)
+        #expect(cluster.answer(to: before, at: leader)?.outcome?.result == .single(.set))
+        #expect(cluster.answer(to: after, at: leader)?.outcome?.result == .refused(.denied))
+        cluster.run(for: .seconds(1))
+        #expect(cluster.members.map { $0.replica!.replica.revision } == [2, 2, 2])
+    }
+
+    @Test("a follower passes its caller on, and what is refused costs no entry")
+    func forwarded() {
+        let (cluster, leader, follower) = VirtualCluster.withUsers()
+        #expect(cluster.outcome(setting("a/1"), by: ann, at: follower) == .single(.set))
+        let last = cluster[leader].replica!.replica.view.lastIndex
+        #expect(cluster.outcome(setting("b"), by: ann, at: follower) == .refused(.denied))
+        #expect(cluster.outcome(setting("a/1"), by: .anonymous, at: follower) == .refused(.anonymous))
+        #expect(cluster.outcome(setting("a/1"), by: Caller(token: "ann"), at: follower) == .refused(.unknownCaller))
+        #expect(cluster.outcome(.change(.disable), by: ann, at: follower) == .refused(.denied))
+        #expect(cluster[leader].replica!.replica.view.lastIndex == last)
+    }
+
+    @Test("a repeat gets its first answer after the right is gone, and another user gets nothing out of the session")
+    func sessions() {
+        let (cluster, leader, _) = VirtualCluster.withUsers()
+        guard case .session(let id) = cluster.outcome(.openSession(), by: ann, at: leader) else { return #expect(Bool(false)) }
+        #expect(cluster.outcome(setting("a/1", session: id), by: ann, at: leader) == .single(.set))
+        _ = cluster.outcome(.change(.role("app", .delete)), by: root, at: leader)
+        #expect(cluster.outcome(setting("a/1", session: id), by: ann, at: leader) == .single(.set))
+        let foreign = Outcome.Result.failed(OperationFailure(operation: 0, reason: .sessionExpired(session: id)))
+        #expect(cluster.outcome(setting("a/1", session: id), by: bob, at: leader) == foreign)
+    }
+
+    @Test("a member shows nothing of its log behind an entry that turns authentication on, until it has applied that")
+    func unappliedLog() {
+        let (cluster, leader, _) = VirtualCluster.withUsers(beginning.dropLast())
+        let last = cluster[leader].replica!.replica.view.lastIndex
+        cluster.isolate(leader)
+        for body in [.change(.enable), setting("secret"), setting("secret")] { _ = cluster.ask(leader, body, by: root) }
+        #expect(cluster.run { cluster[leader].replica!.replica.view.durableIndex == last.advanced(by: 3) })
+        for (from, shown) in [(last, [last]), (last.advanced(by: 2), [])] {
+            let read = cluster.answer(to: cluster.ask(leader, .log(from: from, maxBytes: 1 << 20)), at: leader)
+            #expect((try? read?.log.get().entries.map(\.index)) == shown)
+        }
+    }
+
+    @Test("a watch ends before it hears of a write that is applied in the same turn as the loss of its right")
+    func watches() throws {
+        var keyspace = try Keyspace(after: beginning)
+        var (rights, watchers, news) = (WatchRights(), Watchers(), [WatchNews]())
+        rights.pass([.begin(WatchID(1), WatchRequest(.prefix("a/")), from: 2, by: ann)], to: &watchers, keyspace, into: &news)
+        #expect(news.isEmpty)
+        try keyspace.apply(.auth, AuthChange.role("app", .revoke(.prefix("a/"))).encode())
+        try keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
+        rights.pass([], to: &watchers, keyspace, into: &news)
+        watchers.tell(keyspace, now: .zero, hasLeader: true, into: &news)
+        #expect(news.map(\.ending) == [.forbidden(.denied)])
+    }
+
+    @Test("a token ends 12 hours of the log's time after its last renewal, and with its password")
+    func tokens() throws {
+        let (used, idle) = (Caller(token: "used"), Caller(token: "idle"))
+        var keyspace = try Keyspace(after: beginning + [used, idle].map { .signIn(user: "ann", hash: "a", token: $0) })
+        try keyspace.apply(.auth, AuthChange.renew([used]).encode(), hour: 12)
+        #expect(keyspace.auth[idle]?.name == "ann")
+        try keyspace.apply(.noOperation, hour: 14)
+        #expect([keyspace.auth[idle]?.name, keyspace.auth[used]?.name] == [nil, "ann"])
+        try keyspace.apply(.auth, AuthChange.user("ann", .setPassword(hash: "new")).encode(), hour: 14)
+        #expect(keyspace.auth[used] == nil)
+        var table = keyspace.auth
+        #expect(throws: AuthRefusal.wrongPassword) { try table.apply(.signIn(user: "ann", hash: "a", token: used), timeMs: 0) }
+    }
+
+    @Test("a snapshot keeps users, roles, tokens and the owners of sessions; a restored backup has no tokens", arguments: [64, 4_096])
+    func snapshot(chunkBytes: Int) throws {
+        let token = Caller(token: "t")
+        let more: [AuthChange] = [
+            .signIn(user: "ann", hash: "a", token: token), .user("ann", .limit(Quota(requests: 5, bytes: 6))),
+            .role("app", .administer(true)),
+        ]
+        var keyspace = try Keyspace(after: beginning + more)
+        try keyspace.apply(.openSession, SessionLimits().encode(), by: token)
+        var encoder = SnapshotEncoder(keyspace.frozen(), term: 1, configurationIndex: 1, configuration: Bytes(), chunkBytes: chunkBytes)
+        var decoder = SnapshotDecoder()
+        while let chunk = encoder.next() { try decoder.feed(chunk) }
+        var restored = try decoder.finish()
+        let (old, new, owners) = (keyspace.auth, restored.auth, restored.contents.sessions.sessions.map(\.owner))
+        #expect(new.isOn && new.users == old.users && new.roles == old.roles && new.tokens == old.tokens)
+        #expect(owners == [ann])
+        restored.beginAnew(at: 1_000)
+        #expect(restored.auth[token] == nil)
+    }
+
+    @Test("a change is read as it was written, and no shorter part of it is one")
+    func encoding() throws {
+        for change in beginning + [.renew([ann, bob]), .signOut(token: ann), .role("r", .revoke(.span(from: "a", before: nil))), .disable] {
+            let bytes = change.encode()
+            #expect(try AuthChange(decoding: bytes, version: 1) == change)
+            for count in 0..<bytes.count { #expect((try? AuthChange(decoding: bytes[0..<count], version: 1)) == nil) }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""Real handshakes and requests whose bytes are cut, delayed and garbled, against one member: it must live, serve, and stop in order.
+
+    fuzz_tls.py BINARIES [--seconds 10] [--seed 1]
+
+It finds more in a member that was built with AddressSanitizer:
+
+    swift build --sanitize address --scratch-path .build-address && fuzz_tls.py .build-address/debug --seconds 600
+"""
+
+import argparse
+import collections
+import concurrent.futures
+import contextlib
+import random
+import socket
+import ssl
+import struct
+import sys
+import tempfile
+import time
+
+import hpack
+
+from expect import equal, true
+from runner import Runner
+from tls import Certificates, SecureCluster, curl, patiently
+
+
+def frame(kind, flags, stream, payload=b""):
+    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
+
+
+def call(path, message, *more):
+    head = hpack.Encoder().encode([(":method", "POST"), (":scheme", "https"), (":path", path), (":authority", "localhost"), *more])
+    return b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0) + frame(1, 4, 1, head) + frame(0, 1, 1, struct.pack(">BI", 0, len(message)) + message)
+
+
+GRPC = ("content-type", "application/grpc")
+REQUESTS = [b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n", call("/v1/kv/get", b"{}"), call("/etcdserverpb.KV/Put", b"\x0a\x01k\x12\x01v", GRPC),
+            call("/etcdserverpb.Watch/Watch", b"\x0a\x03\x0a\x01k", GRPC, ("token", "guess")), call("/swiftwater.v1.Auth/SignIn", b"\x0a\x01a", GRPC)]
+
+
+def garbled(data, chance):
+    at = chance.randrange(min(len(data), chance.choice([10, 100, 100_000])))
+    return chance.choice([
+        data[:at] + bytes([data[at] ^ 1 << chance.randrange(8)]) + data[at + 1:], data[:at] + chance.choice([b"\0\0", b"\xff\xff"]) + data[at + 2:],
+        data[:at], data[at:], data + data, data[:at] + chance.randbytes(chance.choice([1, 50, 70_000])) + data[at:]])
+
+
+def visit(address, context, sessions, chance):
+    """One connection; how far it came."""
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = context.wrap_bio(incoming, outgoing, server_hostname="localhost", session=chance.choice([None, sessions.get(context)]))
+    stage, request = "in the handshake", chance.choice(REQUESTS)
+    with socket.create_connection(address, 10) as wire, contextlib.suppress(OSError):
+        wire.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        wire.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", chance.random() < 0.7, 0))
+        wire.settimeout(0.2)
+        for _ in range(chance.randint(1, 8)):
+            with contextlib.suppress(ssl.SSLWantReadError):
+                tls.do_handshake()
+                if stage == "in the handshake":
+                    stage = "after the request"
+                    tls.write(garbled(request, chance) if chance.random() < 0.3 else request)
+                if tls.read():
+                    stage, sessions[context] = "answered, resumed" if tls.session_reused else "answered", tls.session
+                    if chance.random() < 0.3:
+                        tls.unwrap()
+            data = outgoing.read()
+            data = garbled(data, chance) if data and chance.random() < 0.25 else data
+            while data:
+                data = data[wire.send(data[:chance.choice([1, 5, 100, 1 << 20])]):]
+                time.sleep(chance.choice([0, 0, 0.005]))
+            incoming.write(wire.recv(1 << 16))
+    return stage
+
+
+def fuzz(options, certificates, cluster):
+    contexts = []
+    for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+        for has_certificate in (True, False):
+            contexts.append(ssl.create_default_context(cafile=certificates.file("ca.crt")))
+            contexts[-1].maximum_version = version
+            contexts[-1].set_alpn_protocols(["x", "h2", "http/1.1"])
+            if has_certificate:
+                contexts[-1].load_cert_chain(certificates.file("ann.crt"), certificates.file("ann.key"))
+    serves = lambda: equal(curl(certificates, f"https://{cluster.endpoints[0]}/readyz")[0], "ready\n")  # noqa: E731
+    patiently(serves, 60)
+    until = time.monotonic() + options.seconds
+
+    def run(number):
+        chance, sessions, stages = random.Random(options.seed * 100 + number), {}, collections.Counter()
+        while time.monotonic() < until:
+            stages[visit(tuple(cluster.endpoints[0].split(":")), chance.choice(contexts), sessions, chance)] += 1
+        return stages
+
+    with concurrent.futures.ThreadPoolExecutor(12) as pool:
+        stages = sum(pool.map(run, range(12)), collections.Counter())
+    print(f"      {stages.total()} connections ended: {dict(stages)}")
+    true(len(stages) == 4, "some stage was never reached")
+    serves()
+    equal(cluster.stop(), [0])
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binaries")
+    parser.add_argument("--seconds", type=float, default=10)
+    parser.add_argument("--seed", type=int, default=1)
+    options, runner = parser.parse_args(), Runner()
+    with tempfile.TemporaryDirectory(prefix="swiftwater-certs-") as directory:
+        certificates = Certificates(options.binaries, directory)
+        certificates.make("client", "ann")
+        with SecureCluster(options.binaries, certificates, members=1) as cluster:
+            if not runner.check("garbled handshakes and records harm nobody else", fuzz, options, certificates, cluster):
+                print(cluster.logs())
+    return runner.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
