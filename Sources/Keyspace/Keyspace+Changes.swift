@@ -52,17 +52,15 @@ extension Keyspace {
     }
 
     /// Visits the changes behind `cursor`, which are not compacted, in order, and moves it behind them: until `visit` says false, which
-    /// may be in the middle of a revision, unless `wholeRevisions`. The key is lent; `change(at:)` gives the rest.
+    /// may be in the middle of a revision. The key is lent; `change(at:)` gives the rest.
     public borrowing func forEachChange(
-        after cursor: inout ChangeCursor, wholeRevisions: Bool = false, _ visit: (_ key: UnsafeRawBufferPointer, _ position: UInt64) -> Bool
+        after cursor: inout ChangeCursor, _ visit: (_ key: UnsafeRawBufferPointer, _ position: UInt64) -> Bool
     ) {
         precondition(cursor.revision + 1 >= contents.history.earliestChange, "changes that are compacted")
         var position = contents.history.isKnown(cursor.position) ? cursor.position : contents.history.place(after: cursor.revision)
         var goesOn = true
-        var last: UInt64 = 0
         while let change = contents.history.nextChange(&position) {
-            guard goesOn || wholeRevisions && change.revision == last else { return cursor.move(to: change.revision - 1, position) }
-            last = change.revision
+            guard goesOn else { return cursor.move(to: change.revision - 1, position) }
             goesOn = contents.history.withKey(of: change, at: position) { visit($0, position) }
             position += UInt64(change.size)
         }

@@ -88,6 +88,8 @@ struct Watchers: Sendable {
         var cursor: ChangeCursor
         /// It has not heard yet where it begins.
         var isNew = false
+        /// The first changes of a revision that it wants whole, and that is too large for one turn.
+        var begun: [KeyChange] = []
     }
 
     /// What may be done in one turn.
@@ -319,7 +321,9 @@ extension Watchers {
                 continue
             }
             var changes: [KeyChange] = []
-            keyspace.forEachChange(after: &laggard.cursor, wholeRevisions: request.form.isWhole) { key, position in
+            swap(&changes, &laggard.begun)
+            let start = laggard.cursor.revision
+            keyspace.forEachChange(after: &laggard.cursor) { key, position in
                 budget.spend(looks: 1)
                 if request.keys.contains(key), let change = keyspace.change(at: position, withBefore: request.form.wantsBefore),
                     request.form.takes(change)
@@ -328,6 +332,15 @@ extension Watchers {
                     changes.append(change)
                 }
                 return budget.isLeft
+            }
+            if request.form.isWhole, let last = changes.last, last.revision > laggard.cursor.revision {
+                guard laggard.cursor.revision > start else {
+                    // It stays first until it has all of them, so only one laggard holds any.
+                    laggard.begun = changes
+                    return laggards.prepend(laggard)
+                }
+                changes.removeAll { $0.revision == last.revision }
+                laggard.cursor = ChangeCursor(after: laggard.cursor.revision)
             }
             if laggard.isNew || !changes.isEmpty {
                 news.append(WatchNews(watchers: [id], revision: laggard.cursor.revision, changes: changes))

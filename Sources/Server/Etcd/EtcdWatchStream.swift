@@ -20,6 +20,8 @@ final class EtcdWatchStream: @unchecked Sendable {
     var paused: [EtcdWatch] = []
     /// A watch has begun since the client last asked for the common progress: the question does not know of it.
     var isGrowing = false
+    /// A large revision is being encoded for one of its watches, which is paused meanwhile.
+    var isEncoding = false
     private var nextID: Int64 = 0
 
     /// With so many requests waiting, no more are taken in.
@@ -57,8 +59,8 @@ final class EtcdWatch: @unchecked Sendable {
     var listener = WatchID(0)
     /// When it last heard something.
     var toldAt: Instant
-    /// Where it goes on when it is paused.
-    var next: UInt64 = 0
+    /// Where it goes on; nil unless it is paused.
+    var next: UInt64?
     /// It ended because what it wanted to hear is compacted. As in etcd it keeps its id until the client cancels it.
     var isCompacted = false
 

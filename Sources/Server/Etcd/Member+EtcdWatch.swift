@@ -13,6 +13,8 @@ extension Member {
     private static let etcdFragmentBytes = 2 << 20
     /// Bytes of the changes of one revision, which come together. A watch that would have to tell more is canceled.
     private static let mostEtcdEventBytes = 256 << 20
+    /// More would hold up the loop.
+    private static let largeEtcdEventBytes = 1 << 20
     /// After so long without news a watch that wants to know its progress is told, as by etcd.
     private static let etcdProgressInterval = Interval.seconds(600)
 
@@ -127,13 +129,12 @@ extension Member {
 
 // What watches are told.
 extension Member {
-    /// Encoded once for all who hear the same; nil when that is too much for one answer.
-    func etcdEvents(_ news: WatchNews) -> [Bytes]? {
-        guard news.changes.reduce(0, { $0 + $1.size }) <= Self.mostEtcdEventBytes else { return nil }
-        return codec.encodeEtcdEvents(news.changes, partBytes: Self.etcdFragmentBytes)
-    }
+    /// Encoded once for all who hear the same.
+    func etcdEvents(_ news: WatchNews) -> [Bytes] { codec.encodeEtcdEvents(news.changes, partBytes: Self.etcdFragmentBytes) }
 
-    func tell(_ watch: EtcdWatch, _ news: WatchNews, _ events: [Bytes]?) {
+    func tell(_ watch: EtcdWatch, _ news: WatchNews, _ events: @autoclosure () -> [Bytes]) {
+        // More news of the turn in which it was paused: it will read that from the history.
+        guard watch.next == nil else { return }
         let stream = watch.stream
         switch news.ending {
         // From there on it can be had: many clients go on there.
@@ -143,9 +144,8 @@ extension Member {
         case .leaderless: return begin(watch, from: news.revision + 1)
         case nil: break
         }
-        guard let events else { return cancel(watch, at: news.revision, reason: "etcdserver: a revision is too large to be told") }
         var response = Wire.Etcd.WatchResponse(etcdHeader(revision: news.revision), id: watch.id)
-        if events.isEmpty {
+        if news.changes.isEmpty {
             if news.isCommon {
                 // The client takes it for all watches of the stream. As from etcd, it gets no answer while one of them is behind.
                 guard stream.paused.isEmpty, !stream.isGrowing else { return }
@@ -156,13 +156,35 @@ extension Member {
             }
             return stream.call.send(codec.encode(response))
         }
-        guard stream.call.isWritable, stream.call.hasRoom else { return pause(watch, at: news.changes[0].revision) }
+        guard stream.call.isWritable, stream.call.hasRoom, !stream.isEncoding else { return pause(watch, at: news.changes[0].revision) }
         watch.toldAt = loop.now
-        guard watch.takesFragments else { return stream.call.send(codec.encode(response, events: events)) }
-        for (place, part) in events.enumerated() {
-            response.isFragment = place < events.count - 1
-            stream.call.send(codec.encode(response, events: [part]))
+        // Only a watcher that reads by itself gets more than a turn's worth.
+        let size = news.watchers.count > 1 ? 0 : news.changes.reduce(0) { $0 + $1.size }
+        if size > Self.mostEtcdEventBytes {
+            cancel(watch, at: news.revision, reason: "etcdserver: a revision is too large to be told")
+        } else if size > Self.largeEtcdEventBytes {
+            tellLarge(watch, news, response)
+        } else {
+            watch.answer(response, events(), codec, stream.call.send)
         }
+    }
+
+    /// Encodes on a thread where nobody waits for it.
+    private func tellLarge(_ watch: EtcdWatch, _ news: WatchNews, _ response: Wire.Etcd.WatchResponse) {
+        let stream = watch.stream
+        stream.isEncoding = true
+        pause(watch, at: news.revision + 1)
+        let isUnderWay = loop.work {
+            var messages: [Bytes] = []
+            let codec = Wire.Codec()
+            watch.answer(response, codec.encodeEtcdEvents(news.changes, partBytes: Self.etcdFragmentBytes), codec) { messages.append($0) }
+            return messages
+        } then: { [self] (messages: [Bytes]) in
+            stream.isEncoding = false
+            if stream.watches[watch.id] === watch { messages.forEach(stream.call.send) }
+            if stream.call.isWritable { resume(stream) }
+        }
+        if !isUnderWay { end(stream, EtcdStatus.tooManyRequests) }
     }
 
     /// Its client reads slowly. Nothing is kept for it: it reads on from the history, when there is room.
@@ -175,8 +197,23 @@ extension Member {
     }
 
     private func resume(_ stream: EtcdWatchStream) {
+        guard !stream.isEncoding else { return }
         let paused = stream.paused
         stream.paused = []
-        for watch in paused where stream.watches[watch.id] === watch { begin(watch, from: watch.next) }
+        for watch in paused where stream.watches[watch.id] === watch {
+            if let next = watch.next.take() { begin(watch, from: next) }
+        }
+    }
+}
+
+extension EtcdWatch {
+    /// One message with all events, or one for each part of them. On any thread.
+    fileprivate func answer(_ response: Wire.Etcd.WatchResponse, _ events: [Bytes], _ codec: Wire.Codec, _ send: (Bytes) -> Void) {
+        guard takesFragments else { return send(codec.encode(response, events: events)) }
+        var response = response
+        for (place, part) in events.enumerated() {
+            response.isFragment = place < events.count - 1
+            send(codec.encode(response, events: [part]))
+        }
     }
 }

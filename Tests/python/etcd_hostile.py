@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""Clients of etcd's that ask for very much, and read it late or never: the member stays small and quick, and no event is lost.
+
+    etcd_hostile.py BINARIES
+"""
+
+import contextlib
+import pathlib
+import re
+import socket
+import sys
+import time
+
+from cluster import Cluster
+from etcd_services import Store, Watches, rpc
+from etcd_stores import wait_until_ready
+from expect import equal, true
+from hostile import call
+from http2 import PREFACE, SETTINGS, frame
+from runner import Runner, checks_of
+
+KEYS = 50_000
+
+
+def fill(store, value):
+    for first in range(0, KEYS, 125):
+        store.put_all([b"%05d" % number for number in range(first, first + 125)], value)
+
+
+def check_unread_range_streams_do_not_fill_the_member(cluster, store):
+    fill(store, b"v")
+    request = rpc.RangeRequest(**store.all()).SerializeToString()
+    with socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20) as connection, contextlib.suppress(ConnectionError):
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(call(2 * n + 1, b"/etcdserverpb.KV/RangeStream", request) for n in range(400)))
+        # It opens no window, so its connection must go.
+        while connection.recv(1 << 20):
+            pass
+    peak = int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{cluster.processes[0].pid}/status").read_text())[1]) >> 10
+    true(peak < 900, f"{peak} MiB")
+
+
+def check_watches_of_a_large_revision_keep_nobody_waiting(cluster, store):
+    """Each of them hears the revision whole, once, between its neighbours."""
+    fill(store, bytes(200))
+    other = Store(cluster.endpoints[0])
+    first = store.put(b"00000")
+    store.kv.DeleteRange(rpc.DeleteRangeRequest(**store.all()))
+    store.put(b"last")
+    with Watches(store) as unread, Watches(store) as read:
+        for stream in [unread] * 100 + [read] * 2:
+            stream.create(**store.all(), start_revision=first + (stream is unread), prev_kv=True)
+        unread.next()
+        waits = []
+        for _ in range(21):
+            began = time.monotonic()
+            other.put(b"honest")
+            waits.append(time.monotonic() - began)
+        print(f"      an honest write waited {sorted(waits)[10] * 1000:.0f} ms at the median")
+        true(sorted(waits)[10] < 0.1, waits)
+        unread.stream.cancel()
+        heard = {0: [], 1: []}
+        while min(map(len, heard.values())) < KEYS + 2:
+            answer = read.next()
+            revisions = [event.kv.mod_revision - first for event in answer.events]
+            true(revisions.count(1) in (0, KEYS), "a part of a revision")
+            heard[answer.watch_id] += revisions
+        equal(list(heard.values()), [[0] + [1] * KEYS + [2]] * 2)
+
+
+def main():
+    runner = Runner()
+    with Cluster(sys.argv[1], members=1) as cluster:
+        wait_until_ready(cluster.endpoints[0])
+        for title, check in checks_of(sys.modules[__name__]):
+            runner.check(title, check, cluster, Store(cluster.endpoints[0]))
+    return runner.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
