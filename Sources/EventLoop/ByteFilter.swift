@@ -6,6 +6,8 @@ public protocol ByteFilter: AnyObject {
     var toWire: ((RawSpan) -> Void)? { get set }
     /// The peer has said that no more will come.
     var hasEnded: Bool { get }
+    /// Its next bytes may cost milliseconds.
+    var isShakingHands: Bool { get }
 
     /// The connection is there: a client speaks first.
     func begin()

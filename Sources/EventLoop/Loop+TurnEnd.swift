@@ -45,6 +45,7 @@ extension Loop {
         if cancelled { turnEnds.removeAll { $0.handler == nil } }
         if !postponed.isEmpty || lock.locked({ !jobs.isEmpty && !isClosed }) { wake() }
         readBudget.endTurn()
+        handshakeBudget.endTurn()
         measureTurn()
     }
 

@@ -37,6 +37,8 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var running: [Job] = []
     var turnEnds: [TurnEnd] = []
     var readBudget = ReadBudget()
+    /// A queue of their own: a thousand handshakes take seconds, which no established connection waits for.
+    var handshakeBudget = ReadBudget()
     /// See `postpone`.
     var postponed = Deque<() -> Void>()
     /// How long the turns took that are over. Loop's thread only.

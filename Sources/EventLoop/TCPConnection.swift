@@ -48,6 +48,8 @@ public final class TCPConnection: Handle {
     var isReading = false
     /// While it has something to read, and waits for a turn that has time for it.
     var place: ReadBudget.Place?
+    /// When its handshake last had to wait for others.
+    public private(set) var handshakeWaitedAt = Instant.zero
     var hasEnded = false
     /// After `finish()`: what arrives is thrown away.
     var isFinishing = false
@@ -111,12 +113,22 @@ public final class TCPConnection: Handle {
     public func pauseReading() {
         guard let stream, isUsable, isReading else { return }
         isReading = false
-        loop.readBudget.leave(&place)
+        leaveQueue()
         uv_read_stop(stream)
     }
 
     /// False: later, it is asked again in the next turn.
-    fileprivate func mayRead() -> Bool { isReadFirst || loop.readBudget.allows(&place, now: loop.now) }
+    fileprivate func mayRead() -> Bool {
+        guard !isReadFirst else { return true }
+        guard filter?.isShakingHands == true else { return loop.readBudget.allows(&place, now: loop.now) }
+        if loop.handshakeBudget.allows(&place, now: loop.now) { return true }
+        handshakeWaitedAt = loop.turnTime
+        return false
+    }
+
+    private func leaveQueue() {
+        if filter?.isShakingHands == true { loop.handshakeBudget.leave(&place) } else { loop.readBudget.leave(&place) }
+    }
 
     fileprivate func didRead(_ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {
         guard !isClosing else { return }
@@ -204,7 +216,7 @@ public final class TCPConnection: Handle {
     override func closeForStop() { close(because: .loopStopped) }
 
     override func didClose() {
-        loop.readBudget.leave(&place)
+        leaveQueue()
         lingering?.close()
         lingering = nil
         queue.removeAll(keepingCapacity: false)

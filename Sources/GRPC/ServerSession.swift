@@ -210,7 +210,10 @@ extension ServerSession: TimeoutTarget {
         guard session != nil, failure == nil else { return }
         let options = core.options
         abortStalledCalls(at: now)
-        if !hasSettings {
+        if !hasSettings, let waited = carrier?.handshakeWaitedAt, now < waited + options.handshakeTimeout {
+            // The delay was ours.
+            core.lifeSigns.schedule(lifeSign, at: waited + options.handshakeTimeout)
+        } else if !hasSettings {
             fail("no HTTP/2 settings within \(options.handshakeTimeout.milliseconds) ms")
         } else if bytesReceived != bytesAtLastSign {
             bytesAtLastSign = bytesReceived

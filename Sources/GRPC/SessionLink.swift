@@ -172,6 +172,8 @@ final class SessionLink: SessionCarrier {
         if session.mustReset { tcp.reset() } else { tcp.close() }
     }
 
+    var handshakeWaitedAt: Instant { tcp.handshakeWaitedAt }
+
     func readFirst() { tcp.isReadFirst = true }
 
     func isSilent(for interval: Interval) -> Bool { tcp.isOpen && tcp.isSilent(for: interval) }

@@ -30,9 +30,10 @@ final class WebExchange {
         inner.resumeReading()
     }
 
-    /// HTTP/2 has let through no line breaks (RFC 9113, 8.2.1).
+    /// HTTP/2 has let through no line breaks (RFC 9113, 8.2.1). The gateway is not asked to close: after an early answer the rest of
+    /// the body would break the socket before that answer is read.
     private func head(of request: WebRequest) -> String {
-        var head = "\(request.method) \(request.path) HTTP/1.1\r\nhost: \(request.authority)\r\nconnection: close\r\n"
+        var head = "\(request.method) \(request.path) HTTP/1.1\r\nhost: \(request.authority)\r\n"
         // What HTTP/2 says about the connection is for HTTP/2 (8.2.2).
         for (name, value) in request.fields where !["host", "te", "expect", "connection", "transfer-encoding"].contains(name) {
             head += "\(name): \(value)\r\n"

@@ -16,6 +16,8 @@ public final class TLSFilter: ByteFilter {
     /// Whether the peer may speak without TLS, and does.
     public private(set) var isPlain = false
 
+    public var isShakingHands: Bool { !isReady && !isPlain }
+
     private let connection: OpaquePointer
     private let credentials: Credentials
     private let buffers: TLSBuffers

@@ -155,7 +155,12 @@ extension UpPlan {
         ]
             + (usesTLS
                 ? [
-                    "  curl --cacert $SWIFTWATER_CA --cert $SWIFTWATER_CERT --key $SWIFTWATER_KEY https://\(members[0].address)/admin/status"
+                    "  curl --cacert $SWIFTWATER_CA --cert $SWIFTWATER_CERT --key $SWIFTWATER_KEY https://\(members[0].address)/admin/status",
+                    "  grpcurl -cacert $SWIFTWATER_CA -cert $SWIFTWATER_CERT -key $SWIFTWATER_KEY \(members[0].address) swiftwater.v1.KV/Ping",
+                    "  Python:  grpc.secure_channel('\(members[0].address)', grpc.ssl_channel_credentials(",
+                    "             *(open(os.environ['SWIFTWATER_' + name], 'rb').read() for name in ('CA', 'KEY', 'CERT'))))",
+                    "  Browser: import $SWIFTWATER_CA, and what this makes:",
+                    "             openssl pkcs12 -export -in $SWIFTWATER_CERT -inkey $SWIFTWATER_KEY -out admin.p12",
                 ] : [])
             + [
                 line("kill -9 \(process)", "the leader, gone: then ask for status again"),

@@ -23,12 +23,9 @@ import time
 import hpack
 
 from expect import equal, true
+from http2 import frame
 from runner import Runner
 from tls import Certificates, SecureCluster, curl, patiently
-
-
-def frame(kind, flags, stream, payload=b""):
-    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
 
 
 def call(path, message, *more):

@@ -324,21 +324,23 @@ def check_ended_member(cluster, certificates):
 
 
 def check_many_handshakes(cluster, certificates):
-    """A thousand at once at each member, and no election."""
-    term = lambda: json.loads(curl(certificates, f"https://{cluster.endpoints[0]}/v1/cluster/status")[0])["term"]  # noqa: E731
+    """A thousand at once at the leader: no election, and a client that is connected does not wait for them."""
+    status = lambda: json.loads(curl(certificates, f"https://{cluster.endpoints[0]}/v1/cluster/status")[0])  # noqa: E731
     context = ssl.create_default_context(cafile=certificates.file("ca.crt"))
     wire = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
         context.wrap_bio(ssl.MemoryBIO(), wire, server_hostname="localhost").do_handshake()
-    hello, before = wire.read(), term()
+    hello, before = wire.read(), status()["term"]
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    for endpoint in cluster.endpoints:
-        with contextlib.ExitStack() as stack:
-            connections = [stack.enter_context(socket.create_connection(tuple(endpoint.split(":")), 20)) for _ in range(1000)]
-            for connection in connections:
-                connection.sendall(hello)
-            equal({connection.recv(1) for connection in connections}, {b"\x16"})
-    equal(term(), before)
+    endpoint = cluster.endpoints[int(status()["leader"][1]) - 1]
+    with contextlib.ExitStack() as stack, certificates.channel(endpoint, "ann") as channel:
+        set_key(kv_of(channel), b"before")
+        connections = [stack.enter_context(socket.create_connection(tuple(endpoint.split(":")), 60)) for _ in range(1000)]
+        for connection in connections:
+            connection.sendall(hello)
+        set_key(kv_of(channel), b"meanwhile", timeout=2)
+        equal({connection.recv(1) for connection in connections}, {bytes([22])})
+    equal(status()["term"], before)
 
 
 def check_versions_and_ciphers(cluster, _):
