@@ -45,6 +45,8 @@ public indirect enum JSONText: Sendable {
 
     private static func write(_ text: String, to out: inout String) {
         out += "\""
+        defer { out += "\"" }
+        guard text.utf8.contains(where: { $0 < 0x20 || $0 == 0x22 || $0 == 0x5c || $0 == 0x7f }) else { return out += text }
         for scalar in text.unicodeScalars {
             switch scalar {
             case "\"": out += "\\\""
@@ -58,14 +60,14 @@ public indirect enum JSONText: Sendable {
             default: out.unicodeScalars.append(scalar)
             }
         }
-        out += "\""
     }
 }
 
 /// Base 64 (RFC 4648, section 4): how JSON shows bytes that are no text.
 public func base64(_ bytes: Bytes) -> String {
-    let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".unicodeScalars)
-    var result = ""
+    let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
+    var result: [UInt8] = []
+    result.reserveCapacity(bytes.count / 3 * 4 + 4)
     var offset = 0
     while offset < bytes.count {
         let taken = min(3, bytes.count - offset)
@@ -73,9 +75,9 @@ public func base64(_ bytes: Bytes) -> String {
         for place in 0..<3 { group = group << 8 | (place < taken ? UInt32(bytes[offset + place]) : 0) }
         for place in 0..<4 {
             let digit = Int(group >> UInt32(18 - 6 * place) & 63)
-            result.unicodeScalars.append(place <= taken ? alphabet[digit] : "=")
+            result.append(place <= taken ? alphabet[digit] : UInt8(ascii: "="))
         }
         offset += 3
     }
-    return result
+    return String(decoding: result, as: UTF8.self)
 }

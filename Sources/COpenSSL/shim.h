@@ -11,6 +11,8 @@
 static inline int swiftwater_tls_set_up(SSL_CTX *context) {
     SSL_CTX_set_options(context, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    /* Sessions are resumed by tickets alone, which cost the server no memory. */
+    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     /* No finite fields: one ffdhe8192 would hold up the loop. Before 3.5 OpenSSL does not know the first name, and refuses the whole list. */
     if (SSL_CTX_set1_groups_list(context, "X25519MLKEM768:X25519:P-256:P-384:P-521") != 1) {
         ERR_clear_error();

@@ -73,7 +73,8 @@ extension Client {
             guard result.isOK else {
                 var attempts: [ClientError.Attempt] = []
                 attempts.note(endpoint, ClientError.text(result.status))
-                let error = ClientError(.noAnswer, attempts: attempts, elapsed: roundTrip)
+                let isRefused = result.status.code == .unauthenticated || result.status.code == .permissionDenied
+                let error = ClientError(isRefused ? .rejected(result.status) : .noAnswer, attempts: attempts, elapsed: roundTrip)
                 return MemberReport(name: "", endpoint: endpoint, answer: .failure(error), roundTrip: roundTrip)
             }
             answer = Result { () throws(ClientError) in try read(result.message, isWrite: false, codec.decodeStatus) }

@@ -8,7 +8,8 @@ import Wire
 
 /// `/v1/auth/…`: a program gets its token in the answer; the page gets a cookie that its scripts cannot read.
 enum AuthAPI {
-    static let cookie = "swiftwater-token"
+    /// With the prefix, browsers let no page set one beside it for a longer path, or from another host.
+    static func cookie(isSecure: Bool) -> String { isSecure ? "__Host-swiftwater-token" : "swiftwater-token" }
 
     private struct SignIn: Decodable {
         var user: String
@@ -38,7 +39,8 @@ enum AuthAPI {
     private static func setting(_ value: String, for asked: Asked) -> Reply {
         let reach = asked.isCrossSite ? "SameSite=None; Partitioned" : "SameSite=Strict"
         var reply = Reply.json(200, [String: String]())
-        reply.headers.append(("Set-Cookie", "\(cookie)=\(value); Path=/; HttpOnly; \(reach)\(asked.isSecure ? "; Secure" : "")"))
+        reply.headers.append(
+            ("Set-Cookie", "\(cookie(isSecure: asked.isSecure))=\(value); Path=/; HttpOnly; \(reach)\(asked.isSecure ? "; Secure" : "")"))
         return reply
     }
 }
@@ -75,10 +77,10 @@ private struct JSONCaller: Encodable {
 }
 
 extension Visit {
-    /// A token counts before a certificate, and one in a header before one in a cookie. The laboratory has a token of its own in that header.
+    /// A token in a header counts first, then a certificate, then the cookie. The laboratory has a token of its own in that header.
     convenience init(_ asked: Asked, by visitor: HTTPVisitor, _ clearance: Clearance) {
         let isLaboratory = asked.path.hasPrefix("/v1/fault/") || asked.path.hasPrefix("/v1/process/")
-        let token = (isLaboratory ? nil : asked.authorization) ?? asked.cookie
+        let token = (isLaboratory ? nil : asked.authorization) ?? (visitor.certificate == nil ? asked.cookie : nil)
         let name = visitor.certificate?.user
         let caller = token.map { Caller(authorization: Bytes(utf8: $0)) } ?? name.map { Caller(name: $0) } ?? .anonymous
         self.init(

@@ -13,7 +13,7 @@ struct BrowserGuard: Sendable {
     let known: KnownAddresses
 
     /// Why a request is not answered; nil when it may be.
-    func refusal(of request: HummingbirdCore.Request, member: Member?) async -> Reply? {
+    func refusal(of request: HummingbirdCore.Request, isSecure: Bool, member: Member?) async -> Reply? {
         // Hummingbird takes the first `Host` out of the headers: one that is left is a second one (RFC 9112, section 3.2).
         guard let host = Authority(request.head.authority ?? ""), request.headers[.otherHost] == nil else {
             return .text(400, "a request has one Host header, with the host that it is for\n")
@@ -33,7 +33,8 @@ struct BrowserGuard: Sendable {
         guard let origin else {
             return Self.isFetchedByAnotherPage(request) ? .foreignPage : nil
         }
-        return known.trusts(origin, at: host) ? nil : .foreignPage
+        // Anybody on the way can write a page that comes without TLS.
+        return known.trusts(origin, at: host) && (!isSecure || origin.text.hasPrefix("https://")) ? nil : .foreignPage
     }
 
     /// Images, scripts and frames name no origin, but browsers say where they are wanted (Fetch Metadata, W3C). A link to the

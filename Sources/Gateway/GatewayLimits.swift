@@ -16,6 +16,9 @@ struct GatewayLimits {
     var readBytes = 8 << 10
     /// Requests being answered at a time; one more gets 429.
     var requests = 256
+    /// Beside them: requests that wait for a lock or an election, and sign-ins, half of which may come from one host.
+    var lockWaiters = 256
+    var signIns = 128
     /// Bytes of one request's body; more gets 413. A value of 1.5 MiB fits however it is escaped.
     var bodyBytes = 10 << 20
     /// Each piece of a body costs the same however small it is. A body that comes in more than `bodyPieces` must have `pieceBytes` in

@@ -20,14 +20,15 @@ struct Responder {
 
     /// `channel` is the connection, for what Hummingbird does not say for us: that a body may come, and how long an answer is.
     func respond(to request: HummingbirdCore.Request, of visitor: HTTPVisitor, on channel: any Channel) async -> Response {
-        var asked = Asked(request)
+        var asked = Asked(request, isSecure: visitor.isStranger || visitor.certificate != nil)
         asked.whenGone = { channel.triggerUserOutboundEvent(Departure(leave: $0), promise: nil) }
-        asked.isSecure = visitor.isStranger || visitor.certificate != nil
         var origin = Origin(request)
         var incoming = IncomingBody(request, channel, limits)
         var reply: Reply
         // A probe asks by whatever name it knows, and learns nothing else.
-        if !Routes.probes.contains(asked.path), let refusal = await browsers.refusal(of: request, member: served.member) {
+        if !Routes.probes.contains(asked.path),
+            let refusal = await browsers.refusal(of: request, isSecure: asked.isSecure, member: served.member)
+        {
             reply = refusal
             origin = nil
         } else if asked.method == "OPTIONS", origin != nil {
@@ -76,6 +77,15 @@ struct Responder {
         return reply
     }
 
+    private func queues(of asked: Asked) -> [String: Int] {
+        if let visit = Visit.current, visit.clearance == .signIn {
+            return ["sign-in": limits.signIns, "sign-in \(visit.host)": limits.signIns / 2]
+        }
+        let waits =
+            asked.path.hasPrefix("/v3") && ["/lock/lock", "/election/campaign", "/election/observe"].contains(where: asked.path.hasSuffix)
+        return waits ? ["lock": limits.lockWaiters] : [:]
+    }
+
     private func answer(_ asked: inout Asked, _ incoming: inout IncomingBody) async -> Reply {
         switch routes.match(asked) {
         case .none:
@@ -93,8 +103,9 @@ struct Responder {
             do {
                 if takesBody { asked.body = try await incoming.read(traffic, &held) }
                 if Routes.isForOperators(asked.path) { return try await handler(asked, member) }
-                guard traffic.begin() else { throw Failure.tooManyWaiting }
-                defer { traffic.end() }
+                let queues = queues(of: asked)
+                guard traffic.begin(queues) else { throw Failure.tooManyWaiting }
+                defer { traffic.end(queues) }
                 return try await withTaskExecutorPreference(threads) { [asked] in try await handler(asked, member) }
             } catch let failure as Failure {
                 return .refusal(failure)
@@ -181,13 +192,15 @@ extension ResponseBody {
 }
 
 extension Asked {
-    fileprivate init(_ request: HummingbirdCore.Request) {
+    fileprivate init(_ request: HummingbirdCore.Request, isSecure: Bool) {
         self.init(method: request.method.rawValue, target: request.head.path ?? "")
         lastEventID = request.headers[.lastEventID]
         authorization = request.headers[.authorization]
         isCrossSite = request.headers[.fetchSite] == "cross-site"
+        self.isSecure = isSecure
+        let start = AuthAPI.cookie(isSecure: isSecure) + "="
         let pairs = (request.headers[.cookie] ?? "").split { $0 == ";" || $0 == " " }
-        cookie = pairs.first { $0.hasPrefix("\(AuthAPI.cookie)=") }.map { String($0.dropFirst(AuthAPI.cookie.count + 1)) }
+        cookie = pairs.first { $0.hasPrefix(start) }.map { String($0.dropFirst(start.count)) }
     }
 }
 

@@ -99,7 +99,7 @@ struct Routes: Sendable {
         let requests: [(String, Clearance, Request)] = [
             ("cluster/open-session", .user, ClusterAPI.openSession), ("cluster/transfer-leadership", .administer, ClusterAPI.transfer),
             ("cluster/add-server", .administer, ClusterAPI.addServer), ("cluster/remove-server", .administer, ClusterAPI.removeServer),
-            ("cluster/set-history", .administer, HistoryAPI.set), ("kv/compact", .data, HistoryAPI.compact),
+            ("cluster/set-history", .administer, HistoryAPI.set), ("kv/compact", .administer, HistoryAPI.compact),
             ("kv/range", .data, RangeAPI.answer),
             ("lease/grant", .data, LeasesAPI.grant), ("lease/keep-alive", .user, LeasesAPI.keepAlive),
             ("lease/revoke", .data, LeasesAPI.revoke),

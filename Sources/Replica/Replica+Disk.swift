@@ -52,7 +52,7 @@ extension Replica {
         case .load(let token):
             input.loaded.append(Loaded(token: token, entries: entries))
         case .log(let id, let from, let maxBytes, let judged, let commitIndex):
-            let open = entries.prefix { $0.index <= judged || $0.kind != .auth || $0.data != AuthChange.enable.encode() }
+            let open = entries.prefix { $0.index <= judged || !$0.mayEndRights }
             if open.count == entries.count, let last = open.last?.index, last < min(from, raft.durableIndex) {
                 let purpose = DiskRead.log(id, from: from, maxBytes: maxBytes, judged: judged, commitIndex: commitIndex)
                 return read(purpose, from: last.next, through: raft.durableIndex, maxBytes: maxBytes)
@@ -74,9 +74,9 @@ extension Replica {
             answer(id, size: 0, .log([], commitIndex: raft.commitIndex), into: &effects)
             return
         }
-        // A member that lags, or has just started, may hold an entry that turns authentication on and is not applied yet. The caller was not
+        // A member that lags, or has just started, may hold an entry that takes rights away and is not applied yet. The caller was not
         // judged by it, so the log ends there for now: all that is not applied is looked through.
-        let judged = keyspace.isAuthOn ? last : keyspace.appliedIndex
+        let judged = keyspace.appliedIndex
         let purpose = DiskRead.log(id, from: from, maxBytes: maxBytes, judged: judged, commitIndex: raft.commitIndex)
         read(purpose, from: max(min(from, judged.next), firstIndex), through: last, maxBytes: maxBytes)
     }
@@ -85,5 +85,15 @@ extension Replica {
         lastDiskRead += 1
         diskReads[lastDiskRead] = purpose
         storage.read(request: lastDiskRead, from: from, through: through, maxBytes: maxBytes)
+    }
+}
+
+extension Entry {
+    fileprivate var mayEndRights: Bool {
+        guard kind == .auth else { return false }
+        return switch try? AuthChange(decoding: data, version: version) {
+        case .signIn, .renew: false
+        default: true
+        }
     }
 }

@@ -1,72 +1,5 @@
-@_spi(Sabotage) public import Base
-import DequeModule
-public import Keyspace
-
-/// Names a watcher; whoever carries the news gives the numbers.
-public struct WatchID: Number {
-    public var rawValue: UInt64
-    @inlinable public init(rawValue: UInt64) { self.rawValue = rawValue }
-}
-
-/// What a watcher wants to hear of.
-public struct WatchRequest: Sendable, Hashable {
-    public var keys: KeyRange
-    public var form: Form
-
-    /// Which changes of these keys, and how.
-    public struct Form: Sendable, Hashable {
-        /// Whether each comes with what the key was before.
-        public var wantsBefore: Bool
-        /// Nil: of both kinds.
-        public var only: KeyChange.Kind?
-        /// Whether all changes of one revision come together, however many bytes they are.
-        public var isWhole: Bool
-
-        func takes(_ change: KeyChange) -> Bool { only == nil || only == change.kind }
-    }
-
-    public init(_ keys: KeyRange, wantsBefore: Bool = false, only: KeyChange.Kind? = nil, isWhole: Bool = false) {
-        self.init(keys, Form(wantsBefore: wantsBefore, only: only, isWhole: isWhole))
-    }
-
-    init(_ keys: KeyRange, _ form: Form) {
-        self.keys = keys
-        self.form = form
-    }
-}
-
-public enum WatchInput: Sendable {
-    /// `from`: the first revision whose changes are wanted.
-    case begin(WatchID, WatchRequest, from: UInt64, by: Caller = .anonymous)
-    /// It cannot take more, and is told nothing until it is `ready` again.
-    case busy(WatchID)
-    case ready(WatchID)
-    case end(WatchID)
-    /// How far are these, taken together? The first of them is answered, and only if all are up to date.
-    case progress(of: [WatchID])
-}
-
-/// The same for all of `watchers`.
-public struct WatchNews: Sendable, Equatable {
-    public enum Ending: Sendable, Equatable {
-        /// What comes next is compacted, and this is the earliest revision that can be read.
-        case compacted(earliest: UInt64)
-        /// This member has heard from no leader for some seconds: it may be cut off, and others know more.
-        case leaderless
-        /// The caller may not read these keys, or no longer. This news tells no revision.
-        case forbidden(AuthRefusal)
-    }
-
-    public var watchers: [WatchID]
-    /// All changes up to this revision are told, with these. Changes of the next one are a part of it: the rest follows.
-    public var revision: UInt64
-    /// In order. Empty: nothing has happened to these keys.
-    public var changes: [KeyChange] = []
-    /// Why nothing more comes.
-    public var ending: Ending?
-    /// It answers `WatchInput.progress`: all who were named there are told up to this revision.
-    public var isCommon = false
-}
+@_spi(Sabotage) import Base
+import Keyspace
 
 /// Tells watchers of changes, out of this member's keyspace. Those who are up to date share one cursor: each change is looked at once,
 /// and told to all watchers of the same keys together. Laggards, who came late or read slowly, have a cursor each and read from the
@@ -82,7 +15,7 @@ struct Watchers: Sendable {
         var toldAt: Instant
     }
 
-    private struct Laggard: Sendable {
+    private struct Laggard: Sendable, Identifiable {
         let id: WatchID
         let request: WatchRequest
         var cursor: ChangeCursor
@@ -112,12 +45,14 @@ struct Watchers: Sendable {
     private var forms = Tally<WatchRequest.Form>()
     /// Audiences of other spans: a change is held against every one of them.
     private var spans: [UInt64] = []
-    /// The audience of each watcher who is up to date.
-    private var places: [WatchID: UInt64] = [:]
+    /// Some of `spans` are gone.
+    private var hasStaleSpans = false
+    /// The audience of each watcher who is up to date, and its seat there.
+    private var places: [WatchID: (audience: UInt64, seat: Int)] = [:]
     /// In the order of their turns.
-    private var laggards = Deque<Laggard>()
+    private var laggards = Line<Laggard>()
     /// Those who know more than this member has applied, and the least that one of them knows.
-    private var early: [Laggard] = []
+    private var early = Line<Laggard>()
     private var leastEarly = UInt64.max
     /// Those who cannot take more.
     private var busy: [WatchID: Laggard] = [:]
@@ -161,11 +96,9 @@ extension Watchers {
     private mutating func remove(_ id: WatchID) -> Laggard? {
         if let place = places.removeValue(forKey: id) {
             let known = limits.sabotage == .watchToldTwice ? ChangeCursor(after: max(cursor.revision, 1) - 1) : cursor
-            return leave(place, id).map { Laggard(id: id, request: $0, cursor: known) }
+            return leave(place.audience, seat: place.seat).map { Laggard(id: id, request: $0, cursor: known) }
         }
-        if let laggard = busy.removeValue(forKey: id) { return laggard }
-        if let place = laggards.firstIndex(where: { $0.id == id }) { return laggards.remove(at: place) }
-        return early.firstIndex { $0.id == id }.map { early.remove(at: $0) }
+        return busy.removeValue(forKey: id) ?? laggards.remove(id) ?? early.remove(id)
     }
 
     private mutating func join(_ id: WatchID, _ request: WatchRequest, now: Instant) {
@@ -177,20 +110,23 @@ extension Watchers {
             byRequest[request] = place
             list(request, place)
         }
+        places[id] = (place, audiences[place]?.watchers.count ?? 0)
         _ = audiences.update(place) { $0.watchers.append(id) }
-        places[id] = place
     }
 
     /// What the audience wants to hear of.
-    private mutating func leave(_ place: UInt64, _ id: WatchID) -> WatchRequest? {
+    private mutating func leave(_ place: UInt64, seat: Int) -> WatchRequest? {
+        // The last one takes the seat, so a connection with 100,000 watches ends in linear time.
+        if let last = audiences[place]?.watchers.last, places[last] != nil { places[last] = (place, seat) }
         let request = audiences.update(place) { audience in
-            audience.watchers.removeAll { $0 == id }
+            audience.watchers.swapAt(seat, audience.watchers.count - 1)
+            audience.watchers.removeLast()
             return audience.request
         }
         if let request, audiences[place]?.watchers.isEmpty == true {
             _ = audiences.take(place)
             byRequest[request] = nil
-            unlist(request, place)
+            unlist(request)
         }
         return request
     }
@@ -201,10 +137,10 @@ extension Watchers {
         if let length = request.keys.prefixLength { prefixes.add(length) } else { spans.append(place) }
     }
 
-    private mutating func unlist(_ request: WatchRequest, _ place: UInt64) {
+    private mutating func unlist(_ request: WatchRequest) {
         forms.remove(request.form)
         guard case .span = request.keys else { return }
-        if let length = request.keys.prefixLength { prefixes.remove(length) } else { spans.removeAll { $0 == place } }
+        if let length = request.keys.prefixLength { prefixes.remove(length) } else { hasStaleSpans = true }
     }
 }
 
@@ -236,10 +172,11 @@ extension Watchers {
     /// Tells what has changed since the last call, as far as a turn has time for it.
     mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, hasLeader: Bool, into news: inout [WatchNews]) {
         if deadline == .never { (nextProgress, wasLeaderless) = (now + Self.progressInterval, false) }
+        if hasStaleSpans { (spans, hasStaleSpans) = (spans.filter { audiences[$0] != nil }, false) }
         if !places.isEmpty { tellAudiences(keyspace, now, &news) }
         if leastEarly <= keyspace.revision {
-            laggards += early
-            (early, leastEarly) = ([], .max)
+            while let one = early.popFirst() { laggards.append(one) }
+            leastEarly = .max
         }
         if !laggards.isEmpty { tellLaggards(keyspace, now, &news) }
         for ids in questions { answer(ids, keyspace, &news) }
@@ -360,11 +297,11 @@ extension Watchers {
         defer { wasLeaderless = !hasLeader }
         if !hasLeader, wasLeaderless {
             endAudiences(.leaderless, &news)
-            for one in early { news.append(WatchNews(watchers: [one.id], revision: one.cursor.revision, ending: .leaderless)) }
-            (early, leastEarly) = ([], .max)
+            for one in early.all { news.append(WatchNews(watchers: [one.id], revision: one.cursor.revision, ending: .leaderless)) }
+            (early, leastEarly) = (Line(), .max)
             return
         }
-        for one in early { news.append(WatchNews(watchers: [one.id], revision: one.cursor.revision)) }
+        for one in early.all { news.append(WatchNews(watchers: [one.id], revision: one.cursor.revision)) }
         if limits.sabotage == .progressOvertakes {
             for id in busy.keys.sorted() { news.append(WatchNews(watchers: [id], revision: cursor.revision)) }
         }
@@ -377,7 +314,7 @@ extension Watchers {
     }
 
     private func answer(_ ids: [WatchID], _ keyspace: borrowing Keyspace, _ news: inout [WatchNews]) {
-        let areUpToDate = ids.allSatisfy { id in places[id] != nil || early.contains { $0.id == id } }
+        let areUpToDate = ids.allSatisfy { id in places[id] != nil || early.contains(id) }
         guard let first = ids.first, areUpToDate else { return }
         news.append(WatchNews(watchers: [first], revision: places.isEmpty ? keyspace.revision : cursor.revision, isCommon: true))
     }

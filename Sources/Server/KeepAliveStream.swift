@@ -69,6 +69,7 @@ extension Member {
         }
         call.onMessage = { [unowned self] span in
             guard let asking = keepAlives[stream] else { return }
+            if let dismissal = countRequest(on: asking.call) { return keepAlives.take(stream)?.call.fail(dismissal) ?? () }
             do throws(Wire.DecodeFailure) {
                 let id = isEtcd ? try codec.decodeEtcdKeepAlive(span) : try codec.decodeKeepAlive(span)
                 ask(.lease(.keepAlive(id)), deadline: nil, as: asking.call.caller, for: .keepAlive(stream, question: asking.ask()))

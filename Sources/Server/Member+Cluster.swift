@@ -88,7 +88,7 @@ extension Member {
     private func transferLeadership(_ call: ServerCall, _ request: Wire.ChangeRequest) {
         let view = node.replica.view
         guard view.role == .leader else {
-            return call.reply(codec.encode(changeResponse(.notLeader)))
+            return reply(to: call, .notLeader)
         }
         var target: MemberID?
         if !request.name.isEmpty {
@@ -101,7 +101,7 @@ extension Member {
                     Failure(
                         .invalidArgument, "'\(member.name)' is at \(member.address), not at \(request.address)"))
             }
-            guard member.id != view.id else { return call.reply(codec.encode(changeResponse(.ok))) }
+            guard member.id != view.id else { return reply(to: call, .ok) }
             target = member.id
             call.visit?.note("hand leadership to \(member.name)")
         }
@@ -110,9 +110,9 @@ extension Member {
 
     func reply(toTransfer call: ServerCall, _ result: Answer.Result) {
         switch result.transfer {
-        case .success: call.reply(codec.encode(changeResponse(.ok)))
+        case .success: reply(to: call, .ok)
         case .failure(let failure) where failure.code == .deadlineExceeded:
-            call.reply(codec.encode(changeResponse(.timeout, failure.message)))
+            reply(to: call, .timeout, failure.message)
         case .failure(let failure): call.fail(failure)
         }
     }

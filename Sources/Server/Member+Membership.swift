@@ -22,7 +22,7 @@ extension Member {
 
     /// Otherwise the caller is told who does.
     private func leads(for call: ServerCall) -> Bool {
-        if node.replica.role != .leader { call.reply(codec.encode(changeResponse(.notLeader))) }
+        if node.replica.role != .leader { reply(to: call, .notLeader) }
         return node.replica.role == .leader
     }
 
@@ -68,15 +68,21 @@ extension Member {
 
     func reply(toChange call: ServerCall, _ result: Answer.Result) {
         switch result.members {
-        case .success: call.reply(codec.encode(changeResponse(.ok)))
-        case .failure(let failure) where failure == .notLeader: call.reply(codec.encode(changeResponse(.notLeader)))
+        case .success: reply(to: call, .ok)
+        case .failure(let failure) where failure == .notLeader: reply(to: call, .notLeader)
         case .failure(let failure) where failure.code == .deadlineExceeded:
-            call.reply(codec.encode(changeResponse(.timeout, failure.message)))
+            reply(to: call, .timeout, failure.message)
         case .failure(let failure): call.fail(failure)
         }
     }
 
-    func changeResponse(_ status: Wire.ChangeStatus, _ message: String = "") -> Wire.ChangeResponse {
+    func reply(to call: ServerCall, _ status: Wire.ChangeStatus, _ message: String = "") {
+        // To gRPC all of these are OK.
+        if status != .ok { call.visit?.outcome = status == .notLeader ? "NOT_LEADER" : "DEADLINE_EXCEEDED" }
+        call.reply(codec.encode(changeResponse(status, message)))
+    }
+
+    private func changeResponse(_ status: Wire.ChangeStatus, _ message: String) -> Wire.ChangeResponse {
         let view = node.replica.view
         return Wire.ChangeResponse(
             status: status, leaderHint: view.leader.flatMap { view.configuration[$0]?.address } ?? "",

@@ -21,6 +21,28 @@ enum WatchListener {
     }
 }
 
+/// Bounds the keys that watches name: 100,000 of the longest would take 13 GB.
+struct WatchedBytes {
+    private var sizes: [WatchID: Int] = [:]
+    private var total = 0
+
+    private static let limit = 64 << 20
+    /// Shorter ones are not counted, so long ones cannot keep them out.
+    private static let long = 512
+
+    /// False when there is no room.
+    mutating func add(_ id: WatchID, _ keys: KeyRange) -> Bool {
+        let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
+        guard size >= Self.long, sizes[id] == nil else { return true }
+        guard total + size <= Self.limit else { return false }
+        sizes[id] = size
+        total += size
+        return true
+    }
+
+    mutating func remove(_ id: WatchID) { total -= sizes.removeValue(forKey: id) ?? 0 }
+}
+
 // KV.Watch: the replica knows who watches (`Watchers`); here the news goes to the streams.
 extension Member {
     /// More than so many are refused.
@@ -61,15 +83,18 @@ extension Member {
     func begin(_ id: WatchID, _ request: WatchRequest, from revision: UInt64) {
         guard let listener = listeners[id.rawValue] else { return }
         guard node.replica.featureLevel >= .history else { return end(id, Status(Failure.pastUnknown)) }
+        guard watchedBytes.add(id, request.keys) else { return end(id, Status(Failure.tooManyWatchers)) }
         input.turn.watches.append(.begin(id, request, from: revision, by: listener.caller))
     }
 
     func leave(_ id: WatchID) {
         _ = listeners.take(id.rawValue)
+        watchedBytes.remove(id)
         input.turn.watches.append(.end(id))
     }
 
     private func end(_ id: WatchID, _ status: Status) {
+        watchedBytes.remove(id)
         switch listeners.take(id.rawValue) {
         case .call(let call): call.finish(status)
         case .local(let watch): watch.end()
@@ -142,7 +167,7 @@ extension Wire.WatchMessage {
 
 extension Failure {
     static let tooManyWatchers = Failure(
-        .resourceExhausted, "\(Member.maxWatchers) watch already: ask another member", notApplied: true)
+        .resourceExhausted, "too many watch already: ask another member", notApplied: true)
     static let pastUnknown = Failure(
         .unavailable, "some member runs an older version, which cannot tell changes: upgrade all members. Or this one is still catching up")
 }

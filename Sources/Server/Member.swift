@@ -33,9 +33,9 @@ public actor Member {
     let health: HealthService
     var healthTimer: EventLoop.Timer!
     private var credentialWatch: CredentialWatch?
-    var gate = Gate()
+    @exclusivity(unchecked) var gate = Gate()
     let passwords: Passwords
-    let audit: AuditTrail
+    @exclusivity(unchecked) var audit: AuditTrail
     /// To this member's own services.
     let channel: Channel
     let codec = Wire.Codec()
@@ -75,6 +75,7 @@ public actor Member {
     /// Those who watch keys, by `WatchID`, and how many of them are tasks of this process.
     var listeners = Slots<WatchListener>()
     var keyWatches = 0
+    var watchedBytes = WatchedBytes()
     /// Calls that wait for one of etcd's locks or elections, or follow one.
     var etcdWaiters = 0
     /// The newest revision that a client of etcd's was told of its write, and the newest that one has compacted.

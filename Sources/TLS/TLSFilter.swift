@@ -22,6 +22,8 @@ public final class TLSFilter: ByteFilter {
     private let credentials: Credentials
     private let buffers: TLSBuffers
     private let ledger: TLSLedger
+    /// The ids of the peer's certificate, and of the authorities above it.
+    private var chain: [String] = []
     private var hasFailed = false
     private let isServer: Bool
     private let takesPlain: Bool
@@ -71,7 +73,12 @@ public final class TLSFilter: ByteFilter {
         hasFailed = true
     }
 
-    private var isRevoked: Bool { !ledger.revoked.isEmpty && peer.map { ledger.revoked.contains($0.id) } ?? false }
+    private var isRevoked: Bool { !ledger.revoked.isEmpty && chain.contains(where: ledger.revoked.contains) }
+
+    private func refuse(_ reason: String) -> FilterFailure {
+        count("certificate \(reason)")
+        return FilterFailure("its certificate \(reason)")
+    }
 
     /// The one that a BIO of ours belongs to.
     static func of(_ bio: OpaquePointer?) -> TLSFilter { Unmanaged<TLSFilter>.fromOpaque(BIO_get_data(bio)).takeUnretainedValue() }
@@ -117,10 +124,7 @@ public final class TLSFilter: ByteFilter {
             lent = UnsafeRawBufferPointer(start: nil, count: 0)
         }
         if !isReady { try shakeHands(first: wire.first) }
-        if isRevoked {
-            count("certificate revoked")
-            throw FilterFailure("its certificate is revoked")
-        }
+        if isRevoked { throw refuse("is revoked") }
         while isReady, !hasEnded, isWanted() {
             let count = try readPlain()
             guard count > 0 else { break }
@@ -135,22 +139,31 @@ public final class TLSFilter: ByteFilter {
     private func shakeHands(first: UInt8?) throws(FilterFailure) {
         ERR_clear_error()
         let result = SSL_do_handshake(connection)
+        if result == 1, let objection = meetPeer() {
+            // It gets no ticket either: a session that is resumed shows no chain.
+            buffers.wireCount = 0
+            throw refuse(objection)
+        }
         // An alert tells the peer what is wrong.
         let reason = result == 1 ? nil : complaint(about: result, first)
         flush()
         if let reason { throw FilterFailure(reason) }
         guard result == 1 else { return }
         isReady = true
-        if let certificate = SSL_get0_peer_certificate(connection) { peer = Certificate(certificate) }
-        // A session that is resumed may have outlived its certificate.
-        if let peer, peer.secondsLeft < 0 {
-            count("certificate has expired")
-            throw FilterFailure("its certificate has expired")
-        }
         guard !early.isEmpty else { return }
         let waiting = early
         early = Bytes()
         waiting.withSpan(send)
+    }
+
+    /// What is wrong with the peer's certificate that OpenSSL has not looked at.
+    private func meetPeer() -> String? {
+        guard let certificate = SSL_get0_peer_certificate(connection).map(Certificate.init) else { return nil }
+        let verified = SSL_get0_verified_chain(connection)
+        let authorities = (1..<max(OPENSSL_sk_num(verified), 1)).map { Certificate(OpaquePointer(OPENSSL_sk_value(verified, $0))).id }
+        (peer, chain) = (certificate, [certificate.id] + authorities)
+        // A session that is resumed may have outlived its certificate.
+        return chain.contains(where: credentials.revoked.contains) ? "is revoked" : certificate.secondsLeft < 0 ? "has expired" : nil
     }
 
     /// Fills the buffer as far as what came allows.

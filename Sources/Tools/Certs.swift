@@ -109,7 +109,11 @@ struct CertificateDirectory {
         guard name != "ca", let revoked = try text(certificate(name)) else {
             throw Failure("there is no member's or client's \(certificate(name))")
         }
-        try writeRevocations(try text(revocations), adding: revoked)
+        let earlier = try text(revocations)
+        guard earlier?.split(separator: "\n").count(where: { $0.hasPrefix("-----BEGIN") }) ?? 1 == 1 else {
+            throw Failure("\(revocations) is for this authority's list alone: join it with others in the file that members read")
+        }
+        try writeRevocations(earlier, adding: revoked)
         return ["\(certificate(name)) is revoked. Copy \(revocations) over the file that each member was given with --crl"]
     }
 

@@ -11,10 +11,13 @@ import socket
 import sys
 import time
 
+import grpc
+import httpx
+
 from cluster import Cluster
 from etcd_services import Store, Watches, rpc
 from etcd_stores import wait_until_ready
-from expect import equal, true
+from expect import equal, eventually, true
 from hostile import call
 from http2 import PREFACE, SETTINGS, frame
 from runner import Runner, checks_of
@@ -65,6 +68,38 @@ def check_watches_of_a_large_revision_keep_nobody_waiting(cluster, store):
             true(revisions.count(1) in (0, KEYS), "a part of a revision")
             heard[answer.watch_id] += revisions
         equal(list(heard.values()), [[0] + [1] * KEYS + [2]] * 2)
+
+
+def check_many_watches_on_one_stream_keep_nobody_waiting(cluster, store):
+    """Not when their progress is asked for again and again, nor when they end. With long keys there are fewer."""
+    def requests(count, **watch):
+        yield from [rpc.WatchRequest(create_request=watch)] * count
+        yield from [rpc.WatchRequest(progress_request={})] * 500
+
+    other = Store(cluster.endpoints[0])
+    for start in (0, 10**9):
+        stream = store.watches.Watch(requests(5_000, key=b"many", start_revision=start), timeout=60)
+        next(answer for answer in stream if not answer.created)
+        stream.cancel()
+        other.put(b"honest")
+    try:
+        raise AssertionError(len(list(store.watches.Watch(requests(1_000, key=b"a" * 60_000, range_end=b"b" * 60_000), timeout=30))))
+    except grpc.RpcError as error:
+        equal(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+    turns = dict(re.findall(r'loop_turn_seconds_bucket{le="(.*)"} (\d+)', httpx.get(f"http://{cluster.endpoints[0]}/metrics").text))
+    equal(turns["1.0"], turns["+Inf"])
+
+
+def check_those_who_wait_for_a_lock_over_http_let_it_be_freed(cluster, _):
+    with httpx.Client(base_url=f"http://{cluster.endpoints[0]}/v3", timeout=20) as client, contextlib.ExitStack() as stack:
+        equal(client.post("/watch", content=b"{}" * 100_000).status_code, 400)
+        held = client.post("/lock/lock", json={"name": "bA=="}).json()["key"]
+        for _ in range(256):
+            waiter = stack.enter_context(socket.create_connection(tuple(cluster.endpoints[0].split(":"))))
+            waiter.sendall(b'POST /v3/lock/lock HTTP/1.1\r\nHost: localhost\r\nContent-Length: 15\r\n\r\n{"name":"bA=="}')
+        queue = {"key": "bC8=", "range_end": "bDA=", "count_only": True}
+        eventually(lambda: client.post("/kv/range", json=queue).json().get("count") == "257", "all wait")
+        equal(client.post("/lock/unlock", json={"key": held}).status_code, 200)
 
 
 def main():

@@ -294,7 +294,7 @@ def check_dates_and_revocation(cluster, certificates):
         get_key(kv_of(channel), b"a")
         certificates.make("revoke", "fired")
         patiently(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), 15)
-    for name, reason in [("late", "has expired"), ("early", "is not yet valid"), ("fired", "revoked")]:
+    for name, reason in [("late", "has expired"), ("early", "is not yet valid"), ("fired", "is revoked")]:
         equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez", name=name)[0], "")
         true(f'tls_failures_total{{reason="certificate {reason}"}}' in curl(certificates, f"https://{cluster.endpoints[0]}/metrics")[0], reason)
         patiently(lambda reason=reason: true(reason in (cluster.directory / "n1.log").read_text(), reason), 5)

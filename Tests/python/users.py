@@ -6,14 +6,17 @@
 
 import argparse
 import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 import grpc
@@ -168,6 +171,7 @@ def check_every_way_over_http_is_judged(world):
             ("/v3/auth/disable", "{}", 403), ("/v3/maintenance/snapshot", "{}", 403)]:
         for words, name in [(["-H", f"Authorization: Bearer {token}"], None), (["--http1.1"], "ann")]:
             equal((path, world.http(path, *words, *(["-d", body] if body else []), name=name)[0]), (path, wanted))
+    equal(world.http("/metrics", "-H", f"Origin: http://{world.endpoints[1]}", name="ann")[0], 403)
 
 
 def check_guessing_is_slow_and_many_clients_of_one_user_are_not(world):
@@ -221,10 +225,13 @@ def check_the_audit_trail_tells_who_did_what_and_no_secret(world):
     user, token = world.user("audited")
     set_key(user.kv, b"audited/a", b"a-secret-value")
     refusal(lambda: set_key(user.kv, b"other"))
+    with contextlib.suppress(PermissionError):
+        user.watch(b"other", b"")
     trail = lambda name: [(line["user"], line["what"], line["outcome"])  # noqa: E731
                           for line in map(json.loads, (world.directory / f"{name}.audit").read_text().split("\n")[:-1])]
     for name, line in [("n1", ("root", ['grant role "audited" to "audited"'], "OK")), ("n3", ("audited", ['sign in as "audited"'], "OK")),
-                       ("n2", ("audited", ['write "audited/a"'], "OK")), ("n2", ("audited", ['write "other"'], "PERMISSION_DENIED"))]:
+                       ("n2", ("audited", ['write "audited/a"'], "OK")), ("n2", ("audited", ['write "other"'], "PERMISSION_DENIED")),
+                       ("n2", ("audited", ['watch "other"'], "PERMISSION_DENIED"))]:
         eventually(lambda name=name, line=line: line in trail(name), line)
     for path in world.directory.rglob("*"):
         secrets = [PASSWORD, token] + ["a-secret-value"] * (path.suffix == ".audit" or path.parent == world.directory)
@@ -240,6 +247,25 @@ def check_a_token_outlives_every_member_and_ends_with_its_password(world):
     patiently(lambda: set_key(user.kv, b"lasting/a"), 30)
     patiently(lambda: world.root.change("SET_PASSWORD", user="lasting", password="another"), 30)
     equal(refusal(lambda: set_key(user.kv, b"lasting/a")), NOBODY)
+
+
+def check_a_member_that_was_away_shows_nothing_by_its_old_roles(world):
+    user, token = world.user("gone")
+    set_key(user.kv, b"gone/a")
+    world.processes[1].terminate()
+    world.processes[1].wait()
+    patiently(lambda: world.root.change("DELETE_USER", user="gone"), 30)
+    # So the member serves for a while before it hears of that.
+    for place in (0, 2):
+        world.processes[place].send_signal(signal.SIGSTOP)
+    wake = lambda: [world.processes[place].send_signal(signal.SIGCONT) for place in (0, 2)]  # noqa: E731
+    try:
+        world.restart(1)
+        patiently(lambda: true(world.http("/v1/cluster/status", name="root")[0] == 200, "it serves"), 20)
+    finally:
+        threading.Timer(0.3, wake).start()
+    code, body = world.http("/v1/kv/get", "-H", f"Authorization: Bearer {token}", "-d", '{"key":"gone/a","consistency":"LOCAL"}')
+    true(code in (401, 503), (code, body))
 
 
 SCRIPT = """auth status; auth enable; user add root:r; auth enable; auth disable; user add root:r; user add a:p; user add b --no-password; user list

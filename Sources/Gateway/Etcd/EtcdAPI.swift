@@ -34,7 +34,9 @@ struct EtcdAPI: Sendable {
         guard let first = await member.next(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
             await member.end(stream)
-            return Self.json(200, try schema.json(first, as: call.answer))
+            guard first.count >= limits.longAnswerBytes else { return Self.json(200, try schema.json(first, as: call.answer)) }
+            guard let room = traffic.room(for: first.count) else { return Self.refusal(Status(.resourceExhausted, Failure.unread.message)) }
+            return try withExtendedLifetime(room) { Self.json(200, try schema.json(first, as: call.answer)) }
         }
         var reply = Reply(200, contentType: "application/json")
         reply.stream = { write in
@@ -53,11 +55,20 @@ struct EtcdAPI: Sendable {
         return reply
     }
 
+    private static let streamBodyBytes = 1 << 20
+    private static let streamObjects = 4_000
+
     /// Their answers come when somebody else has done something.
     private static let waiting: Set<String> = ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]
 
     /// One JSON object for each message; none at all is an empty message.
     private func messages(in body: Data, for call: Schema.Call) throws(BadRequest) -> [Bytes] {
+        // All its messages reach the member's loop at once.
+        guard
+            !call.asksInStream || body.count <= Self.streamBodyBytes && body.count(where: { $0 == UInt8(ascii: "{") }) <= Self.streamObjects
+        else {
+            throw BadRequest("a stream's requests have at most \(Self.streamBodyBytes) bytes and \(Self.streamObjects) objects together")
+        }
         try JSONCheck.run(body)
         do {
             var values = try JSONText.all(in: Bytes(body))

@@ -28,6 +28,7 @@ for (const [name, isAllowed] of [['log', may.administers && may.readsAll], ['lab
   delete views[name];
   $(`nav a[href="#${name}"]`).hidden = true;
 }
+document.body.classList.toggle('looks-on', !may.administers);
 if (may.prefix) $('#browse').elements.prefix.value = shown(may.prefix);
 
 function chosen() { return Object.hasOwn(views, location.hash.slice(1)) ? location.hash.slice(1) : 'cluster'; }

@@ -12,6 +12,11 @@ struct AuditTrail {
     private let changes: LineWriter?
     private let others: LineWriter?
 
+    /// Refusals cost their callers nothing, and must not fill the disk: so many are written in a second, the others counted.
+    private static let refusalsPerSecond: UInt64 = 100
+    private var refusals = Allowance()
+    private var leftOut = 0
+
     init(_ options: MemberOptions, log: Logger) throws(StartFailure) {
         (hasData, self.log) = (options.auditsData, log)
         guard let target = options.auditLog else {
@@ -24,17 +29,21 @@ struct AuditTrail {
             guard file >= 0 else { throw .usage("the audit log \(target) cannot be opened: \(String(cString: strerror(errno)))") }
             destination = .descriptor(file)
         }
-        let notice = { @Sendable (count: Int) in #"{"time":"\#(wallTimeText())","lines_lost":\#(count)}"# + "\n" }
-        changes = LineWriter(to: destination, notice: notice)
-        others = LineWriter(to: destination, capacity: 16 << 20, notice: notice)
+        changes = LineWriter(to: destination, notice: Self.notice)
+        others = LineWriter(to: destination, capacity: 16 << 20, notice: Self.notice)
     }
 
     /// `outcome`: the name of a status code of gRPC's.
-    func record(_ visit: Visit, at member: String, outcome: String) {
+    mutating func record(_ visit: Visit, at member: String, outcome: String, now: Instant) {
         let isRefused = outcome == "UNAUTHENTICATED" || outcome == "PERMISSION_DENIED"
         // Anybody can sign in vain, as often as they like.
         let isChange = visit.isAdmitted && visit.clearance.isAlwaysAudited && visit.clearance != .signIn
         guard isChange || others != nil && (visit.isAudited || isRefused) else { return }
+        if !isChange, isRefused || !visit.isAdmitted || visit.clearance == .signIn && outcome != "OK" {
+            guard refusals.wait(at: now, burst: .seconds(30)) == nil else { return leftOut += 1 }
+            refusals.use(1, of: Self.refusalsPerSecond, at: now)
+            tellLeftOut()
+        }
         let line = JSONText.object([
             ("time", .string(wallTimeText())), ("member", .string(member)), ("user", visit.name.isEmpty ? .null : .string("\(visit.name)")),
             ("from", .string(visit.peer)), ("call", .string("\(visit.method)")), ("what", .array(visit.subjects.map { .string($0) })),
@@ -42,6 +51,13 @@ struct AuditTrail {
         ]).text
         if let writer = isChange ? changes : others { writer.write(line + "\n") } else { log.info("audit \(line)") }
     }
+
+    mutating func tellLeftOut() {
+        if leftOut > 0 { others?.write(Self.notice(leftOut)) }
+        leftOut = 0
+    }
+
+    @Sendable private static func notice(_ count: Int) -> String { #"{"time":"\#(wallTimeText())","lines_lost":\#(count)}"# + "\n" }
 
     /// Before the process ends.
     func flush() { for writer in [changes, others] { writer?.flush(within: .milliseconds(200)) } }

@@ -57,6 +57,7 @@ extension Member {
                 case .tooMany: call.fail(Dismissal(failure: .tooManyAttempts, retryAfter: 1))
                 case .wrong: call.fail(Dismissal(failure: AuthRefusal.wrongPassword.failure))
                 case .right:
+                    if !user.isRoot, let dismissal = countRequest(of: user.name, user.quota) { return call.fail(dismissal) }
                     let token = secretBytes(24).array.map { String(Int($0) + 256, radix: 16).dropFirst() }.joined()
                     let change = AuthChange.signIn(user: user.name, hash: user.passwordHash, token: Caller(token: Bytes(utf8: token)))
                     propose(change, as: .member, for: call) { answer(token) }

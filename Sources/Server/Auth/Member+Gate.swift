@@ -20,6 +20,8 @@ struct Gate {
     fileprivate var asking = 0
     /// Visits over HTTP that go on by a call of this member's own services.
     var handedOver = Slots<Visit>()
+    /// False from the start until this member knows the present users. It may be replaying a log in which authentication is turned on later.
+    fileprivate var isSettled = false
     var timer: EventLoop.Timer?
 
     fileprivate static let mostDoubtful = 10_000
@@ -36,6 +38,9 @@ public struct Dismissal: Error, Sendable {
 // Every call and every request over HTTP passes here: it must name a user with the method's clearance, who is within its quota.
 extension Member {
     func openGate() {
+        // Without TLS, roles keep no attacker out anyway.
+        gate.isSettled = options.credentials == nil
+        if !gate.isSettled { catchUp { _ in } }
         server.gate = { [unowned self] in admits($0) }
         server.onCallEnd = { [unowned self] call, status in
             if let visit = call.visit, !call.isOwn { end(visit, outcome: status.countedCode.name, bytes: call.movedBytes) }
@@ -57,7 +62,9 @@ extension Member {
         {
             call.caller = .member
         }
-        guard node.replica.isAuthOn || call.caller.isStranger || audit.hasData || call.clearance.isAlwaysAudited else { return true }
+        guard node.replica.isAuthOn || call.caller.isStranger || audit.hasData || call.clearance.isAlwaysAudited || !gate.isSettled else {
+            return true
+        }
         let visit = Visit(call)
         call.context = visit
         judge(visit) { dismissal in
@@ -81,10 +88,13 @@ extension Member {
 
     private func judge(_ visit: Visit, _ decide: @escaping (Dismissal?) -> Void) {
         visit.isAudited = visit.clearance.isAlwaysAudited || audit.hasData && visit.clearance == .data
-        guard let refusal = refusal(of: visit) else { return decide(enter(visit)) }
-        guard visit.caller != Caller.anonymous.asStranger else { return decide(Dismissal(failure: refusal.failure)) }
+        let showsKeys = visit.clearance == .data || visit.clearance == .backup
+        let refusal = refusal(of: visit)
+        if refusal == nil, gate.isSettled || !showsKeys { return decide(enter(visit)) }
+        if let refusal, visit.caller == Caller.anonymous.asStranger { return decide(Dismissal(failure: refusal.failure)) }
         // The token or the role may be newer than what this member has applied.
         catchUp { [self] isCurrent in
+            guard gate.isSettled else { return decide(Dismissal(failure: .unjudged)) }
             guard let refusal = self.refusal(of: visit) else { return decide(enter(visit)) }
             if let user = node.replica.auth[visit.caller] { visit.name = user.name }
             decide(Dismissal(failure: isCurrent || refusal == .anonymous ? refusal.failure : .unjudged))
@@ -102,28 +112,43 @@ extension Member {
             visit.name = user.name
             noteUse(by: visit.caller)
             // Root can always lift its own limit.
-            if user.quota != Quota(), visit.clearance != .root, visit.clearance != .page {
-                var left = gate.allowances[user.name] ?? (Allowance(), Allowance())
-                if let wait = [left.requests, left.bytes].compactMap({ $0.wait(at: loop.now, burst: .seconds(1)) }).max() {
-                    counters.overQuota += 1
-                    return Dismissal(failure: .overQuota, retryAfter: wait.nanoseconds / 1_000_000_000 + 1)
-                }
-                left.requests.use(1, of: user.quota.requests, at: loop.now)
-                (gate.allowances[user.name], visit.quota) = (left, user.quota)
+            if user.quota != Quota(), ![.root, .page, .signIn].contains(visit.clearance) {
+                if let dismissal = countRequest(of: user.name, user.quota) { return dismissal }
+                (visit.quota, visit.since) = (user.quota, loop.now)
             }
         }
         visit.isAdmitted = true
         return nil
     }
 
+    /// Nil while the user is within its quota.
+    func countRequest(of user: Bytes, _ quota: Quota) -> Dismissal? {
+        guard quota != Quota() else { return nil }
+        var left = gate.allowances[user] ?? (Allowance(), Allowance())
+        if let wait = [left.requests, left.bytes].compactMap({ $0.wait(at: loop.now, burst: .seconds(1)) }).max() {
+            counters.overQuota += 1
+            return Dismissal(failure: .overQuota, retryAfter: wait.nanoseconds / 1_000_000_000 + 1)
+        }
+        left.requests.use(1, of: quota.requests, at: loop.now)
+        gate.allowances[user] = left
+        return nil
+    }
+
+    /// The same for a request on a stream.
+    func countRequest(on call: ServerCall) -> Dismissal? { call.visit.flatMap { countRequest(of: $0.name, $0.quota) } }
+
     /// `outcome`: the name of a status code of gRPC's. `bytes`: of the request and the answer.
     public func end(_ visit: Visit, outcome: String, bytes: UInt64) {
-        if visit.quota.bytes > 0 {
+        // A long stream has paid with its time.
+        let seconds = (loop.now - visit.since).nanoseconds / 1_000_000_000
+        if visit.quota.bytes > 0, bytes / visit.quota.bytes >= seconds {
+            let bytes = bytes - seconds * visit.quota.bytes
             gate.allowances[visit.name, default: (Allowance(), Allowance())].bytes.use(bytes, of: visit.quota.bytes, at: loop.now)
         }
         if outcome == "UNAUTHENTICATED" { counters.unauthenticated += 1 }
         if outcome == "PERMISSION_DENIED" { counters.denied += 1 }
-        audit.record(visit, at: node.identity.name, outcome: outcome)
+        audit.record(visit, at: node.identity.name, outcome: visit.outcome ?? outcome, now: loop.now)
+        visit.forgetRequest()
     }
 
     /// Waits until this member has applied all that was acknowledged; false when it cannot find that out. All who wait share one read, so
@@ -142,9 +167,17 @@ extension Member {
             gate.doubtful.removeFirst(gate.asking)
             gate.asking = 0
             askForDoubtful()
-            for goOn in settled { if case .failed = answer { goOn(false) } else { goOn(true) } }
+            let isCurrent = if case .failed = answer { false } else { true }
+            if !gate.isSettled { gate.isSettled = isCurrent || hasReplayedAlone }
+            for goOn in settled { goOn(isCurrent) }
         }
         ask(Self.presentRevision, deadline: nil, as: .member, for: waiter)
+    }
+
+    /// There is no leader to ask, and this voter has applied all that it knows to be committed: LOCAL reads must work then.
+    private var hasReplayedAlone: Bool {
+        let view = node.replica.view
+        return view.leader == nil && view.configuration[view.id]?.isVoter == true && node.replica.appliedIndex >= view.commitIndex
     }
 
     /// What lets a call of this member's own services go on as this visit. Its number is to be taken out of `handedOver` at the call's end.
@@ -159,6 +192,7 @@ extension Member {
 
     private func sweepGate() {
         passwords.sweep()
+        audit.tellLeftOut()
         gate.allowances = gate.allowances.filter { !$0.value.requests.isRested(at: loop.now) || !$0.value.bytes.isRested(at: loop.now) }
         guard node.replica.isAuthOn else { return }
         // A watch is a use, however quiet it is.

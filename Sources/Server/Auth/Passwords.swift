@@ -1,3 +1,4 @@
+import DequeModule
 import Base
 import EventLoop
 import TLS
@@ -17,18 +18,23 @@ final class Passwords {
     private typealias Job = @Sendable () -> (attempt: Bytes, hash: Bytes?)
 
     private let loop: Loop
-    private var thread: WorkerThread<Job, (attempt: Bytes, hash: Bytes?)>?
+    private lazy var thread = WorkerThread<Job, (attempt: Bytes, hash: Bytes?)>(
+        loop, name: "passwords", capacity: 1, work: { $0() }, onOutcomes: { [unowned self] in finish($0) })
     /// By a digest of the attempt: a hundred clients that start with the same password cost one check.
     private var waiting: [Bytes: [(Bytes?) -> Void]] = [:]
+    private var waiterCount = 0
     /// Digests of attempts that were right lately: etcd's clients sign in again for every stream.
     private var confirmed: Set<Bytes> = []
     private let secret = secretBytes(32)
     private var guesses: [Guesser: Allowance] = [:]
-    private var checksByHost: [Substring: Int] = [:]
+    /// Hosts take turns at the thread, so one that guesses delays itself and hardly anybody else.
+    private var jobs: [Substring: Deque<Job>] = [:]
+    private var hosts = Deque<Substring>()
 
     /// Beyond any of these, the verdict is `tooMany`.
-    private static let mostChecks = 256
-    private static let mostChecksOfHost = 32
+    private static let mostChecks = 4_096
+    private static let mostChecksOfHost = 128
+    private static let mostWaiters = 10_000
     private static let mostGuessers = 100_000
     /// A guesser has ten attempts at once, then one a second.
     private static let burst = Interval.seconds(10)
@@ -38,7 +44,7 @@ final class Passwords {
     /// `completion` gets nil when too many are being hashed.
     func hash(_ password: Bytes, _ completion: @escaping (Bytes?) -> Void) {
         let attempt = secretBytes(16)
-        guard run({ (attempt, Password.hash(password)) }) else { return completion(nil) }
+        guard run({ (attempt, Password.hash(password)) }, for: "") else { return completion(nil) }
         waiting[attempt] = [completion]
     }
 
@@ -53,18 +59,18 @@ final class Passwords {
         guard !confirmed.contains(attempt) else { return completion(.right) }
         if waiting[attempt] == nil {
             guesses[guesser, default: Allowance()].use(1, of: 1, at: loop.now)
-            guard checksByHost[host, default: 0] < Self.mostChecksOfHost, waiting.count < Self.mostChecks,
-                run({ (attempt, Password.matches(password, hash) ? hash : nil) })
-            else { return completion(.tooMany) }
-            checksByHost[host, default: 0] += 1
-            waiting[attempt] = [
-                { [unowned self] hash in
-                    checksByHost[host] = checksByHost[host].flatMap { $0 > 1 ? $0 - 1 : nil }
-                    if hash != nil { confirmed.insert(attempt) }
-                }
-            ]
+            guard waiting.count < Self.mostChecks, run({ (attempt, Password.matches(password, hash) ? hash : nil) }, for: host) else {
+                return completion(.tooMany)
+            }
+            waiting[attempt] = [{ [unowned self] in if $0 != nil { confirmed.insert(attempt) } }]
         }
-        waiting[attempt, default: []].append { completion($0 == nil ? .wrong : .right) }
+        // The first of an attempt always finds room.
+        guard waiterCount < Self.mostWaiters || waiting[attempt]?.count == 1 else { return completion(.tooMany) }
+        waiterCount += 1
+        waiting[attempt, default: []].append { [unowned self] in
+            waiterCount -= 1
+            completion($0 == nil ? .wrong : .right)
+        }
     }
 
     /// Once a minute.
@@ -73,19 +79,26 @@ final class Passwords {
         guesses = guesses.filter { !$0.value.isRested(at: loop.now) }
     }
 
-    private func run(_ job: @escaping Job) -> Bool {
-        // Guessers leave room for root's new passwords.
-        let thread =
-            thread
-            ?? WorkerThread(
-                loop, name: "passwords", capacity: 2 * Self.mostChecks, work: { $0() },
-                onOutcomes: { [unowned self] outcomes in
-                    for (attempt, hash) in outcomes {
-                        for completion in waiting.removeValue(forKey: attempt) ?? [] { completion(hash) }
-                    }
-                })
-        self.thread = thread
-        return thread.submit(job)
+    private func run(_ job: @escaping Job, for host: Substring) -> Bool {
+        guard jobs[host]?.count ?? 0 < Self.mostChecksOfHost else { return false }
+        if jobs[host] == nil { hosts.append(host) }
+        jobs[host, default: []].append(job)
+        runNext()
+        return true
+    }
+
+    private func runNext() {
+        guard let host = hosts.first, var own = jobs[host], thread.submit(own.removeFirst()) else { return }
+        hosts.removeFirst()
+        jobs[host] = own.isEmpty ? nil : own
+        if !own.isEmpty { hosts.append(host) }
+    }
+
+    private func finish(_ outcomes: [(attempt: Bytes, hash: Bytes?)]) {
+        runNext()
+        for (attempt, hash) in outcomes {
+            for completion in waiting.removeValue(forKey: attempt) ?? [] { completion(hash) }
+        }
     }
 
     private func digest(_ parts: Bytes...) -> Bytes {

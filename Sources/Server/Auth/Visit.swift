@@ -10,7 +10,7 @@ import TLS
 /// What changes in it is confined to the member's loop.
 public final class Visit: @unchecked Sendable {
     public let caller: Caller
-    let clearance: Clearance
+    public let clearance: Clearance
     /// HOST:PORT.
     let peer: String
     let method: Bytes
@@ -18,15 +18,18 @@ public final class Visit: @unchecked Sendable {
     var name: Bytes
     var quota = Quota()
     var isAdmitted = false
-    /// Whether `subjects` are wanted.
+    /// When it was let in.
+    var since = Instant.zero
+    /// Whether it gets a line in the audit trail, however it ends.
     var isAudited = false
-    /// What was asked for: keys and names, never a value.
-    private(set) var subjects: [String] = []
+    /// Where the status of its answer does not tell.
+    var outcome: String?
+    private var notes: [String] = []
+    /// The first request that it made of the store: looked at only if there is a line to write.
+    private var request: Request.Body?
 
     /// For whom a task of this process works. A task without one is anonymous.
     @TaskLocal public static var current: Visit?
-
-    private static let mostSubjects = 32
 
     public init(by caller: Caller, named name: Bytes, from peer: String, to method: Bytes, _ clearance: Clearance) {
         (self.caller, self.name, self.peer, self.method, self.clearance) = (caller, name, peer, method, clearance)
@@ -36,21 +39,31 @@ public final class Visit: @unchecked Sendable {
         self.init(by: call.caller, named: call.certificate?.user ?? Bytes(), from: call.peerAddress, to: call.method.bytes, call.clearance)
     }
 
-    var host: Substring { peer[..<(peer.lastIndex(of: ":") ?? peer.endIndex)] }
+    public var host: Substring { peer[..<(peer.lastIndex(of: ":") ?? peer.endIndex)] }
 
-    func note(_ subject: @autoclosure () -> String) {
-        guard isAudited, subjects.count <= Self.mostSubjects else { return }
-        let subject = subjects.count == Self.mostSubjects ? "and more" : subject()
-        if !subjects.contains(subject) { subjects.append(subject) }
-    }
+    func note(_ subject: String) { if !notes.contains(subject) { notes.append(subject) } }
 
-    func note(_ body: Request.Body) {
-        guard isAudited, clearance == .data else { return }
-        _ = body.allRights { right in
-            if right != .signedIn { note("\(right)") }
-            return subjects.count <= Self.mostSubjects
+    func note(_ body: Request.Body) { if request == nil, clearance == .data { request = body } }
+
+    /// What was asked for: keys and names, never a value.
+    var subjects: [String] {
+        var (subjects, seen) = (notes, Set([Right.signedIn]))
+        _ = request?.allRights { right in
+            if seen.insert(right).inserted { subjects.append(right.description) }
+            return true
         }
+        return subjects
     }
+
+    /// One request of a stream.
+    func part(_ subject: String) -> Visit {
+        let part = Visit(by: caller, named: name, from: peer, to: method, clearance)
+        (part.isAdmitted, part.isAudited, part.notes) = (isAdmitted, isAudited, [subject])
+        return part
+    }
+
+    /// Calls are kept for later ones, and must not keep a value.
+    func forgetRequest() { request = nil }
 }
 
 extension ServerCall {

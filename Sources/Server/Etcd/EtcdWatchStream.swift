@@ -24,9 +24,6 @@ final class EtcdWatchStream: @unchecked Sendable {
     var isEncoding = false
     private var nextID: Int64 = 0
 
-    /// With so many requests waiting, no more are taken in.
-    private static let mostWaiting = 1_000
-
     init(_ call: ServerCall) {
         self.call = call
         needsLeader = call.needsLeader
@@ -37,7 +34,7 @@ final class EtcdWatchStream: @unchecked Sendable {
 
     /// A client that asks faster than it reads, or than it is answered, waits.
     func holdOrResume() {
-        if requests.count >= Self.mostWaiting || !call.isWritable { call.holdInput() } else { call.resumeInput() }
+        if !requests.isEmpty || !call.isWritable { call.holdInput() } else { call.resumeInput() }
     }
 
     /// The smallest that is free, and was not given before.

@@ -70,7 +70,10 @@ extension Status {
 
     /// The code that the audit trail and the metrics count: etcd has INVALID_ARGUMENT for a caller without a name, and for a wrong password.
     public var countedCode: StatusCode {
-        code == .invalidArgument && [AuthRefusal.anonymous, .wrongPassword].contains { Status(etcd: $0) == self } ? .unauthenticated : code
+        // Locks and elections give their errors no code.
+        if code == .unknown, message == Status(etcd: AuthRefusal.denied).message { return .permissionDenied }
+        return code == .invalidArgument && [AuthRefusal.anonymous, .wrongPassword].contains { Status(etcd: $0) == self }
+            ? .unauthenticated : code
     }
 
     /// Why a watch is canceled, as grpc-go prints an error: etcd's client compares the text before it signs in again.

@@ -21,7 +21,7 @@ extension EtcdStatus {
 extension Member {
     func registerEtcdCluster() {
         server.register(etcd: "/etcdserverpb.Cluster/MemberList", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            let members = { [self] in codec.encodeEtcdMembers(node.replica.configuration.members, etcdHeader(revision: 0)) }
+            let members = { [self] in codec.encodeEtcdMembers(node.replica.configuration.members, scheme: scheme, etcdHeader(revision: 0)) }
             guard try codec.decodeEtcdMemberList(message) else { return call.reply(members()) }
             ask(Self.presentRevision, for: call) { _ in members() }
         }
@@ -103,9 +103,9 @@ extension Member {
             else { return call.fail(EtcdStatus.noLeader) }
             if let member = members.first(where: { $0.name == added }) {
                 // It may still have to catch up before it votes, as etcd's new members have.
-                call.reply(codec.encodeEtcdMember(added: member, to: members, etcdHeader(revision: 0)))
+                call.reply(codec.encodeEtcdMember(added: member, to: members, scheme: scheme, etcdHeader(revision: 0)))
             } else if response.status == .ok {
-                call.reply(codec.encodeEtcdMembers(members, etcdHeader(revision: 0)))
+                call.reply(codec.encodeEtcdMembers(members, scheme: scheme, etcdHeader(revision: 0)))
             } else {
                 call.fail(Status(.deadlineExceeded, response.message))
             }
@@ -118,4 +118,9 @@ extension Member {
                 on: loop, to: leader.address, by: options, token: token, MethodPath(path), request, timeout: patience, completion: answered)
         }
     }
+}
+
+extension Member {
+    /// Of the members' URLs. While a cluster changes over, every member still takes plain text.
+    fileprivate var scheme: String { options.credentials == nil || options.isInsecure ? "http://" : "https://" }
 }

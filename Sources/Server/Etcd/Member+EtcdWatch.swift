@@ -13,13 +13,17 @@ extension Member {
     private static let etcdFragmentBytes = 2 << 20
     /// Bytes of the changes of one revision, which come together. A watch that would have to tell more is canceled.
     private static let mostEtcdEventBytes = 256 << 20
+    /// For the requests of one stream in one turn, in watches that are looked at.
+    private static let etcdWatchWork = 5_000
+    /// Two keys, and a little.
+    private static let etcdWatchRequestBytes = 132 << 10
     /// More would hold up the loop.
     private static let largeEtcdEventBytes = 1 << 20
     /// After so long without news a watch that wants to know its progress is told, as by etcd.
     private static let etcdProgressInterval = Interval.seconds(600)
 
     func registerEtcdWatch() {
-        server.register(stream: "/etcdserverpb.Watch/Watch") { [unowned self] call in
+        server.register(stream: "/etcdserverpb.Watch/Watch", maxMessageBytes: Self.etcdWatchRequestBytes) { [unowned self] call in
             guard !call.needsLeader || node.replica.leader != nil else { return call.fail(EtcdStatus.noLeader) }
             let stream = EtcdWatchStream(call)
             call.countAsIdle()
@@ -47,10 +51,15 @@ extension Member {
         let waiter = PendingCalls.Waiter.then { [self] answer in
             // Without a leader it is what this member knows, as from etcd.
             let revision = (try? answer.outcome.get().revision) ?? node.replica.revision
-            while stream.answering > 0, !stream.call.isClosed, let request = stream.requests.popFirst() {
+            // A question for the progress looks at every watch: what a turn has no time for waits for the next.
+            var work = 0
+            while work < Self.etcdWatchWork, stream.answering > 0, !stream.call.isClosed, let request = stream.requests.popFirst() {
                 stream.answering -= 1
+                if case .progress = request { work += stream.watches.count }
+                work += 5
                 obey(request, on: stream, at: revision)
             }
+            stream.answering = 0
             guard !stream.call.isClosed else { return }
             stream.holdOrResume()
             obeyRequests(of: stream)
@@ -97,8 +106,13 @@ extension Member {
     /// In etcd's words; nil when there is nothing against it.
     private func refusal(of wanted: Wire.Etcd.WatchCreation, on stream: EtcdWatchStream) -> String? {
         guard let keys = wanted.keys else { return "mvcc: watcher range is empty" }
-        stream.call.visit?.note("watch \(keys.brief)")
-        if let refusal = node.replica.refusal(of: .read(keys), to: stream.call.caller) { return Status(etcd: refusal).etcdReason }
+        let refusal = node.replica.refusal(of: .read(keys), to: stream.call.caller)
+        // The stream may go on for days, and end well: each watch has a line of its own in the audit trail.
+        if let visit = stream.call.visit?.part("watch \(keys.brief)") {
+            end(visit, outcome: refusal.map { Status($0.failure).code.name } ?? "OK", bytes: 0)
+        }
+        if let refusal { return Status(etcd: refusal).etcdReason }
+        if countRequest(on: stream.call) != nil { return EtcdStatus.tooManyRequests.message }
         if wanted.id != 0, stream.watches[wanted.id] != nil { return "mvcc: duplicate watch ID provided on the WatchStream" }
         if node.replica.featureLevel < .history { return Failure.pastUnknown.message }
         return listeners.count < Self.maxWatchers ? nil : EtcdStatus.tooManyRequests.message

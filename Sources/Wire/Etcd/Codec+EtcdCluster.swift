@@ -43,28 +43,28 @@ extension Wire.Codec {
     }
 
     /// What all calls but MemberAdd answer.
-    public func encodeEtcdMembers(_ members: [Configuration.Member], _ header: Wire.Etcd.Header) -> Bytes {
+    public func encodeEtcdMembers(_ members: [Configuration.Member], scheme: String, _ header: Wire.Etcd.Header) -> Bytes {
         let message = arena.make(etcdserverpb__member_list_response__init)
         message.pointee.header = build(header)
-        (message.pointee.n_members, message.pointee.members) = build(members.map { build(etcd: $0) })
+        (message.pointee.n_members, message.pointee.members) = build(members.map { build(etcd: $0, scheme) })
         return pack(message)
     }
 
     public func encodeEtcdMember(
-        added member: Configuration.Member, to members: [Configuration.Member], _ header: Wire.Etcd.Header
+        added member: Configuration.Member, to members: [Configuration.Member], scheme: String, _ header: Wire.Etcd.Header
     ) -> Bytes {
         let message = arena.make(etcdserverpb__member_add_response__init)
         message.pointee.header = build(header)
-        message.pointee.member = build(etcd: member)
-        (message.pointee.n_members, message.pointee.members) = build(members.map { build(etcd: $0) })
+        message.pointee.member = build(etcd: member, scheme)
+        (message.pointee.n_members, message.pointee.members) = build(members.map { build(etcd: $0, scheme) })
         return pack(message)
     }
 
-    private func build(etcd member: Configuration.Member) -> UnsafeMutablePointer<Etcdserverpb__Member>? {
+    private func build(etcd member: Configuration.Member, _ scheme: String) -> UnsafeMutablePointer<Etcdserverpb__Member>? {
         let message = arena.make(etcdserverpb__member__init)
         message.pointee.id = member.id.rawValue
         message.pointee.name = arena.copy(member.name)
-        let urls = build([arena.copy("http://" + member.address)])
+        let urls = build([arena.copy(scheme + member.address)])
         (message.pointee.n_peerurls, message.pointee.peerurls) = urls
         (message.pointee.n_clienturls, message.pointee.clienturls) = urls
         message.pointee.islearner = member.isVoter ? 0 : 1

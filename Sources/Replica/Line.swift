@@ -1,0 +1,37 @@
+import DequeModule
+
+/// A queue that anybody may leave from the middle, in amortised O(1).
+struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
+    private var present: [Element.ID: (ticket: Int, element: Element)] = [:]
+    /// With those who have left: their tickets are void.
+    private var order = Deque<(ticket: Int, id: Element.ID)>()
+    private var tickets = 0
+
+    var count: Int { present.count }
+    var isEmpty: Bool { present.isEmpty }
+    /// In order.
+    var all: [Element] { order.filter(isValid).compactMap { present[$0.id]?.element } }
+
+    func contains(_ id: Element.ID) -> Bool { present[id] != nil }
+
+    mutating func append(_ element: Element) { order.append(enter(element)) }
+    mutating func prepend(_ element: Element) { order.prepend(enter(element)) }
+
+    mutating func popFirst() -> Element? {
+        while let first = order.popFirst() { if isValid(first) { return remove(first.id) } }
+        return nil
+    }
+
+    mutating func remove(_ id: Element.ID) -> Element? {
+        if order.count > 2 * present.count + 16 { order = order.filter(isValid) }
+        return present.removeValue(forKey: id)?.element
+    }
+
+    private mutating func enter(_ element: Element) -> (ticket: Int, id: Element.ID) {
+        tickets += 1
+        present[element.id] = (tickets, element)
+        return (tickets, element.id)
+    }
+
+    private func isValid(_ place: (ticket: Int, id: Element.ID)) -> Bool { present[place.id]?.ticket == place.ticket }
+}
