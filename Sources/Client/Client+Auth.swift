@@ -7,9 +7,9 @@ import Wire
 extension Client {
     /// Gives a token for `ClientOptions.token`.
     public func signIn(user: String, password: String) async throws(ClientError) -> String {
-        // A token whose answer was lost does no harm.
+        // Not as a read, which is given up after a second: the password may have to wait for others.
         let request = codec.encodeSignIn(user: user, password: password)
-        return try read(try await call(MethodPath(Wire.Path.authSignIn), request, isSafe: true), isWrite: false, codec.decodeToken)
+        return try read(try await call(MethodPath(Wire.Path.authSignIn), request, isSafe: false), isWrite: false, codec.decodeToken)
     }
 
     /// Ends this client's token.

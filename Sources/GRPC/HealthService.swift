@@ -24,8 +24,14 @@ public final class HealthService: @unchecked Sendable {
     private var watcherCount = 0
 
     public init(on server: GRPCServer) {
-        server.register("/grpc.health.v1.Health/Check") { [self] call, request in check(call, Bytes(copying: request)) }
-        server.register("/grpc.health.v1.Health/Watch") { [self] call, request in watch(call, Bytes(copying: request)) }
+        // Everybody may ask, and a request names a service and nothing else.
+        let most = 4 << 10
+        server.register("/grpc.health.v1.Health/Check", maxMessageBytes: most) { [self] call, request in
+            check(call, Bytes(copying: request))
+        }
+        server.register("/grpc.health.v1.Health/Watch", maxMessageBytes: most) { [self] call, request in
+            watch(call, Bytes(copying: request))
+        }
         server.onDeparture { [self] in depart() }
     }
 

@@ -6,6 +6,9 @@ extension ServerCall {
     /// Whether the call names its caller by a token, which counts before a certificate.
     public var hasToken: Bool { request.token != nil }
 
+    /// A user calls by this connection: it is not among the first to go when memory is short.
+    public func vouchForConnection() { session?.isVouchedFor = true }
+
     /// False: the gate has refused the call, or keeps it waiting.
     func passesGate(_ session: ServerSession) -> Bool {
         guard policy.access == .client, let gate = session.core.gate else { return true }

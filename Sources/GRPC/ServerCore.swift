@@ -122,13 +122,16 @@ final class ServerCore {
     // MARK: What is held for clients
 
     /// Accounts for `more` bytes (fewer, when negative) of requests of `session`. False when that is more than one
-    /// connection may have; when it is more than all may have together, the connection that has most pays.
+    /// connection may have; when it is more than all may have together, some connection pays: see `suspicion`.
     func account(inbound more: Int, of session: ServerSession) -> Bool {
+        if session.inboundBytes <= Self.fewBytes { session.holdsMuchSince = now }
         session.inboundBytes += more
         inboundBytes += more
         guard more > 0 else { return true }
         if inboundBytes > options.maxInboundBytes {
-            dropLargest(\.inboundBytes, of: inboundBytes, over: options.maxInboundBytes, "bytes of unfinished requests are held")
+            drop(
+                by: \.inboundBytes, rank: suspicion, of: inboundBytes, over: options.maxInboundBytes,
+                "bytes of unfinished requests are held")
         }
         return session.inboundBytes <= options.maxInboundBytesPerConnection
     }
@@ -149,22 +152,31 @@ final class ServerCore {
         outboundBytes += more
         guard more > 0 else { return }
         if outboundBytes > options.maxOutboundBytes {
-            dropLargest(\.heldBytes, of: outboundBytes, over: options.maxOutboundBytes, "bytes of answers wait for clients")
+            drop(by: \.heldBytes, rank: { _ in 0 }, of: outboundBytes, over: options.maxOutboundBytes, "bytes of answers wait for clients")
         }
     }
 
-    /// Drops the connection that holds most of `total`. Bytes of connections that are closing already do not count.
-    private func dropLargest(_ bytes: KeyPath<ServerSession, Int>, of total: Int, over limit: Int, _ what: String) {
-        var largest: ServerSession?
-        var left = total
-        for session in sessions.values {
-            if session.failure != nil {
-                left -= session[keyPath: bytes]
-            } else if session[keyPath: bytes] > largest?[keyPath: bytes] ?? 0 {
-                largest = session
-            }
+    /// Drops connections until `total` is within its limit, those of the highest `rank` first and among them the largest. Bytes of
+    /// connections that are closing already do not count.
+    private func drop(
+        by bytes: (ServerSession) -> Int, rank: (ServerSession) -> Int, of total: Int, over limit: Int, _ what: String
+    ) {
+        var left = sessions.values.reduce(total) { $1.failure == nil ? $0 : $0 - bytes($1) }
+        guard left > limit else { return }
+        let holders = sessions.values.filter { $0.failure == nil && bytes($0) > 0 }.map { (rank: rank($0), bytes: bytes($0), session: $0) }
+        for holder in holders.sorted(by: { ($0.rank, $0.bytes) > ($1.rank, $1.bytes) }) where left > limit {
+            holder.session.fail("\(total) \(what), \(holder.bytes) of them for this one")
+            left -= holder.bytes
         }
-        guard left > limit, let largest else { return }
-        largest.fail("\(total) \(what), \(largest[keyPath: bytes]) of them for this one")
     }
+
+    /// Many small squatters must not make one large request pay: strangers go first, then those who sit on much, other members last.
+    private func suspicion(of session: ServerSession) -> Int {
+        if session.isPreferred { return 0 }
+        if session.access == .stranger, !session.isVouchedFor { return 3 }
+        return session.inboundBytes > Self.fewBytes && now - session.holdsMuchSince > .seconds(1) ? 2 : 1
+    }
+
+    /// The headers of some open streams.
+    private static let fewBytes = 32 << 10
 }

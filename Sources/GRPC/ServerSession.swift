@@ -21,6 +21,10 @@ final class ServerSession: HTTP2Session {
     @exclusivity(unchecked) var certificate: Certificate?
     @exclusivity(unchecked) var certifiedCaller = Caller.anonymous
     @exclusivity(unchecked) private var lastToken = (header: Bytes(), caller: Caller.anonymous)
+    /// See `ServerCall.vouchForConnection`.
+    @exclusivity(unchecked) var isVouchedFor = false
+    /// When its unfinished requests last took next to no memory.
+    @exclusivity(unchecked) var holdsMuchSince = Instant.zero
     /// It comes from within this process.
     @exclusivity(unchecked) var isOwn = false
     private let abandoned = AbandonedCalls()

@@ -27,8 +27,8 @@ final class HTTPDoor {
     private let limit: Int
     private var listener: TCPListener?
     private var bridges: [ObjectIdentifier: Bridge] = [:]
-    /// Requests over HTTP/2 that are being answered.
-    private var exchanges = 0
+    /// Requests over HTTP/2 that are being answered, and since when.
+    private var exchanges = Slots<Instant>()
     private var tick: EventLoop.Timer!
 
     /// How long a client may take until its first request comes over TLS.
@@ -98,12 +98,16 @@ final class HTTPDoor {
 
     /// Has the gateway answer a request that came over HTTP/2.
     func enter(_ call: ServerCall, _ request: WebRequest) {
-        guard exchanges < limit, let exchange = WebExchange(call, request, on: loop) else {
+        // Beyond half the limit the gateway ends connections, of a burst too: a refusal here says at least that nothing was done.
+        let isBurst = exchanges.count > limit * 3 / 8 && exchanges.numbers { loop.turnTime < $0 + .seconds(2) }.count > limit * 3 / 8
+        guard exchanges.count < limit, !isBurst || ["/livez", "/readyz", "/metrics"].contains(request.path),
+            let exchange = WebExchange(call, request, on: loop)
+        else {
             call.respond(status: 503, [("retry-after", "1")])
             return call.finish()
         }
-        exchanges += 1
-        exchange.onEnd = { [unowned self] in exchanges -= 1 }
+        let number = exchanges.add(loop.turnTime)
+        exchange.onEnd = { [unowned self] in _ = exchanges.take(number) }
         serve(HTTPVisitor(socket: exchange.socket, peer: call.peerAddress, certificate: call.certificate, isStranger: call.isStranger))
     }
 

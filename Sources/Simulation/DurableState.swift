@@ -103,17 +103,13 @@ struct DurableState {
         a.count == b.count && zip(a, b).allSatisfy { $0 == $1 || $0 == covered || $1 == covered }
     }
 
-    /// The terms of a frame's entries, from their first field: nothing else of them is looked at.
+    /// The terms of a frame's entries.
     private static func terms(of frame: Bytes, _ member: MemberID) -> Written {
         do {
             let header = try FrameHeader(decoding: frame, member: member)
             var entries = ByteReader(frame, from: Format.frameHeaderBytes)
             var terms: [UInt64] = []
-            for _ in 0..<header.count {
-                // Behind its tag.
-                var entry = ByteReader(try entries.readLengthDelimited(), from: 1)
-                terms.append(try entry.readVarint())
-            }
+            for _ in 0..<header.count { terms.append(try Entry(unpacking: try entries.readLengthDelimited()).term.rawValue) }
             return Written(first: Int(header.firstIndex.rawValue), terms: terms, restarts: header.restarts)
         } catch {
             preconditionFailure("a member wrote a frame that cannot be read: \(error)")

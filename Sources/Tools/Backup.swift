@@ -79,7 +79,7 @@ extension BackupArguments: Tool {
         target.giveUp()
         let style: Style = connection.output == .json ? .json : .plain
         var printed = Runner(client: client, style: style, write: writeAll).printed(failure)
-        if style == .plain {
+        if style == .plain, printed.code == .noAnswer {
             printed.errors += "swiftwater: without a majority, stop a member and copy its directory: backup FILE --from DATA-DIR\n"
         }
         return printed

@@ -24,10 +24,12 @@ import threading
 import time
 
 import grpc
+import hpack
 
 from cluster import ROOT, Cluster, generate_stubs
 from etcd_stores import ETCDCTL, Etcd
 from expect import equal, true
+from http2 import HEADERS, PREFACE, SETTINGS, frame
 from runner import Runner
 
 
@@ -343,6 +345,19 @@ def check_many_handshakes(cluster, certificates):
     equal(status()["term"], before)
 
 
+def check_squatters(cluster, certificates):
+    """Strangers take all the memory for unfinished requests, each a little: a client's large write makes them pay, and not itself."""
+    context, encoder = ssl.create_default_context(cafile=certificates.file("ca.crt")), hpack.Encoder()
+    head = [(":method", "POST"), (":scheme", "https"), (":path", "/grpc.health.v1.Health/Check"), (":authority", "x"), ("content-type", "application/grpc")]
+    calls = b"".join(frame(HEADERS, 4, 2 * n + 1, encoder.encode(head + [("x", "x" * 3000)] * 5)) for n in range(80))
+    with contextlib.ExitStack() as stack, certificates.channel(cluster.endpoints[0], "ann") as channel:
+        for _ in range(230):
+            wire = context.wrap_socket(socket.create_connection(tuple(cluster.endpoints[0].split(":"))), server_hostname="localhost")
+            stack.enter_context(wire).sendall(PREFACE + frame(SETTINGS, 0, 0) + calls)
+        patiently(lambda: true("unfinished requests" in (cluster.directory / "n1.log").read_text(), "the memory is taken"), 20)
+        set_key(kv_of(channel), b"large", bytes(1_500_000))
+
+
 def check_versions_and_ciphers(cluster, _):
     host, port = cluster.endpoints[0].split(":")
     for word in ("-tls1", "-tls1_1"):
@@ -540,6 +555,7 @@ def main():
                     ("certificates that have ended, not begun or are revoked open nothing", check_dates_and_revocation),
                     ("a SPIFFE ID names a user", check_spiffe),
                     ("a member whose certificate ends says so, and is well again with a new file", check_ended_member),
+                    ("strangers who hold memory pay for it themselves", check_squatters),
                     ("a thousand handshakes at once cause no election", check_many_handshakes)]:
                 if not runner.check(title, check, cluster, certificates):
                     print(cluster.logs())

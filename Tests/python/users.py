@@ -268,7 +268,7 @@ def check_a_member_that_was_away_shows_nothing_by_its_old_roles(world):
     true(code in (401, 503), (code, body))
 
 
-SCRIPT = """auth status; auth enable; user add root:r; auth enable; auth disable; user add root:r; user add a:p; user add b --no-password; user list
+SCRIPT = """auth status; auth enable; user add root:r; auth enable; --user root:r auth disable; user add root:r; user add a:p; user add b --no-password; user list
     user get a; user get x; role add app; role add app; role list; role get app; role get x; user grant-role a x; user grant-role x app
     role grant-permission app read k; role grant-permission app readwrite --prefix p/; role grant-permission app write a c
     role grant-permission app read --from-key x; role grant-permission app write k; role grant-permission x read k; role get app
@@ -293,6 +293,7 @@ def check_etcdctl_answers_as_with_etcd(world):
         for store in (etcd, ours):
             wait_until_ready(store.endpoints[0])
         pairs = [(said(etcd, line), said(ours, line)) for line in re.split(r"; |\n +", SCRIPT)]
+        true(sum(a[1] == 0 for a, _ in pairs) > 30, "too few commands succeed to compare anything")
         true(all(a == b for a, b in pairs), [(a, b) for a, b in pairs if a != b])
 
 

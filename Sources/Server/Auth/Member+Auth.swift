@@ -46,6 +46,10 @@ extension Member {
     /// `answer` gets the new token.
     func signIn(_ call: ServerCall, _ attempt: (user: Bytes, password: Bytes), _ answer: @escaping (String) -> Bytes) {
         let visit = call.visit ?? Visit(call)
+        // A member that is cut off says so at once, and the client asks another.
+        if node.replica.leader == nil, let silence = node.replica.leaderHeard, silence > options.electionTimeout + .seconds(2) {
+            return call.fail(Dismissal(failure: .unjudged))
+        }
         catchUp { [self] isCurrent in
             guard isCurrent else { return call.fail(Dismissal(failure: .unjudged)) }
             guard node.replica.isAuthOn else { return call.fail(Dismissal(failure: AuthRefusal.isOff.failure)) }

@@ -68,7 +68,9 @@ extension Member {
         let visit = Visit(call)
         call.context = visit
         judge(visit) { dismissal in
-            if let dismissal { call.fail(dismissal) } else { call.admit() }
+            if let dismissal { return call.fail(dismissal) }
+            if visit.clearance.right != nil { call.vouchForConnection() }
+            call.admit()
         }
         return visit.isAdmitted
     }

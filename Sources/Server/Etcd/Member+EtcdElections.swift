@@ -65,9 +65,9 @@ extension Member {
 
     private func tellLeader(_ call: ServerCall, of name: Bytes) {
         answer(call) { [self] () throws(Status) in
-            let keyspace = try await etcdKeyspace(for: name)
-            guard let leader = await keyspace.queue(name).min(by: { $0.created < $1.created }) else { throw EtcdStatus.nobodyElected }
-            return codec.encodeEtcdLeader(leader, etcdHeader(revision: keyspace.revision))
+            let (leader, revision) = try await look(at: name) { $0.min { $0.created < $1.created } }
+            guard let leader else { throw EtcdStatus.nobodyElected }
+            return codec.encodeEtcdLeader(leader, etcdHeader(revision: revision))
         }
     }
 
@@ -92,13 +92,12 @@ extension Member {
     private func tellLeaders(of name: Bytes, to call: ServerCall) async throws(Status) {
         var told: KeyEntry?
         while true {
-            let keyspace = try await etcdKeyspace(for: name)
-            let leader = await keyspace.queue(name).min { $0.created < $1.created }
+            let (leader, revision) = try await look(at: name) { $0.min { $0.created < $1.created } }
             if let leader, leader != told, call.isWritable {
-                call.send(codec.encodeEtcdLeader(leader, etcdHeader(revision: keyspace.revision)))
+                call.send(codec.encodeEtcdLeader(leader, etcdHeader(revision: revision)))
                 told = leader
             }
-            try await waitForChange(of: WatchRequest(.prefix(name.appending("/"))), after: keyspace.revision)
+            try await waitForChange(of: WatchRequest(.prefix(name.appending("/"))), after: revision)
         }
     }
 }

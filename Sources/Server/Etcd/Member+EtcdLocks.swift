@@ -100,13 +100,12 @@ extension Member {
     /// Gives back the store's revision when there is no older key.
     func waitForTurn(_ place: EtcdPlace) async throws(Status) -> UInt64 {
         while !Task.isCancelled {
-            let keyspace = try await etcdKeyspace(for: place.name)
-            let queue = await keyspace.queue(place.name)
-            guard queue.contains(where: { $0.key == place.key && $0.created == place.created }) else { throw EtcdStatus.sessionExpired }
-            guard let next = queue.filter({ $0.created < place.created }).max(by: { $0.created < $1.created }) else {
-                return keyspace.revision
+            let (next, revision) = try await look(at: place.name) { queue throws(Status) in
+                guard queue.contains(where: { $0.key == place.key && $0.created == place.created }) else { throw EtcdStatus.sessionExpired }
+                return queue.filter { $0.created < place.created }.max { $0.created < $1.created }
             }
-            try await waitForChange(of: WatchRequest(.key(next.key), only: .delete), after: keyspace.revision)
+            guard let next else { return revision }
+            try await waitForChange(of: WatchRequest(.key(next.key), only: .delete), after: revision)
         }
         throw Status(.cancelled)
     }
@@ -150,9 +149,15 @@ extension Member {
         return outcome
     }
 
-    func etcdKeyspace(for queue: Bytes) async throws(Status) -> FrozenKeyspace {
-        let request = LocalRequest.freeze(.linearizable, for: .read(.prefix(queue.appending("/"))))
-        do { return try await submit(request, within: Self.etcdPatience).frozen.get() } catch { throw Status(etcd: error) }
+    /// Picks one of those who wait for a lock or an office, or have it. The version of the store is let go before anybody waits.
+    func look(at name: Bytes, _ pick: ([KeyEntry]) throws(Status) -> KeyEntry?) async throws(Status) -> (
+        picked: KeyEntry?, revision: UInt64
+    ) {
+        let request = LocalRequest.freeze(.linearizable, for: .read(.prefix(name.appending("/"))))
+        switch await submit(request, within: Self.etcdPatience).frozen {
+        case .success(let keyspace): return (try pick(await keyspace.queue(name)), keyspace.revision)
+        case .failure(let failure): throw Status(etcd: failure)
+        }
     }
 }
 
