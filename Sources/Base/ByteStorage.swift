@@ -110,6 +110,12 @@ extension Bytes {
         }
     }
 
+    /// Undoes an `appending` whose result, `longer`, nobody will read again: its room can be appended to once more.
+    public func takeBackRoom(of longer: Bytes) {
+        guard let storage, storage === longer.storage, start == longer.start, storage.claimed == Int(start) + longer.count else { return }
+        storage.claimed = Int(start) + count
+    }
+
     /// Makes these `count` new bytes, written by `body` into the memory that the value has already, and says true;
     /// or says false and does nothing: when anybody else refers to that memory, or it is too small, or much too
     /// large. No other `Bytes` can see the change, since there is none over the same memory.

@@ -35,10 +35,13 @@ extension ServerCall {
     }
 
     /// The handler keeps so many bytes for messages that it has yet to send: they count as unread answers until the stream is gone.
-    public func countUnsent(_ bytes: Int) {
-        guard phase == .running, let session else { return }
+    /// Negative: it has let go of so many. False: the stream is gone.
+    @discardableResult
+    public func countUnsent(_ bytes: Int) -> Bool {
+        guard let session else { return false }
         heldByHandler += bytes
         session.core.account(unsent: bytes, of: session)
+        return true
     }
 
     /// Ends the call after what was sent.

@@ -178,5 +178,5 @@ final class ServerCore {
     }
 
     /// The headers of some open streams.
-    private static let fewBytes = 32 << 10
+    private static let fewBytes = 8 << 10
 }

@@ -165,6 +165,8 @@ final class ServerSession: HTTP2Session {
             begun += 1
             work()
         }
+        // These may have nothing to send, and nothing else would bring the others their turn.
+        if hasRoom, !waitingForRoom.isEmpty { markDirty() }
     }
 
     /// See `ServerCall.countUnsent`.

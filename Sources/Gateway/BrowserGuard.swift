@@ -41,7 +41,8 @@ struct BrowserGuard: Sendable {
     /// dashboard may stand anywhere.
     private static func isFetchedByAnotherPage(_ request: HummingbirdCore.Request) -> Bool {
         let site = request.headers[.fetchSite]
-        return (site == "cross-site" || site == "same-site") && request.headers[.fetchMode] != "navigate"
+        let isLink = request.headers[.fetchMode] == "navigate" && request.headers[.fetchDestination] ?? "document" == "document"
+        return (site == "cross-site" || site == "same-site") && !isLink
     }
 }
 
@@ -136,5 +137,6 @@ extension Reply {
 extension HTTPField.Name {
     fileprivate static let otherHost = HTTPField.Name("Host")!
     static let fetchSite = HTTPField.Name("Sec-Fetch-Site")!
+    fileprivate static let fetchDestination = HTTPField.Name("Sec-Fetch-Dest")!
     fileprivate static let fetchMode = HTTPField.Name("Sec-Fetch-Mode")!
 }

@@ -101,11 +101,13 @@ struct Responder {
             var held = 0
             defer { traffic.release(held) }
             do {
+                let queues = queues(of: asked)
+                guard traffic.enter(queues) else { throw Failure.tooManyWaiting }
+                defer { traffic.leave(queues) }
                 if takesBody { asked.body = try await incoming.read(traffic, &held) }
                 if Routes.isForOperators(asked.path) { return try await handler(asked, member) }
-                let queues = queues(of: asked)
-                guard traffic.begin(queues) else { throw Failure.tooManyWaiting }
-                defer { traffic.end(queues) }
+                guard !queues.isEmpty || traffic.begin() else { throw Failure.tooManyWaiting }
+                defer { if queues.isEmpty { traffic.end() } }
                 return try await withTaskExecutorPreference(threads) { [asked] in try await handler(asked, member) }
             } catch let failure as Failure {
                 return .refusal(failure)

@@ -19,20 +19,23 @@ final class Traffic: Sendable {
 
     var counted: Counted { state.withLock { $0 } }
 
-    /// False when as many as may be are being answered already. A request that waits for long counts in `queues` of its own, each with its
+    /// False when as many as may be are being answered already.
+    func begin() -> Bool { take(1, \.inFlight, limits.requests) }
+
+    func end() { state.withLock { $0.inFlight -= 1 } }
+
+    /// A request that waits for long counts in `queues` of its own, each with its
     /// limit: those who wait for a lock must not keep out the request that frees it.
-    func begin(_ queues: [String: Int]) -> Bool {
-        guard !queues.isEmpty else { return take(1, \.inFlight, limits.requests) }
-        return state.withLock { state in
+    func enter(_ queues: [String: Int]) -> Bool {
+        state.withLock { state in
             guard queues.allSatisfy({ state.waiting[$0.key, default: 0] < $0.value }) else { return false }
             for name in queues.keys { state.waiting[name, default: 0] += 1 }
             return true
         }
     }
 
-    func end(_ queues: [String: Int]) {
+    func leave(_ queues: [String: Int]) {
         state.withLock { state in
-            if queues.isEmpty { state.inFlight -= 1 }
             for name in queues.keys { state.waiting[name] = state.waiting[name].flatMap { $0 > 1 ? $0 - 1 : nil } }
         }
     }

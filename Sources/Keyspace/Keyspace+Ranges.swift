@@ -35,9 +35,20 @@ extension KeyspaceContents {
         guard let value = put.value ?? old?.value, let lease = put.lease ?? old?.lease else {
             throw OperationFailure(operation: number, reason: .keyMissing(put.key))
         }
-        let change = try set(put.key, value, lease: lease, at: number)
+        let change = if put.value == nil, let old { keep(old, lease: lease) } else { try set(put.key, value, lease: lease, at: number) }
         changes.append(change)
         return .put(before: put.wantsBefore ? change.previous.map { KeyEntry($0) } : nil)
+    }
+
+    /// A new version with the same value, which is not copied: a short request could ask for that thousands of times.
+    private mutating func keep(_ old: Record, lease: UInt64) -> Change {
+        var record = Record(
+            old.holding, Lineage(created: old.created, version: old.nextVersion(by: revision + 1, history.isOn), lease: lease))
+        record.holding.modified = revision + 1
+        let key = old.key.compacted()
+        map.update(key) { _ in record }
+        bytesWritten += Self.nodeBytes
+        return Change(key: key, previous: old, lease: lease)
     }
 
     mutating func delete(

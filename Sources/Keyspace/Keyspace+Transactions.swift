@@ -77,7 +77,9 @@ extension KeyspaceContents {
         } catch {
             for change in course.changes.reversed() {
                 if let previous = change.previous {
-                    map.update(change.key) { _ in previous }
+                    let undone = map.update(change.key) { _ in previous }
+                    // Else the next append would copy the value, and the history would keep each copy for the price of its suffix.
+                    if change.grownBy != nil, let undone { previous.cell.takeBackRoom(of: undone.cell) }
                 } else {
                     map.remove(change.key)
                 }

@@ -31,6 +31,9 @@ struct Watchers: Sendable {
         private var bytes: Int
         init(_ limits: ReplicaLimits) { (looks, bytes) = (limits.watchLooksPerTurn, limits.watchBytesPerTurn) }
         var isLeft: Bool { looks > 0 && bytes > 0 }
+        /// One change may concern very many audiences.
+        var isOverdrawn: Bool { bytes < -(4 << 20) }
+        mutating func spendOnMessage() { bytes -= 256 }
         mutating func spend(looks: Int) { self.looks -= looks }
         mutating func spend(on change: KeyChange) { bytes -= change.size }
     }
@@ -192,26 +195,35 @@ extension Watchers {
         }
         var budget = Budget(limits)
         var touched: [UInt64] = []
+        var passed: [UInt64] = []
         var cursor = cursor
         keyspace.forEachChange(after: &cursor) { key, position in
             func tell(_ place: UInt64) {
+                guard !budget.isOverdrawn else { return passed.append(place) }
                 guard let form = audiences[place]?.request.form,
                     let change = keyspace.change(at: position, withBefore: form.wantsBefore), form.takes(change)
                 else { return }
                 budget.spend(on: change)
-                if audiences[place]?.changes.isEmpty == true { touched.append(place) }
+                if audiences[place]?.changes.isEmpty == true {
+                    touched.append(place)
+                    budget.spendOnMessage()
+                }
                 _ = audiences.update(place) { $0.changes.append(change) }
             }
             func tell(_ keys: KeyRange) {
                 for form in forms.values { if let place = byRequest[WatchRequest(keys, form)] { tell(place) } }
             }
-            budget.spend(looks: 1 + prefixes.values.count + spans.count)
+            budget.spend(looks: 1 + prefixes.values.count + spans.count * (1 + key.count / 256))
             tell(.key(Bytes(copying: key)))
             for length in prefixes.values where length <= key.count {
                 tell(.prefix(Bytes(copying: UnsafeRawBufferPointer(rebasing: key[..<length]))))
             }
             for place in spans where audiences[place]?.request.keys.contains(key) == true { tell(place) }
             return budget.isLeft
+        }
+        // They read by themselves, from where this turn began.
+        for id in passed.flatMap({ audiences[$0]?.watchers ?? [] }) {
+            if let watcher = remove(id) { laggards.append(watcher) }
         }
         self.cursor = cursor
         isBehind = cursor.revision < keyspace.revision
@@ -329,8 +341,8 @@ extension Watchers {
 }
 
 extension KeyRange {
-    /// Nil when these are not all keys with one prefix.
+    /// Nil when these are not all keys with one short prefix. A long one is cheaper to compare than to look up.
     fileprivate var prefixLength: Int? {
-        if case .span(let from, _) = self, self == .prefix(from) { from.count } else { nil }
+        if case .span(let from, _) = self, from.count <= 256, self == .prefix(from) { from.count } else { nil }
     }
 }

@@ -27,8 +27,11 @@ final class HTTPDoor {
     private let limit: Int
     private var listener: TCPListener?
     private var bridges: [ObjectIdentifier: Bridge] = [:]
-    /// Requests over HTTP/2 that are being answered, and since when.
-    private var exchanges = Slots<Instant>()
+    /// Requests over HTTP/2 that are being answered.
+    private var exchanges = 0
+    private var exchangesByPeer: [String: Int] = [:]
+    /// Connections whose first request has not come over TLS yet, oldest first.
+    private var greeting: [TCPConnection] = []
     private var tick: EventLoop.Timer!
 
     /// How long a client may take until its first request comes over TLS.
@@ -62,15 +65,20 @@ final class HTTPDoor {
 
     /// Who a client is shows when TLS has begun: with its first request.
     private func awaitGreeting(of client: TCPConnection) {
+        // They must not take the descriptors that the disk needs.
+        if greeting.count >= limit / 2, !greeting.isEmpty { greeting.removeFirst().close() }
+        greeting.append(client)
         let timer = EventLoop.Timer(loop) { [unowned client] in client.close() }
         timer.start(after: Self.greetingTime)
-        client.onClose = { [log, unowned client] reason in
+        client.onClose = { [self, unowned client] reason in
+            defer { greeting.removeAll { $0 === client } }
             timer.close()
             guard case .refused(let failure) = reason else { return }
             log.note(ConnectionEvent(peer: client.peerAddress?.description ?? "unknown", kind: .dropped(failure.reason)))
         }
         client.onRead = { [self, unowned client] said in
             timer.close()
+            defer { greeting.removeAll { $0 === client } }
             client.pauseReading()
             (client.onRead, client.onClose) = (nil, nil)
             enter(client, said: said.withUnsafeBytes { Bytes(copying: $0) })
@@ -98,16 +106,19 @@ final class HTTPDoor {
 
     /// Has the gateway answer a request that came over HTTP/2.
     func enter(_ call: ServerCall, _ request: WebRequest) {
-        // Beyond half the limit the gateway ends connections, of a burst too: a refusal here says at least that nothing was done.
-        let isBurst = exchanges.count > limit * 3 / 8 && exchanges.numbers { loop.turnTime < $0 + .seconds(2) }.count > limit * 3 / 8
-        guard exchanges.count < limit, !isBurst || ["/livez", "/readyz", "/metrics"].contains(request.path),
-            let exchange = WebExchange(call, request, on: loop)
+        // Beyond half the limit the gateway ends connections, of one client's burst too: a refusal here says at least that nothing was done.
+        let peer = call.peerAddress
+        guard exchanges < limit, exchangesByPeer[peer, default: 0] < limit * 3 / 8, let exchange = WebExchange(call, request, on: loop)
         else {
             call.respond(status: 503, [("retry-after", "1")])
             return call.finish()
         }
-        let number = exchanges.add(loop.turnTime)
-        exchange.onEnd = { [unowned self] in _ = exchanges.take(number) }
+        exchanges += 1
+        exchangesByPeer[peer, default: 0] += 1
+        exchange.onEnd = { [unowned self] in
+            exchanges -= 1
+            exchangesByPeer[peer] = exchangesByPeer[peer].flatMap { $0 > 1 ? $0 - 1 : nil }
+        }
         serve(HTTPVisitor(socket: exchange.socket, peer: call.peerAddress, certificate: call.certificate, isStranger: call.isStranger))
     }
 

@@ -1,3 +1,5 @@
+import Replica
+import Node
 import Base
 import EventLoop
 import GRPC
@@ -17,6 +19,7 @@ extension Member {
         var lastReady: Instant?
         healthTimer = EventLoop.Timer(loop) { [unowned self] in
             for listing in listings.values { listing.endIfCostly(self) }
+            unreadRanges.removeAll { [written = node.replica.bytesWritten] in !$0.count(written: written) }
             let now = loop.now
             if isReady { lastReady = now }
             let serves = lastReady.map { now - $0 < Self.electionPatience } ?? false

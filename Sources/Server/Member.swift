@@ -72,6 +72,7 @@ public actor Member {
     var snapshotCalls = Slots<(call: ServerCall, from: MemberID)>()
     /// Listings of keys that are being sent.
     var listings: [ObjectIdentifier: KeyStream] = [:]
+    var unreadRanges: [UnreadRange] = []
     /// Those who watch keys, by `WatchID`, and how many of them are tasks of this process.
     var listeners = Slots<WatchListener>()
     var keyWatches = 0

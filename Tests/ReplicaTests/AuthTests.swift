@@ -114,6 +114,22 @@ struct AuthTests {
         #expect(news.map(\.ending) == [.forbidden(.denied)])
     }
 
+    @Test("a range over many permissions is allowed, and a request with very many of them is refused as too intricate")
+    func intricate() throws {
+        let tiles = (1..<200 as Range<UInt8>).map {
+            AuthChange.role("app", .grant(Permission(.read, .span(from: [1, $0], before: [1, $0 + 1]))))
+        }
+        var changes = beginning + [.role("odd", .add), .user("ann", .grant(role: "odd"))]
+        for case (let place, .role(let name, let grant)) in tiles.enumerated() {
+            changes.append(.role(place % 2 == 0 ? name : "odd", grant))
+        }
+        let keyspace = try Keyspace(after: changes)
+        let across = Condition(.span(from: [1, 1], before: [1, 200]), .equal, .version(0))
+        let once = keyspace.refusal(of: Command.transaction(Transaction(if: [across], [])), to: ann)
+        let often = keyspace.refusal(of: Command.transaction(Transaction(if: Array(repeating: across, count: 1_000), [])), to: ann)
+        #expect([once, often] == [nil, .tooIntricate])
+    }
+
     @Test("a token ends 12 hours of the log's time after its last renewal, and with its password")
     func tokens() throws {
         let (used, idle) = (Caller(token: "used"), Caller(token: "idle"))

@@ -217,7 +217,7 @@ extension Random {
         samples += [transactRequest(codec), transactResponse(codec), watchRequest(codec), watchResponse(codec)]
         samples += [rangeRequest(codec), rangeResponse(codec)]
         for _ in 0..<4 { samples.append(leaseMessage(codec)) }
-        for _ in 0..<2 { samples.append(mirrorMessage(codec)) }
+        for _ in 0..<2 { samples += [mirrorMessage(codec), authMessage(codec)] }
         samples += [status(codec), requestLog(codec), logRecord(codec), logRecord(codec)]
         samples += [change(codec), changeResponse(codec), session(codec), backupPiece(codec), empty(codec)]
         samples += [hello(codec), timeoutNowResponse(codec), propose(codec), proposeResponse(codec)]

@@ -5,6 +5,7 @@ memory is bounded.
     hostile.py .build/release
 """
 
+import contextlib
 import gzip
 import os
 import pathlib
@@ -13,6 +14,8 @@ import socket
 import struct
 import sys
 import time
+
+import grpc
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
@@ -197,6 +200,30 @@ def check_a_client_that_reads_gets_sixty_large_answers_at_once(world):
             if len(answer.result().previous.data) != 1 << 20:
                 raise AssertionError(f"delete {number} brought back {len(answer.result().previous.data)} bytes")
     world.honest()
+
+
+def check_short_transactions_that_would_copy_a_large_value_again_and_again(world):
+    member = world.members[0]
+    pb = member.pb
+    member.set(b"copied", b"x" * 1_400_000)
+    append, before = {"append": {"key": b"copied", "suffix": b"x"}}, world.memory()
+    member.kv.Transact(pb.TransactRequest(operations=[append, {"set": {"key": b"copied", "keep_value": True}}] * 200), timeout=20)
+    for _ in range(200):
+        with contextlib.suppress(grpc.RpcError):
+            member.kv.Transact(pb.TransactRequest(operations=[append, {"append": {"key": b"copied", "item": "x"}}]), timeout=20)
+        member.kv.Transact(pb.TransactRequest(operations=[append]), timeout=20)
+    if member.get(b"copied").value.data != b"x" * 1_400_400 or world.memory() - before > 100 << 20:
+        raise AssertionError(f"another value, or {world.memory() - before >> 20} MiB more")
+
+
+def check_two_hundred_watches_that_fill_their_connection_all_go_on(world):
+    member = world.members[0]
+    watches = [member.kv.Watch(member.pb.WatchRequest(prefix=b"room/" if number < 199 else b"room"), timeout=20) for number in range(200)]
+    for key, value, told in [(None, None, watches), (b"room/a", bytes(50_000), watches), (b"roomy", b"x", watches[-1:])]:
+        if key:
+            member.set(key, value)
+        for watch in told:
+            next(news for news in watch if news.changes or not key)
 
 
 def call(stream, path, message, *headers, flag=b"\0"):

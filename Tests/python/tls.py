@@ -26,7 +26,7 @@ import time
 import grpc
 import hpack
 
-from cluster import ROOT, Cluster, generate_stubs
+from cluster import ROOT, Cluster, free_ports, generate_stubs
 from etcd_stores import ETCDCTL, Etcd
 from expect import equal, true
 from http2 import HEADERS, PREFACE, SETTINGS, frame
@@ -487,6 +487,22 @@ def check_half_written(cluster, certificates):
     key.write_bytes(right)
 
 
+def check_greetings_at_the_http_port(binaries, certificates):
+    """They never end, and leave the member the descriptors that its disk needs."""
+    port = free_ports(1, skip=20)[0]
+
+    class Narrow(SecureCluster):
+        def arguments(self, i):
+            return ["prlimit", "--nofile=512", *super().arguments(i), "--http", f"127.0.0.1:{port}"]
+
+    with Narrow(binaries, certificates, members=1) as cluster, contextlib.ExitStack() as stack:
+        patiently(lambda: equal(curl(certificates, f"https://127.0.0.1:{port}/readyz")[0], "ready\n"), 20)
+        for _ in range(700):
+            stack.enter_context(socket.create_connection(("127.0.0.1", port)))
+        equal(curl(certificates, f"https://127.0.0.1:{port}/readyz", "--max-time", "5")[0], "ready\n")
+        true(len(os.listdir(f"/proc/{cluster.processes[0].pid}/fd")) < 200, "it holds them all")
+
+
 def check_changeover(binaries, directory):
     """A cluster without TLS gets it member by member, while clients go on; then nobody is served without."""
     certificates = Certificates(binaries, directory)
@@ -559,6 +575,7 @@ def main():
                     ("a thousand handshakes at once cause no election", check_many_handshakes)]:
                 if not runner.check(title, check, cluster, certificates):
                     print(cluster.logs())
+        runner.check("greetings at the HTTP port are bounded", check_greetings_at_the_http_port, binaries, certificates)
         runner.check("a cluster without TLS gets it member by member", check_changeover, binaries, directory + "/changeover")
     del stubs
     return runner.finish()

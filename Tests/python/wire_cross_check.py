@@ -18,7 +18,7 @@ from google.protobuf import json_format
 from grpc_tools import protoc
 
 PROTO = pathlib.Path(__file__).resolve().parents[2] / "proto"
-FILES = ["kv", "lease", "cluster", "raft", "fault", "mirror"]
+FILES = ["kv", "lease", "cluster", "raft", "fault", "mirror", "auth"]
 
 
 def modules(directory):

@@ -6,7 +6,7 @@ public enum AuthRefusal: UInt8, Error, Sendable, CaseIterable {
     case emptyUser, userExists, userMissing
     case emptyRole, roleExists, roleMissing, roleNotGranted
     case emptyRange, permissionNotGranted
-    case tooMuch
+    case tooMuch, tooIntricate
 
     public var failure: Failure {
         switch self {
@@ -31,6 +31,8 @@ public enum AuthRefusal: UInt8, Error, Sendable, CaseIterable {
         case .roleNotGranted: Failure(.failedPrecondition, "the user does not have this role")
         case .emptyRange: Failure(.invalidArgument, "no key lies in this range")
         case .permissionNotGranted: Failure(.failedPrecondition, "the role has no permission for exactly these keys")
+        case .tooIntricate:
+            Failure(.resourceExhausted, "this request reaches across too many permissions to be judged: ask for less at a time")
         case .tooMuch:
             Failure(
                 .resourceExhausted,

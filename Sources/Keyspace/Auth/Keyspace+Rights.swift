@@ -9,11 +9,11 @@ extension Keyspace {
 
     /// Nil when the caller has the right.
     public borrowing func refusal(of right: Right, to caller: Caller) -> AuthRefusal? {
-        contents.refusal(to: caller) { contents.grants(right, to: $0) }
+        contents.refusal(to: caller) { $0(right) }
     }
 
     public borrowing func refusal(of command: Command, to caller: Caller) -> AuthRefusal? {
-        contents.refusal(to: caller) { user in command.allRights { contents.grants($0, to: user) } }
+        contents.refusal(to: caller) { command.allRights($0) }
     }
 
     /// The outcome of an entry that is not applied because of its caller; nil when it is.
@@ -29,7 +29,7 @@ extension Keyspace {
             }
             if kind == .command, answer(to: sequence, in: session) != nil { return nil }
         }
-        let refusal = contents.refusal(to: caller) { user in kind.allRights(data, version: version) { contents.grants($0, to: user) } }
+        let refusal = contents.refusal(to: caller) { kind.allRights(data, version: version, $0) }
         return refusal.map { contents.failure(.auth($0)) }
     }
 
@@ -40,55 +40,13 @@ extension Keyspace {
 }
 
 extension KeyspaceContents {
-    fileprivate func refusal(to caller: Caller, unless isAllowed: (User) -> Bool) -> AuthRefusal? {
+    fileprivate func refusal(to caller: Caller, unless isAllowed: (_ isGranted: (Right) -> Bool) -> Bool) -> AuthRefusal? {
         guard auth.isOn else { return caller.isStranger ? .stranger : nil }
         guard caller != .member else { return nil }
         guard let user = auth[caller] else { return caller.credential == .anonymous ? .anonymous : .unknownCaller }
-        return user.isRoot || isAllowed(user) ? nil : .denied
-    }
-
-    fileprivate func grants(_ right: Right, to user: User) -> Bool {
-        switch right {
-        case .signedIn: true
-        case .read(let keys): covers(keys, user, writing: false)
-        case .write(let keys): covers(keys, user, writing: true)
-        case .readLease(let id): coversLease(id, user, writing: false)
-        case .writeLease(let id): coversLease(id, user, writing: true)
-        case .administer: user.roles.contains { auth[role: $0]?.administers == true }
-        case .inspect: grants(.administer, to: user) && grants(.read(.prefix(Bytes())), to: user)
-        case .describeUser(let name): name == user.name
-        case .describeRole(let name): user.roles.contains(name)
-        case .root: false
-        }
-    }
-
-    /// Permissions of several roles may cover a range together.
-    private func covers(_ keys: KeyRange, _ user: User, writing: Bool) -> Bool {
-        guard case .span(let from, let before) = keys else { return keys.only.flatMap { span(containing: $0, user, writing) } != nil }
-        // No key is empty: the first is one zero byte.
-        var next = from.isEmpty ? [0] : from
-        while let span = span(containing: next, user, writing) {
-            guard let end = span.end, before.map({ end < $0 }) ?? true else { return true }
-            next = end
-        }
-        return false
-    }
-
-    /// Leaps from permission to permission, so a lease with a million keys costs no more than one with a few.
-    private func coversLease(_ id: UInt64, _ user: User, writing: Bool) -> Bool {
-        var next = leases.keys(of: id, most: 1).first
-        while let key = next {
-            guard let span = span(containing: key, user, writing) else { return false }
-            next = span.end.flatMap { map.record(for: $0)?.lease == id ? $0 : leases.keys(of: id, after: $0, most: 1).first }
-        }
-        return true
-    }
-
-    private func span(containing key: Bytes, _ user: User, _ writing: Bool) -> KeySpans.Span? {
-        for name in user.roles {
-            if let role = auth[role: name], let span = (writing ? role.writable : role.readable).span(containing: key) { return span }
-        }
-        return nil
+        guard !user.isRoot else { return nil }
+        var rights = UserRights(user, auth)
+        return isAllowed { rights.grant($0, in: self) } ? nil : rights.isExhausted ? .tooIntricate : .denied
     }
 
     mutating func apply(_ change: AuthChange) -> Outcome {

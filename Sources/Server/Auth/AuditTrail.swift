@@ -46,7 +46,8 @@ struct AuditTrail {
         }
         let line = JSONText.object([
             ("time", .string(wallTimeText())), ("member", .string(member)), ("user", visit.name.isEmpty ? .null : .string("\(visit.name)")),
-            ("from", .string(visit.peer)), ("call", .string("\(visit.method)")), ("what", .array(visit.subjects.map { .string($0) })),
+            ("from", .string(visit.peer)), ("call", .string("\(visit.method)")),
+            ("what", .array(visit.subjects(most: outcome == "OK" ? 256 : 8).map { .string($0) })),
             ("outcome", .string(outcome)),
         ]).text
         if let writer = isChange ? changes : others { writer.write(line + "\n") } else { log.info("audit \(line)") }

@@ -176,10 +176,10 @@ extension Member {
         ask(Self.presentRevision, deadline: nil, as: .member, for: waiter)
     }
 
-    /// There is no leader to ask, and this voter has applied all that it knows to be committed: LOCAL reads must work then.
+    /// There is no leader to ask, and this member has applied all that it knows to be committed: LOCAL reads must work then.
     private var hasReplayedAlone: Bool {
         let view = node.replica.view
-        return view.leader == nil && view.configuration[view.id]?.isVoter == true && node.replica.appliedIndex >= view.commitIndex
+        return view.leader == nil && view.configuration[view.id] != nil && node.replica.appliedIndex >= view.commitIndex
     }
 
     /// What lets a call of this member's own services go on as this visit. Its number is to be taken out of `handedOver` at the call's end.

@@ -45,14 +45,16 @@ public final class Visit: @unchecked Sendable {
 
     func note(_ body: Request.Body) { if request == nil, clearance == .data { request = body } }
 
-    /// What was asked for: keys and names, never a value.
-    var subjects: [String] {
-        var (subjects, seen) = (notes, Set([Right.signedIn]))
+    /// What was asked for: keys and names, never a value. Of very many the first, writes before reads.
+    func subjects(most: Int) -> [String] {
+        var (writes, others, seen) = ([Right](), [Right](), Set([Right.signedIn]))
         _ = request?.allRights { right in
-            if seen.insert(right).inserted { subjects.append(right.description) }
-            return true
+            guard seen.insert(right).inserted else { return true }
+            if case .write = right { writes.append(right) } else { others.append(right) }
+            return writes.count <= most
         }
-        return subjects
+        let all = writes + others
+        return notes + all.prefix(most).map(\.description) + (all.count > most ? ["and more"] : [])
     }
 
     /// One request of a stream.

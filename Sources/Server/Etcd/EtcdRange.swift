@@ -109,3 +109,19 @@ final class EtcdRangeStream {
         }
     }
 }
+
+/// An answer shares its values with the store, until they are overwritten: from then on it alone keeps them, and its client pays.
+final class UnreadRange {
+    private let call: ServerCall
+    private var uncounted: Int
+    private var written: Int
+
+    init(_ call: ServerCall, size: Int, written: Int) { (self.call, uncounted, self.written) = (call, size, written) }
+
+    /// `now`: `Keyspace.bytesWritten`. False when the answer is gone.
+    func count(written now: Int) -> Bool {
+        let more = min(uncounted, max(now - written, 0))
+        (uncounted, written) = (uncounted - more, now)
+        return call.countUnsent(more)
+    }
+}

@@ -14,6 +14,8 @@ final class EtcdWatchStream: @unchecked Sendable {
     var watches: [Int64: EtcdWatch] = [:]
     /// What the client has said, and is not obeyed yet.
     var requests = Deque<Wire.Etcd.WatchRequest>()
+    /// What they have taken since there were none.
+    private var requestBytes = 0
     /// For how many of them the present revision is being asked.
     var answering = 0
     /// Watches that had something to tell while the client did not read.
@@ -32,8 +34,19 @@ final class EtcdWatchStream: @unchecked Sendable {
     /// Those that still hear something.
     var live: [EtcdWatch] { watches.values.filter { !$0.isCompacted } }
 
+    func take(_ request: Wire.Etcd.WatchRequest, bytes: Int) {
+        requests.append(request)
+        let size = bytes + 2 * MemoryLayout<Wire.Etcd.WatchRequest>.stride
+        requestBytes += size
+        call.countUnsent(size)
+    }
+
     /// A client that asks faster than it reads, or than it is answered, waits.
     func holdOrResume() {
+        if requests.isEmpty, requestBytes > 0 {
+            call.countUnsent(-requestBytes)
+            (requests, requestBytes) = ([], 0)
+        }
         if !requests.isEmpty || !call.isWritable { call.holdInput() } else { call.resumeInput() }
     }
 

@@ -64,7 +64,7 @@ extension Status {
             case .roleMissing: Status(.failedPrecondition, "etcdserver: role name not found")
             case .roleNotGranted: Status(.failedPrecondition, "etcdserver: role is not granted to the user")
             case .permissionNotGranted: Status(.failedPrecondition, "etcdserver: permission is not granted to the role")
-            case .stranger, .tooMuch: Status(refusal.failure)
+            case .stranger, .tooMuch, .tooIntricate: Status(refusal.failure)
             }
     }
 

@@ -93,7 +93,12 @@ extension Member {
         var told: KeyEntry?
         while true {
             let (leader, revision) = try await look(at: name) { $0.min { $0.created < $1.created } }
-            if let leader, leader != told, call.isWritable {
+            if let leader, leader != told {
+                guard call.isWritable else {
+                    // Its client reads slowly, and must still hear the last one.
+                    do { try await Task.sleep(for: .milliseconds(500)) } catch { throw Status(.cancelled) }
+                    continue
+                }
                 call.send(codec.encodeEtcdLeader(leader, etcdHeader(revision: revision)))
                 told = leader
             }

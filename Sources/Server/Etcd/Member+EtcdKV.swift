@@ -92,13 +92,16 @@ extension Member {
 
     /// Finds what takes more than a turn has time for, on a thread where nobody waits for it.
     private func find(_ query: RangeQuery, _ freshness: Freshness, for call: ServerCall, asStream: Bool) {
-        let waiter = PendingCalls.Waiter.then { [unowned self] result in
+        let waiter = PendingCalls.Waiter.then { [self] result in
             switch result.frozen {
             case .failure(let failure): call.fail(Status(etcd: failure))
             case .success(let keyspace):
                 let header = etcdHeader(revision: keyspace.revision)
                 let search = RangeSearch(keyspace, query)
-                let isUnderWay = loop.work({ search.run() }) { [codec] found in
+                let isUnderWay = loop.work({ search.run() }) { [self] found in
+                    if case .success(let found) = found {
+                        unreadRanges.append(UnreadRange(call, size: found.size, written: node.replica.bytesWritten))
+                    }
                     switch found {
                     case .success(let found) where asStream: EtcdRangeStream.begin(call, found, header, codec)
                     case .success(let found):

@@ -34,7 +34,7 @@ extension Member {
             }
             call.onMessage = { [unowned self] span in
                 do throws(Wire.DecodeFailure) {
-                    stream.requests.append(try codec.decodeEtcdWatch(span))
+                    stream.take(try codec.decodeEtcdWatch(span), bytes: span.byteCount)
                     stream.holdOrResume()
                     obeyRequests(of: stream)
                 } catch {
