@@ -3,10 +3,17 @@ import GRPC
 import Keyspace
 import Wire
 
-/// A page of a store, and how long its keys are in an answer.
-struct FoundRange: Sendable {
+/// A page of a store, and how long its keys are in an answer. One thread at a time has it: a class, so that the loop never copies the page.
+final class FoundRange: @unchecked Sendable {
     var page: KeyPage
     var size = 0
+
+    init(page: KeyPage) { self.page = page }
+
+    /// To let go of what a client has not read takes as long as it took to find: not on the loop.
+    deinit {
+        if !page.entries.isEmpty { Task.detached(priority: .background) { [page] in withExtendedLifetime(page) {} } }
+    }
 }
 
 /// Looks for keys in a version of the store, and lets go of it, on another thread. One thread at a time has it.
@@ -22,7 +29,7 @@ final class RangeSearch: @unchecked Sendable {
     func run() -> Result<FoundRange, OperationFailure> {
         guard let keyspace = keyspace.take() else { preconditionFailure("a search runs once") }
         do throws(OperationFailure) {
-            var found = FoundRange(page: try keyspace.find(query))
+            let found = FoundRange(page: try keyspace.find(query))
             let codec = Wire.Codec()
             for start in stride(from: 0, to: found.page.entries.count, by: 1_000) {
                 found.size += codec.sizeInEtcdRange(Array(found.page.entries[start...].prefix(1_000)))
@@ -59,18 +66,18 @@ struct EtcdRangeMessage: MessageSource {
 
     let count: Int
     private var head: Bytes?
-    private var entries: [KeyEntry]
+    private let found: FoundRange
     private let codec: Wire.Codec
 
     init(_ found: FoundRange, _ header: Wire.Etcd.Header, _ codec: Wire.Codec) {
         let head = codec.encodeEtcdRange([], count: found.page.count, hasMore: found.page.hasMore, header)
         count = head.count + found.size
         self.head = head
-        entries = found.page.entries
+        self.found = found
         self.codec = codec
     }
 
-    mutating func next() -> Bytes { head.take() ?? codec.encodeEtcdRange(entries.takeNext(Self.pieceBytes)) }
+    mutating func next() -> Bytes { head.take() ?? codec.encodeEtcdRange(found.page.entries.takeNext(Self.pieceBytes)) }
 }
 
 /// The answer to RangeStream: keys in as many messages as it takes, and in the last one the rest.
@@ -78,7 +85,7 @@ final class EtcdRangeStream {
     private static let messageBytes = 128 << 10
 
     private let call: ServerCall
-    private var found: FoundRange
+    private let found: FoundRange
     private let header: Wire.Etcd.Header
     private let codec: Wire.Codec
 
