@@ -6,9 +6,9 @@ public protocol ByteFilter: AnyObject {
     var toWire: ((RawSpan) -> Void)? { get set }
     /// The peer has said that no more will come.
     var hasEnded: Bool { get }
-    /// Its next bytes may cost milliseconds.
-    var isShakingHands: Bool { get }
 
+    /// Whether these next bytes belong to a client's handshake, and may cost milliseconds.
+    func isHandshake(_ wire: RawSpan) -> Bool
     /// The connection is there: a client speaks first.
     func begin()
     /// Takes what came over the wire, and lends what it means, piece by piece. Where no more is wanted for now, it keeps the rest until

@@ -38,14 +38,14 @@ extension Loop {
     func endTurn() {
         runJobs()
         doPostponed()
+        doHandshakes()
         var cancelled = false
         for turnEnd in turnEnds {
             if let handler = turnEnd.handler { handler() } else { cancelled = true }
         }
         if cancelled { turnEnds.removeAll { $0.handler == nil } }
-        if !postponed.isEmpty || lock.locked({ !jobs.isEmpty && !isClosed }) { wake() }
+        if !postponed.isEmpty || !handshakes.isEmpty || lock.locked({ !jobs.isEmpty && !isClosed }) { wake() }
         readBudget.endTurn()
-        handshakeBudget.endTurn()
         measureTurn()
     }
 

@@ -37,8 +37,9 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var running: [Job] = []
     var turnEnds: [TurnEnd] = []
     var readBudget = ReadBudget()
-    /// A queue of their own: a thousand handshakes take seconds, which no established connection waits for.
-    var handshakeBudget = ReadBudget()
+    /// Connections whose handshakes wait, and how many of them are closed by now.
+    var handshakes: [TCPConnection] = []
+    var closedHandshakes = 0
     /// See `postpone`.
     var postponed = Deque<() -> Void>()
     /// How long the turns took that are over. Loop's thread only.
@@ -146,6 +147,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
         turnEnds.forEach { $0.cancel() }
         turnEnds = []
         postponed = []
+        handshakes = []
         while uv_run(uv, UV_RUN_DEFAULT) != 0 {}
         Self.require(uv_loop_close(uv), "uv_loop_close")
         isFinished = true

@@ -48,8 +48,9 @@ public final class TCPConnection: Handle {
     var isReading = false
     /// While it has something to read, and waits for a turn that has time for it.
     var place: ReadBudget.Place?
-    /// When its handshake last had to wait for others.
-    public private(set) var handshakeWaitedAt = Instant.zero
+    /// See `Loop.doHandshakes`.
+    var handshakeBytes = Bytes()
+    var shookHandsAt: Instant?
     var hasEnded = false
     /// After `finish()`: what arrives is thrown away.
     var isFinishing = false
@@ -113,22 +114,12 @@ public final class TCPConnection: Handle {
     public func pauseReading() {
         guard let stream, isUsable, isReading else { return }
         isReading = false
-        leaveQueue()
+        loop.readBudget.leave(&place)
         uv_read_stop(stream)
     }
 
     /// False: later, it is asked again in the next turn.
-    fileprivate func mayRead() -> Bool {
-        guard !isReadFirst else { return true }
-        guard filter?.isShakingHands == true else { return loop.readBudget.allows(&place, now: loop.now) }
-        if loop.handshakeBudget.allows(&place, now: loop.now) { return true }
-        handshakeWaitedAt = loop.turnTime
-        return false
-    }
-
-    private func leaveQueue() {
-        if filter?.isShakingHands == true { loop.handshakeBudget.leave(&place) } else { loop.readBudget.leave(&place) }
-    }
+    fileprivate func mayRead() -> Bool { isReadFirst || loop.readBudget.allows(&place, now: loop.now) }
 
     fileprivate func didRead(_ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {
         guard !isClosing else { return }
@@ -137,8 +128,11 @@ public final class TCPConnection: Handle {
             lastRead = loop.turnTime
             guard !isFinishing, let onRead else { return }
             let bytes = UnsafeRawBufferPointer(start: buffer?.pointee.base, count: count).bytes
-            if let filter { receive(bytes, through: filter) } else { onRead(bytes) }
+            guard let filter else { return onRead(bytes) }
+            if !handshakeBytes.isEmpty || filter.isHandshake(bytes) { putAside(handshake: bytes) } else { receive(bytes, through: filter) }
         } else if count == Int(UV_EOF.rawValue) {
+            // Behind the end of a handshake may stand a request.
+            if shookHandsAt != nil { shakeHands() }
             peerEnded()
         } else if count < 0, count != Int(UV_ENOBUFS.rawValue) {
             fail(.read, Int32(count))
@@ -216,7 +210,8 @@ public final class TCPConnection: Handle {
     override func closeForStop() { close(because: .loopStopped) }
 
     override func didClose() {
-        leaveQueue()
+        loop.readBudget.leave(&place)
+        if !handshakeBytes.isEmpty { loop.closedHandshakes += 1 }
         lingering?.close()
         lingering = nil
         queue.removeAll(keepingCapacity: false)

@@ -23,6 +23,8 @@ public final class Channel: @unchecked Sendable {
     public let host: String
     public let port: UInt16
     public let options: ChannelOptions
+    /// Of the last connection: the next one resumes its session.
+    private var lastFilter: TLSFilter?
     public private(set) var state = State.idle {
         didSet { if state != oldValue { onStateChange?(state) } }
     }
@@ -206,7 +208,9 @@ extension Channel {
             let link = SessionLink(tcp: tcp, session: session, buffer: core.buffer)
             tcp.isReadFirst = options.isReadFirst
             if let credentials = options.credentials, !speaksPlain, connectWithin == nil {
-                tcp.use(TLSFilter.client(credentials(), to: host, on: loop))
+                let filter = TLSFilter.client(credentials(), to: host, after: lastFilter, on: loop)
+                lastFilter = filter
+                tcp.use(filter)
             }
             // The link holds the channel until its connection is gone: sessions speak to it without asking.
             link.onClosed = { [self, unowned(unsafe) link] kind in closed(link, kind) }

@@ -9,8 +9,8 @@ protocol SessionCarrier: AnyObject {
     func isSilent(for interval: Interval) -> Bool
     /// From now on what the peer sends is read before what others send.
     func readFirst()
-    /// When the peer's TLS handshake last had to wait for others.
-    var handshakeWaitedAt: Instant { get }
+    /// Until when the peer's TLS handshake had to wait for others.
+    var handshakeWaitedUntil: Instant? { get }
 }
 
 /// The sessions that have something to say, so that each is flushed once per turn of the loop: one write per

@@ -216,7 +216,7 @@ extension ServerSession: TimeoutTarget {
         guard session != nil, failure == nil else { return }
         let options = core.options
         abortStalledCalls(at: now)
-        if !hasSettings, let waited = carrier?.handshakeWaitedAt, now < waited + options.handshakeTimeout {
+        if !hasSettings, let waited = carrier?.handshakeWaitedUntil, now < waited + options.handshakeTimeout {
             // The delay was ours.
             core.lifeSigns.schedule(lifeSign, at: waited + options.handshakeTimeout)
         } else if !hasSettings {

@@ -172,7 +172,7 @@ final class SessionLink: SessionCarrier {
         if session.mustReset { tcp.reset() } else { tcp.close() }
     }
 
-    var handshakeWaitedAt: Instant { tcp.handshakeWaitedAt }
+    var handshakeWaitedUntil: Instant? { tcp.handshakeWaitedUntil }
 
     func readFirst() { tcp.isReadFirst = true }
 

@@ -39,6 +39,9 @@ struct JSONCheck {
                 open.append(expectsName ? [] : nil)
             case UInt8(ascii: "}"), UInt8(ascii: "]"):
                 guard open.popLast() != nil else { return nil }
+                // Values that follow each other need no comma.
+                if open.isEmpty { commas += 1 }
+                guard commas <= Self.maxCommas + 1 else { return "more than \(Self.maxCommas) items; send them in parts" }
                 expectsName = false
             case UInt8(ascii: ","):
                 commas += 1

@@ -66,6 +66,8 @@ struct Watchers: Sendable {
     /// The audiences have more to hear at once.
     private var isBehind = false
 
+    /// One change for all watchers of an audience. With more they hear it one after the other.
+    private static let mostFannedBytes = 64 << 20
     /// Every watcher hears something at least once in two of these.
     private static let progressInterval = Interval.seconds(5)
 
@@ -203,6 +205,7 @@ extension Watchers {
                 guard let form = audiences[place]?.request.form,
                     let change = keyspace.change(at: position, withBefore: form.wantsBefore), form.takes(change)
                 else { return }
+                guard change.size * (audiences[place]?.watchers.count ?? 0) < Self.mostFannedBytes else { return passed.append(place) }
                 budget.spend(on: change)
                 if audiences[place]?.changes.isEmpty == true {
                     touched.append(place)

@@ -79,6 +79,8 @@ public actor Member {
     var watchedBytes = WatchedBytes()
     /// Calls that wait for one of etcd's locks or elections, or follow one.
     var etcdWaiters = 0
+    /// What etcd's watches were sent in this turn.
+    @exclusivity(unchecked) var etcdEventBytes = 0
     /// The newest revision that a client of etcd's was told of its write, and the newest that one has compacted.
     @exclusivity(unchecked) var toldRevision: UInt64 = 0
     var toldCompaction: UInt64 = 0
@@ -185,6 +187,7 @@ public actor Member {
         }
         for order in effects.orders { obey(order) }
         for answer in effects.group.answers { give(answer) }
+        etcdEventBytes = 0
         for news in effects.group.news { tell(news) }
         if effects.group.snapshotWork != nil {
             // What a piece of work is the last to hold of the frozen version is freed on the thread, not on the loop.

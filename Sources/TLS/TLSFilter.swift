@@ -16,7 +16,7 @@ public final class TLSFilter: ByteFilter {
     /// Whether the peer may speak without TLS, and does.
     public private(set) var isPlain = false
 
-    public var isShakingHands: Bool { !isReady && !isPlain }
+    public var isResumed: Bool { SSL_session_reused(connection) == 1 }
 
     private let connection: OpaquePointer
     private let credentials: Credentials
@@ -42,10 +42,18 @@ public final class TLSFilter: ByteFilter {
         TLSFilter(credentials, isServer: true, takesPlain: takesPlain, loop)
     }
 
-    /// A client's end, which insists on a certificate of `host`'s.
-    public static func client(_ credentials: Credentials, to host: String, on loop: Loop) -> TLSFilter {
+    /// A client's end, which insists on a certificate of `host`'s. `earlier`: one to the same server, whose session it resumes.
+    public static func client(_ credentials: Credentials, to host: String, after earlier: TLSFilter? = nil, on loop: Loop) -> TLSFilter {
         let filter = TLSFilter(credentials, isServer: false, takesPlain: false, loop)
         filter.expect(host)
+        if let earlier, earlier.credentials === credentials, earlier.isReady, !earlier.hasFailed,
+            let last = SSL_get_session(earlier.connection)
+        {
+            // A copy: OpenSSL spoils the session of a connection that is freed without a goodbye.
+            let session = SSL_SESSION_dup(last)
+            SSL_set_session(filter.connection, session)
+            SSL_SESSION_free(session)
+        }
         return filter
     }
 
@@ -96,6 +104,10 @@ public final class TLSFilter: ByteFilter {
 
     // MARK: From the wire
 
+    public func isHandshake(_ wire: RawSpan) -> Bool {
+        isServer && !isReady && !isPlain && (hasBegun || wire.withUnsafeBytes { $0.first == Self.handshakeRecord })
+    }
+
     public func begin() {
         guard !isServer else { return }
         hasBegun = true
@@ -123,6 +135,7 @@ public final class TLSFilter: ByteFilter {
             if !lent.isEmpty { rest = Bytes(copying: lent) }
             lent = UnsafeRawBufferPointer(start: nil, count: 0)
         }
+        guard hasBegun else { return }
         if !isReady { try shakeHands(first: wire.first) }
         if isRevoked { throw refuse("is revoked") }
         while isReady, !hasEnded, isWanted() {

@@ -123,6 +123,23 @@ struct TLSFilterTests {
         }
     }
 
+    @Test("A client resumes its session, and is still known by its certificate")
+    func resumed() async throws {
+        let authority = try Authority()
+        defer { #expect(throws: Never.self) { try authority.remove() } }
+        let member = try authority.make("n1", .member(hosts: ["127.0.0.1"]))
+        let ann = try authority.make("ann", .client)
+        try await onLoop { loop in
+            var earlier: TLSFilter?
+            for round in 0..<3 {
+                let wires = Wires(.server(member, on: loop), .client(ann, to: "127.0.0.1", after: earlier, on: loop))
+                earlier = wires.client
+                try wires.exchange()
+                #expect(wires.server.isResumed == (round > 0) && wires.server.peer?.name == "ann")
+            }
+        }
+    }
+
     @Test("Who does not want to read for now gets it later, and all of it")
     func later() async throws {
         let authority = try Authority()

@@ -341,6 +341,7 @@ def check_many_handshakes(cluster, certificates):
         for connection in connections:
             connection.sendall(hello)
         set_key(kv_of(channel), b"meanwhile", timeout=2)
+        equal(curl(certificates, f"https://{endpoint}/livez", "--max-time", "3")[0], "alive\n")
         equal({connection.recv(1) for connection in connections}, {bytes([22])})
     equal(status()["term"], before)
 

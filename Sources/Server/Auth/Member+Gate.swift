@@ -137,7 +137,9 @@ extension Member {
     }
 
     /// The same for a request on a stream.
-    func countRequest(on call: ServerCall) -> Dismissal? { call.visit.flatMap { countRequest(of: $0.name, $0.quota) } }
+    func countRequest(on call: ServerCall) -> Dismissal? {
+        node.replica.isAuthOn ? node.replica.auth[call.caller].flatMap { countRequest(of: $0.name, $0.quota) } : nil
+    }
 
     /// `outcome`: the name of a status code of gRPC's. `bytes`: of the request and the answer.
     public func end(_ visit: Visit, outcome: String, bytes: UInt64) {

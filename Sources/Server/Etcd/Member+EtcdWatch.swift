@@ -17,6 +17,8 @@ extension Member {
     private static let etcdWatchWork = 5_000
     /// Two keys, and a little.
     private static let etcdWatchRequestBytes = 132 << 10
+    /// Each watch gets a copy of its own. Those that a turn has no time for read on by themselves.
+    private static let etcdEventBytesPerTurn = 64 << 20
     /// More would hold up the loop.
     private static let largeEtcdEventBytes = 1 << 20
     /// After so long without news a watch that wants to know its progress is told, as by etcd.
@@ -131,8 +133,12 @@ extension Member {
     }
 
     private func drop(_ stream: EtcdWatchStream) {
-        for watch in stream.watches.values { leave(watch.listener) }
+        let watches = stream.watches.values.map(\.listener)
         stream.watches = [:]
+        for first in stride(from: 0, to: watches.count, by: 1_000) {
+            // Their stream must outlive them.
+            loop.postpone { [self] in withExtendedLifetime(stream) { for id in watches[first...].prefix(1_000) { leave(id) } } }
+        }
     }
 
     func end(_ stream: EtcdWatchStream, _ status: Status) {
@@ -148,7 +154,7 @@ extension Member {
 
     func tell(_ watch: EtcdWatch, _ news: WatchNews, _ events: @autoclosure () -> [Bytes]) {
         // More news of the turn in which it was paused: it will read that from the history.
-        guard watch.next == nil else { return }
+        guard watch.next == nil, !watch.stream.call.isClosed else { return }
         let stream = watch.stream
         switch news.ending {
         // From there on it can be had: many clients go on there.
@@ -170,7 +176,9 @@ extension Member {
             }
             return stream.call.send(codec.encode(response))
         }
-        guard stream.call.isWritable, stream.call.hasRoom, !stream.isEncoding else { return pause(watch, at: news.changes[0].revision) }
+        guard stream.call.isWritable, stream.call.hasRoom, !stream.isEncoding, etcdEventBytes < Self.etcdEventBytesPerTurn else {
+            return pause(watch, at: news.changes[0].revision)
+        }
         watch.toldAt = loop.now
         // Only a watcher that reads by itself gets more than a turn's worth.
         let size = news.watchers.count > 1 ? 0 : news.changes.reduce(0) { $0 + $1.size }
@@ -179,7 +187,10 @@ extension Member {
         } else if size > Self.largeEtcdEventBytes {
             tellLarge(watch, news, response)
         } else {
-            watch.answer(response, events(), codec, stream.call.send)
+            watch.answer(response, events(), codec) { message in
+                etcdEventBytes += message.count
+                stream.call.send(message)
+            }
         }
     }
 
