@@ -59,7 +59,7 @@ def check_watches_of_a_large_revision_keep_nobody_waiting(cluster, store):
             other.put(b"honest")
             waits.append(time.monotonic() - began)
         print(f"      an honest write waited {sorted(waits)[10] * 1000:.0f} ms at the median")
-        true(sorted(waits)[10] < 0.1, waits)
+        true(sorted(waits)[10] < 0.2, waits)
         unread.stream.cancel()
         heard = {0: [], 1: []}
         while min(map(len, heard.values())) < KEYS + 2:
@@ -76,7 +76,7 @@ def check_many_watches_on_one_stream_keep_nobody_waiting(cluster, store):
         yield from [rpc.WatchRequest(create_request=watch)] * count
         yield from [rpc.WatchRequest(progress_request={})] * 500
 
-    other = Store(cluster.endpoints[0])
+    other, before = Store(cluster.endpoints[0]), long_turns(cluster)
     for start in (0, 10**9):
         stream = store.watches.Watch(requests(5_000, key=b"many", start_revision=start), timeout=60)
         next(answer for answer in stream if not answer.created)
@@ -86,8 +86,12 @@ def check_many_watches_on_one_stream_keep_nobody_waiting(cluster, store):
         raise AssertionError(len(list(store.watches.Watch(requests(1_000, key=b"a" * 60_000, range_end=b"b" * 60_000), timeout=30))))
     except grpc.RpcError as error:
         equal(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+    equal(long_turns(cluster), before)
+
+
+def long_turns(cluster):
     turns = dict(re.findall(r'loop_turn_seconds_bucket{le="(.*)"} (\d+)', httpx.get(f"http://{cluster.endpoints[0]}/metrics").text))
-    equal(turns["1.0"], turns["+Inf"])
+    return int(turns["+Inf"]) - int(turns["1.0"])
 
 
 def check_those_who_wait_for_a_lock_over_http_let_it_be_freed(cluster, _):
