@@ -43,6 +43,7 @@ public final class Credentials: @unchecked Sendable {
 
     private static func setUp(_ context: OpaquePointer) throws(TLSFailure) {
         guard swiftwater_tls_set_up(context) != 0 else { throw .ofOpenSSL("TLS cannot begin") }
+        SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256")
         // A server asks for a certificate and takes connections without one: what they may do is for others to say. A client insists.
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil)
         // Sessions with certificates are resumed only where they were made.

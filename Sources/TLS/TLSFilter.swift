@@ -182,13 +182,15 @@ public final class TLSFilter: ByteFilter {
     /// Fills the buffer as far as what came allows.
     private func readPlain() throws(FilterFailure) -> Int {
         var count = 0
-        ERR_clear_error()
-        while count < TLSBuffers.plainBytes {
+        // To ask OpenSSL in vain costs as much as a small record.
+        while count < TLSBuffers.plainBytes, !lent.isEmpty || SSL_pending(connection) > 0 {
             let result = SSL_read(connection, buffers.plain + count, Int32(TLSBuffers.plainBytes - count))
             guard result <= 0 else {
                 count += Int(result)
                 continue
             }
+            // Not by SSL_get_error, which would believe what another connection has left in this thread's queue of errors.
+            if SSL_want(connection) == SSL_READING { break }
             if SSL_get_error(connection, result) == SSL_ERROR_ZERO_RETURN {
                 hasEnded = true
             } else if let reason = complaint(about: result, nil) {

@@ -485,7 +485,7 @@ def arguments():
     parser.add_argument("--loads", default="100x10,100x1,1x1", help="clients x streams, comma-separated")
     parser.add_argument("--kinds", default="writes,reads,transactions,keepalives")
     parser.add_argument("--stores", default="etcd,swiftwater,through-etcd")
-    parser.add_argument("--tls", action="store_true", help="TLS 1.3 on all connections; for ours authentication, too")
+    parser.add_argument("--tls", action="store_true", help="TLS on all connections; for ours authentication, too")
     parser.add_argument("--value-size", type=int, default=256, help="bytes")
     parser.add_argument("--data-dir", help="where both keep their data; a new directory under .build by default")
     parser.add_argument("--json", help="also write every run and the table to this file")
