@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""What TLS costs: two clusters of three, one with mutual TLS 1.3 on all connections, under `swiftwater bench` in short turns.
+
+    bench_tls.py BINARIES [--rounds 9]
+"""
+
+import argparse
+import json
+import statistics
+import subprocess
+import tempfile
+
+from cluster import Cluster, free_ports
+from expect import equal
+from tls import Certificates, SecureCluster, patiently
+
+
+def ask(program, *words):
+    return json.loads(subprocess.run([*program, "--output", "json", *map(str, words)], capture_output=True, check=True).stdout)
+
+
+def at_leader(cluster, flags):
+    """The command line that asks it."""
+    def find():
+        leaders = [member["address"] for member in ask([*program, cluster.endpoints[0]], "status")["members"] if member.get("role") == "leader"]
+        equal(len(leaders), 1)
+        return program + leaders
+
+    program = [cluster.binaries / "swiftwater", *flags, "--endpoints"]
+    return patiently(find, 20)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binaries")
+    parser.add_argument("--rounds", type=int, default=9)
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="swiftwater-certs-") as directory:
+        certificates = Certificates(options.binaries, directory)
+        certificates.make("client", "ann")
+        endpoints = [f"127.0.0.1:{port}" for port in free_ports(3, skip=10)]
+        with Cluster(options.binaries) as plain, SecureCluster(options.binaries, certificates, endpoints=endpoints) as secure:
+            programs = [at_leader(plain, []), at_leader(secure, certificates.flags("ann"))]
+            for clients, inflight, seconds in [(1, 1, 0.5), (100, 10, 2)]:
+                for kind in ("writes", "reads"):
+                    words = ["bench", "--fill", "--keys", 100, "--clients", clients, "--inflight", inflight, "--seconds", seconds, "--reads", int(kind == "reads")]
+                    shares = []
+                    for turn in range(options.rounds):
+                        counts = {place: ask(programs[place], *words)[kind]["count"] for place in (turn % 2, 1 - turn % 2)}
+                        shares.append(counts[1] / counts[0])
+                    print(f"{kind:6} {clients:3} x {inflight:<2}  {statistics.median(shares):.0%} of plain text ({min(shares):.0%} to {max(shares):.0%})", flush=True)
+
+
+main()
