@@ -171,6 +171,7 @@ public actor Member {
         arm()
     }
 
+    /// Not through `effects.group`: without optimization Swift 6.3 reads from that accessor's frame after freeing it (AddressSanitizer).
     private func obey() {
         if let failure = effects.failure {
             let onFailure = onFailure
@@ -178,26 +179,26 @@ public actor Member {
             onFailure?(failure)
             return
         }
-        if tap.isWatched { effects.group.send.forEach(tap.sent) }
-        for message in effects.group.send { send(message) }
+        if tap.isWatched { effects.groups[0].send.forEach(tap.sent) }
+        for message in effects.groups[0].send { send(message) }
         for operation in effects.operations { disk.run(operation) }
         if node.replica.leader != lastLeader {
             lastLeader = node.replica.leader
             if lastLeader != nil { counters.leaderChanges += 1 }
         }
         for order in effects.orders { obey(order) }
-        for answer in effects.group.answers { give(answer) }
+        for answer in effects.groups[0].answers { give(answer) }
         etcdEventBytes = 0
-        for news in effects.group.news { tell(news) }
-        if effects.group.snapshotWork != nil {
+        for news in effects.groups[0].news { tell(news) }
+        if effects.groups[0].snapshotWork != nil {
             // What a piece of work is the last to hold of the frozen version is freed on the thread, not on the loop.
-            let taken = encoders.submit(taking: &effects.group.snapshotWork)
+            let taken = encoders.submit(taking: &effects.groups[0].snapshotWork)
             precondition(taken, "the replica hands out one piece of work at a time")
         }
-        for reply in effects.group.snapshotReplies { give(reply) }
-        if let released = effects.group.released.take() { loop.letGo(of: released) }
+        for reply in effects.groups[0].snapshotReplies { give(reply) }
+        if let released = effects.groups[0].released.take() { loop.letGo(of: released) }
         for note in effects.notes { self.note(note) }
-        for event in effects.group.events { note(event) }
+        for event in effects.groups[0].events { note(event) }
     }
 
     /// One timer for all of the node's times. Its deadline mostly moves away: the timer is left as it is then, and finds nothing to do

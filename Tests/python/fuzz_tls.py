@@ -3,9 +3,10 @@
 
     fuzz_tls.py BINARIES [--seconds 10] [--seed 1]
 
-It finds more in a member that was built with AddressSanitizer:
+It finds more in a member that was built with AddressSanitizer, where C++'s `new` must not be jemalloc's:
 
-    swift build --sanitize address --scratch-path .build-address && fuzz_tls.py .build-address/debug --seconds 600
+    swift build --sanitize address --scratch-path .build-address
+    LD_PRELOAD=libstdc++.so.6 fuzz_tls.py .build-address/debug --seconds 600
 """
 
 import argparse
@@ -83,7 +84,7 @@ def fuzz(options, certificates, cluster):
             if has_certificate:
                 contexts[-1].load_cert_chain(certificates.file("ann.crt"), certificates.file("ann.key"))
     serves = lambda: equal(curl(certificates, f"https://{cluster.endpoints[0]}/readyz")[0], "ready\n")  # noqa: E731
-    patiently(serves, 60)
+    patiently(serves, 20)
     until = time.monotonic() + options.seconds
 
     def run(number):
