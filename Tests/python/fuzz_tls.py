@@ -6,7 +6,7 @@
 It finds more in a member that was built with AddressSanitizer, where C++'s `new` must not be jemalloc's:
 
     swift build --sanitize address --scratch-path .build-address
-    LD_PRELOAD=libstdc++.so.6 fuzz_tls.py .build-address/debug --seconds 600
+    ASAN_OPTIONS=detect_leaks=0 LD_PRELOAD=libstdc++.so.6 fuzz_tls.py .build-address/debug --seconds 600
 """
 
 import argparse
