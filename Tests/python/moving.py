@@ -110,6 +110,15 @@ def check_damage(ours, good, directory):
         shutil.rmtree(target, ignore_errors=True)
 
 
+def outcome(mirror):
+    """What a switch-over prints. One that hangs is interrupted, so that it tells how far it came."""
+    try:
+        return mirror.communicate(timeout=60)
+    except subprocess.TimeoutExpired:
+        mirror.send_signal(signal.SIGINT)
+        raise AssertionError(f"the switch-over hangs: {mirror.communicate(timeout=10)}") from None
+
+
 def check_move(binaries, etcd, client, put):
     """Everything goes on while the store moves."""
     client.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=SHORT_LEASE, TTL=5))
@@ -135,7 +144,7 @@ def check_move(binaries, etcd, client, put):
             before = Client(ours.endpoints).read(key=b"a").header.revision
             eventually(lambda: Client(ours.endpoints).read(key=b"a").header.revision > before + 100, "it goes on following", 30)
         done = ours.mirror("--switch-over")
-        output, errors = done.communicate(timeout=60)
+        output, errors = outcome(done)
         equal((done.returncode, errors), (0, ""))
         last = json.loads(output)["revision"]
         move.is_over = True
@@ -186,7 +195,7 @@ def go_back(etcd, ours, move, writers):
         here.ask(services.KVStub, "DeleteRange", rpc.DeleteRangeRequest(key=b"key/1", range_end=b"key/11"))
         mirror = ours.mirror(to="--to-etcd")
     done = ours.mirror("--switch-over", to="--to-etcd")
-    output, errors = done.communicate(timeout=60)
+    output, errors = outcome(done)
     equal((done.returncode, errors), (0, ""))
     move.is_over = False
     mirror.kill()
