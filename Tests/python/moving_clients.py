@@ -117,7 +117,8 @@ class Writer(threading.Thread):
             try:
                 answer = self.client.ask(services.KVStub, "Txn", request)
             except grpc.RpcError as error:
-                if refuses_writes(error):
+                # On the way back etcd takes writes before it has the last changes, so a writer waits to be told.
+                if refuses_writes(error) and not (self.is_there and self.target.is_over):
                     self.is_there = not self.is_there
                     self.client.move(self.target.new if self.is_there else self.target.old)
                 time.sleep(0.02)
