@@ -5,6 +5,7 @@ import PackageDescription
 // targets above it. docs/ARCHITECTURE.md tells what each is for; HouseTests holds the order.
 
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
+let configuration = Target.Dependency.product(name: "Configuration", package: "swift-configuration")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
@@ -44,6 +45,8 @@ let package = Package(
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
+        // Without its readers of JSON and YAML: they need all of Foundation, and with it ICU's data.
+        .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
         // The gateway's.
@@ -61,6 +64,7 @@ let package = Package(
         .systemLibrary(name: "CEdit", pkgConfig: "libedit", providers: [.apt(["libedit-dev"])]),
         .systemLibrary(name: "CISAL", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
         .systemLibrary(name: "CJemalloc", pkgConfig: "jemalloc", providers: [.apt(["libjemalloc-dev"])]),
+        .systemLibrary(name: "CYAML", pkgConfig: "yaml-0.1", providers: [.apt(["libyaml-dev"])]),
         .target(name: "CProto", dependencies: ["CProtobufC"]),
 
         // Pure: no Foundation, no clock, no randomness, no I/O, no async.
@@ -100,7 +104,9 @@ let package = Package(
             ]),
         .executableTarget(
             name: "swiftwaterd",
-            dependencies: ["CJemalloc", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging, argumentParser],
+            dependencies: [
+                "CJemalloc", "CYAML", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging, argumentParser, configuration,
+            ],
             swiftSettings: settings),
         .executableTarget(name: "swiftwater", dependencies: ["Tools", "Client", "Base", argumentParser], swiftSettings: settings),
 
