@@ -57,26 +57,27 @@ public struct MemberOptions: Sendable {
     /// Flags that contradict each other or could never work: exit code 64.
     public func validate() throws(StartFailure) {
         if let name, !Self.isName(name) {
-            throw .usage("'\(name)' is no name: use 1 to 64 letters, digits, '-', '_' or '.'")
+            throw .usage("--name '\(name)' is no name: use 1 to 64 letters, digits, '-', '_' or '.'")
         }
-        guard !dataDirectory.isEmpty else { throw .usage("the data directory has no name") }
+        guard !dataDirectory.isEmpty else { throw .usage("--data-dir is empty") }
         guard parameters.areSensible else {
-            throw .usage("the election timeout must be at least twice the heartbeat interval")
+            throw .usage("--election-timeout must be at least twice --heartbeat")
         }
         guard maxValueSize >= 1, maxValueSize <= 4 << 20 else {
-            throw .usage("the largest value must be between 1 byte and 4 MiB")
+            throw .usage("--max-value-size must be between 1 byte and 4 MiB")
         }
         guard join == nil || initialCluster.isEmpty else {
             throw .usage("--join is for a cluster that exists, --initial-cluster for one that begins: not both")
         }
         guard join == nil || advertise != nil || !listen.isUnspecified else {
-            throw .usage("the others cannot reach a member at \(listen): say --advertise HOST:PORT too")
+            throw .usage("the others cannot reach a member at --listen \(listen): say --advertise HOST:PORT too")
         }
         if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is no address at which others find anybody") }
         guard !isLearner || join != nil else { throw .usage("--learner goes with --join") }
         guard auditLog != nil || !auditsData else { throw .usage("--audit-data goes with --audit-log") }
         try validateCluster()
         try checkExposure()
+        if let name { try checkCertificate(of: name) }
     }
 
     private func validateCluster() throws(StartFailure) {

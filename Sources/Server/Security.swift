@@ -11,7 +11,7 @@ extension MemberOptions {
     func checkCertificate(of name: String) throws(StartFailure) {
         guard let own = credentials?.current.own else { return }
         guard own.name == name else {
-            throw .usage("this member is called '\(name)', and the certificate is '\(own.name)'s (its common name)")
+            throw .usage("this member is called '\(name)', and --cert is '\(own.name)'s (its common name)")
         }
         guard own.mayServe else {
             throw .usage("the certificate of '\(name)' may not be used by a server (extended key usage): swiftwater certs member makes one")

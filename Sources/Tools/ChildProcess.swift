@@ -23,11 +23,12 @@ final class ChildProcess: Sendable {
     private let hasEnded = Mutex(false)
 
     /// Starts `program`; what it prints is appended to the file `log`. `onEnd` is called once, on a thread of its
-    /// own, when it has ended and is gone from the process table.
+    /// own, when it has ended and is gone from the process table. It inherits no SWIFTWATER_ variable: a member would take the
+    /// client's certificate for its own.
     init(
         program: String, arguments: [String], log: String, onEnd: @escaping @Sendable (Ending) -> Void
     ) throws(Failure) {
-        id = try Self.spawn(([program] + arguments).map(Bytes.init(utf8:))) { actions in
+        id = try Self.spawn(([program] + arguments).map(Bytes.init(utf8:)), inherits: { !$0.hasPrefix("SWIFTWATER_") }) { actions in
             posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
             posix_spawn_file_actions_addopen(&actions, 1, log, O_WRONLY | O_CREAT | O_APPEND, 0o644)
             posix_spawn_file_actions_adddup2(&actions, 1, 2)
@@ -78,7 +79,8 @@ final class ChildProcess: Sendable {
     var isRunning: Bool { hasEnded.withLock { !$0 } }
 
     private static func spawn(
-        _ words: [Bytes], _ environment: [Bytes] = [], ownGroup: Bool = true, files: (inout posix_spawn_file_actions_t) -> Void
+        _ words: [Bytes], _ environment: [Bytes] = [], ownGroup: Bool = true, inherits: (String) -> Bool = { _ in true },
+        files: (inout posix_spawn_file_actions_t) -> Void
     ) throws(Failure) -> pid_t {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
@@ -105,7 +107,7 @@ final class ChildProcess: Sendable {
         var variables = added
         var next = environ
         while let variable = next.pointee {
-            variables.append(variable)
+            if inherits(String(cString: variable)) { variables.append(variable) }
             next += 1
         }
         variables.append(nil)

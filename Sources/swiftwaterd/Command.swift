@@ -1,6 +1,8 @@
 import ArgumentParser
 import Base
+import FoundationEssentials
 import Gateway
+import Glibc
 import Logging
 import Replica
 import Server
@@ -27,10 +29,22 @@ struct Command: ParsableCommand {
             A member that has started once is who its data directory says it is: --initial-cluster is then ignored, \
             and so is --join, once it is in the cluster.
 
+            Every flag is also an environment variable and a key of the file that --config names: --data-dir is \
+            SWIFTWATER_DATA_DIR and `data-dir`. A flag wins over the environment, and that over the file.
+
             Exit codes: 0 stopped in order; 64 wrong usage; 65 the data directory is damaged, of a newer format, or \
             another member's; 69 the address or the directory is in use; 74 the disk failed.
             """,
         version: softwareVersion)
+
+    @Option(help: ArgumentHelp("Settings in YAML or JSON. Its keys are the names of these flags.", valueName: "file"), completion: .file())
+    var config: String?
+
+    @Flag(help: "Check flags, environment, file and certificates, say what is wrong where, and exit.")
+    var checkConfig = false
+
+    @Flag(help: "Print each setting and where it comes from, and exit.")
+    var printConfig = false
 
     @Option(help: "This member's name, unique in its cluster. Default: the one on its disk, or n1.")
     var name: String?
@@ -122,7 +136,32 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error or critical.", valueName: "level"))
     var logLevel = Logger.Level.info
 
+    /// This value holds the flags alone. `merged` holds the environment and the file, too.
     func run() throws {
+        do {
+            let arguments = Array(CommandLine.arguments.dropFirst())
+            let settings = try Settings(arguments: arguments, environment: ProcessInfo.processInfo.environment)
+            if printConfig { print(settings.yaml) }
+            let merged = try Self.parse(settings.arguments)
+            let options: MemberOptions
+            do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
+            let warnings = settings.ignoredVariables.map { "\($0) is no setting, and is ignored" }
+            guard checkConfig || printConfig else {
+                return try Process.run(options, gateway: merged.gatewayOptions, logLevel: merged.logLevel, warnings: warnings)
+            }
+            complain(warnings)
+            if !printConfig { print("The configuration is valid.") }
+        } catch let failure as SettingsFailure {
+            complain(failure.lines)
+            throw ExitCode.validationFailure
+        }
+    }
+
+    private func complain(_ lines: [String]) {
+        for line in lines { write(STDERR_FILENO, line + "\n", line.utf8.count + 1) }
+    }
+
+    private func memberOptions() throws(StartFailure) -> MemberOptions {
         var options = MemberOptions()
         options.name = name
         options.dataDirectory = dataDir
@@ -144,20 +183,25 @@ struct Command: ParsableCommand {
         options.isInsecure = insecure
         (options.auditLog, options.auditsData) = (auditLog, auditData)
         options.http = http
+        try options.validate()
+        return options
+    }
+
+    private var gatewayOptions: GatewayOptions {
         var gateway = GatewayOptions()
         gateway.names = httpNames?.split(separator: ",").map(String.init) ?? []
         gateway.names += (listen + [advertise, http].compactMap { $0 }).map(\.description)
         gateway.control = enableFaults ? control : nil
-        try Process.run(options, gateway: gateway, logLevel: logLevel)
+        return gateway
     }
 
-    private func credentials() throws -> CredentialStore? {
+    private func credentials() throws(StartFailure) -> CredentialStore? {
         guard cert != nil || key != nil || ca != nil || crl != nil else { return nil }
-        guard let cert, let key, let ca else { throw ValidationError("--cert, --key and --ca go together") }
+        guard let cert, let key, let ca else { throw .usage("--cert, --key and --ca go together") }
         do {
             return try CredentialStore(CredentialFiles(certificate: cert, key: key, authorities: ca, revocations: crl))
         } catch {
-            throw ValidationError("\(error)")
+            throw .usage("--cert, --key, --ca or --crl: \(error)")
         }
     }
 }

@@ -7,13 +7,14 @@ import Server
 
 /// The life of the process: one loop on a thread of its own, signals, and the exit code that says how it ended.
 enum Process {
-    static func run(_ options: MemberOptions, gateway: GatewayOptions, logLevel: Logger.Level) throws {
+    static func run(_ options: MemberOptions, gateway: GatewayOptions, logLevel: Logger.Level, warnings: [String]) throws {
         let lines = LineWriter(to: .descriptor(STDERR_FILENO)) { count in
             "\(count) lines of this log are missing here: they came faster than they were read\n"
         }
         LoggingSystem.bootstrap { StreamLogHandler(label: $0, stream: lines) }
         var log = Logger(label: options.name ?? "swiftwaterd")
         log.logLevel = logLevel
+        for warning in warnings { log.warning("\(warning)") }
         raiseOpenFileLimit()
         returnFreedMemory()
         let thread = LoopThread(name: "member")

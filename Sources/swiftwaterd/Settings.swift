@@ -1,0 +1,155 @@
+import ArgumentParser
+import Base
+import Configuration
+
+/// What is wrong with the settings: a line for each mistake, which begins with where it stands.
+struct SettingsFailure: Error {
+    var lines: [String]
+}
+
+/// The value of each setting, and where it comes from: a flag wins over the environment, and that over the file.
+///
+/// The values are turned back into flags, so ArgumentParser judges all three sources by the same rules.
+struct Settings {
+    private struct Source {
+        let provider: any ConfigProvider
+        /// Where a person finds the setting in this source.
+        let origin: (Setting) -> String
+    }
+
+    private let all: [Setting]
+    /// By name, the winner first.
+    private var given: [String: [(content: ConfigContent, origin: String)]] = [:]
+    private var mistakes: [String] = []
+    /// Variables with our prefix that mean nothing here, and resemble no setting.
+    private(set) var ignoredVariables: [String] = []
+
+    private static let commandLine = "the command line"
+
+    /// `arguments` have passed ArgumentParser.
+    init(arguments: [String], environment: [String: String]) throws {
+        all = try Setting.all()
+        add(source(arguments: arguments))
+        add(source(environment: environment))
+        if case .string(let path) = given["config"]?.first?.content { add(try source(file: path)) }
+        guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
+    }
+
+    /// The command line that says the same as all sources together.
+    var arguments: [String] { all.flatMap { setting in given[setting.name]?.first.map { setting.arguments($0.content) } ?? [] } }
+
+    // MARK: Sources
+
+    /// Also judges values that another source overrides: they would fail on the day when it no longer does.
+    private mutating func add(_ source: Source) {
+        for setting in all {
+            let (content, origin): (ConfigContent, String)
+            do {
+                guard let value = try source.provider.value(forKey: setting.key, type: setting.type).value else { continue }
+                (content, origin) = (value.content, source.origin(setting))
+            } catch {
+                // Every text is a string and a list of strings: only a truth value can fail.
+                mistakes.append("\(source.origin(setting)): '\(setting.name)' is true or false")
+                continue
+            }
+            do {
+                if origin != Self.commandLine { _ = try Command.parse(setting.arguments(content)) }
+                given[setting.name, default: []].append((content, origin))
+            } catch {
+                mistakes.append("\(origin): \(Command.message(for: error))")
+            }
+        }
+    }
+
+    private func source(arguments: [String]) -> Source {
+        var words: [String: [String]] = [:]
+        var values: [AbsoluteConfigKey: ConfigValue] = [:]
+        var rest = arguments[...]
+        while let argument = rest.popFirst() {
+            let parts = argument.split(separator: "=", maxSplits: 1).map(String.init)
+            guard let setting = all.first(where: { "--\($0.name)" == parts.first }) else { continue }
+            let word = setting.type == .bool ? "true" : parts.count == 2 ? parts[1] : rest.popFirst() ?? ""
+            words[setting.name, default: []].append(word)
+            values[setting.key] = setting.value(setting.type == .stringArray ? words[setting.name, default: []] : [word])
+        }
+        return Source(provider: InMemoryProvider(values: values)) { _ in Self.commandLine }
+    }
+
+    private mutating func source(environment: [String: String]) -> Source {
+        let ours = environment.filter { $0.key.hasPrefix(Setting.variablePrefix) && !$0.value.isEmpty }
+        let known = all.map(\.variable)
+        for variable in ours.keys.sorted() where !known.contains(variable) && !Self.belongsToOthers(variable) {
+            let mostEdits = variable.count - Setting.variablePrefix.count > 4 ? 2 : 1
+            if let (meant, edits) = nearest(to: variable, among: known), edits <= mostEdits {
+                mistakes.append("\(variable): there is no such setting. Did you mean \(meant)?")
+            } else {
+                ignoredVariables.append(variable)
+            }
+        }
+        return Source(provider: EnvironmentVariablesProvider(environmentVariables: ours).prefixKeys(with: "swiftwater"), origin: \.variable)
+    }
+
+    /// The client's variables, and those that Kubernetes sets for each Service whose name begins with "swiftwater".
+    private static func belongsToOthers(_ variable: String) -> Bool {
+        variable.split(separator: "_").contains { $0 == "PORT" || $0 == "SERVICE" }
+            || ["ENDPOINTS", "TOKEN", "HISTORY"].contains(variable.dropFirst(Setting.variablePrefix.count))
+    }
+
+    private mutating func source(file path: String) throws(SettingsFailure) -> Source {
+        var values: [AbsoluteConfigKey: ConfigValue] = [:]
+        var lines: [String: Int] = [:]
+        for entry in try SettingsFile.entries(at: path) {
+            func refuse(_ reason: String) { mistakes.append("\(path):\(entry.line): '\(entry.key)' \(reason)") }
+            guard let setting = all.first(where: { $0.name == entry.key }) else {
+                let meant = nearest(to: entry.key, among: all.map(\.name)).map { " Did you mean '\($0.candidate)'?" }
+                refuse("is no setting.\(meant ?? "")")
+                continue
+            }
+            if let first = lines[entry.key] {
+                refuse("stands in line \(first) already")
+                continue
+            }
+            lines[entry.key] = entry.line
+            switch entry.value {
+            case _ where setting.name == "config": refuse("cannot name a second file")
+            case .nothing, .list([]): refuse("has no value: give it one, or leave it out")
+            case .text(let text): values[setting.key] = setting.value([text])
+            case .list(let texts) where setting.takesList: values[setting.key] = setting.value(texts)
+            case .list, .nested: refuse(setting.takesList ? "takes a text or a list of texts: \(setting.valueName)" : "takes one value")
+            }
+        }
+        return Source(provider: InMemoryProvider(values: values)) { "\(path):\(lines[$0.name, default: 0])" }
+    }
+
+    // MARK: For people
+
+    /// `complaint`, and where each flag that it names was set.
+    func failure(_ complaint: String) -> SettingsFailure {
+        let words = complaint.split { !$0.isLetter && $0 != "-" }
+        let origins = all.filter { words.contains("--\($0.name)") }.compactMap { setting in
+            given[setting.name]?.first.flatMap { $0.origin == Self.commandLine ? nil : "  --\(setting.name) comes from \($0.origin)" }
+        }
+        return SettingsFailure(lines: [complaint] + origins)
+    }
+
+    /// All settings as a file that `--config` reads, each with its origin.
+    var yaml: String {
+        all.map { setting in
+            let values = given[setting.name] ?? []
+            let fallback = setting.type == .bool ? .bool(false) : setting.defaultValue.map { setting.value([$0]).content }
+            let content = values.first?.content ?? fallback
+            let entry = (content == nil || setting.name == "config" ? "# " : "") + "\(setting.name): \(content.map(Self.yaml) ?? "")"
+            let origin = values.first.map { "from \($0.origin)" } ?? (content == nil ? "not set" : "default")
+            let losers = values.dropFirst().map { ", over \(Self.yaml($0.content)) from \($0.origin)" }
+            return entry + String(repeating: " ", count: max(2, 44 - entry.count)) + "# " + origin + losers.joined()
+        }.joined(separator: "\n")
+    }
+
+    private static func yaml(_ content: ConfigContent) -> String {
+        switch content {
+        case .string(let text): JSONText.string(text).text
+        case .stringArray(let texts): JSONText.array(texts.map { .string($0) }).text
+        default: "\(content == .bool(true))"
+        }
+    }
+}

@@ -1,0 +1,70 @@
+import CYAML
+import Glibc
+
+/// Reads the keys of a YAML file with libyaml. JSON is YAML, too.
+enum SettingsFile {
+    struct Entry {
+        var key: String
+        var line: Int
+        var value: Value
+    }
+
+    /// Scalars stay text: `name: 007` and `name: no` are names.
+    enum Value: Equatable {
+        case nothing
+        case text(String)
+        case list([String])
+        case nested
+    }
+
+    static func entries(at path: String) throws(SettingsFailure) -> [Entry] {
+        guard let file = fopen(path, "re") else { throw SettingsFailure(lines: ["\(path): \(String(cString: strerror(errno)))"]) }
+        defer { fclose(file) }
+        // A parser holds its own address, so it must not move.
+        let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
+        defer { parser.deallocate() }
+        yaml_parser_initialize(parser)
+        defer { yaml_parser_delete(parser) }
+        yaml_parser_set_input_file(parser, file)
+        var entries: [Entry] = []
+        while let more = try nextDocument(parser, path) { entries += more }
+        return entries
+    }
+
+    /// Nil at the end of the file.
+    private static func nextDocument(_ parser: UnsafeMutablePointer<yaml_parser_t>, _ path: String) throws(SettingsFailure) -> [Entry]? {
+        var document = yaml_document_t()
+        guard yaml_parser_load(parser, &document) == 1 else {
+            let problem = [parser.pointee.problem, parser.pointee.context].compactMap { $0.map { String(cString: $0) } }
+            let mark = parser.pointee.problem_mark
+            throw SettingsFailure(lines: ["\(path):\(mark.line + 1):\(mark.column + 1): \(problem.joined(separator: " "))"])
+        }
+        defer { yaml_document_delete(&document) }
+        guard let root = yaml_document_get_root_node(&document)?.pointee else { return nil }
+        if root.isNull { return [] }
+        guard root.type == YAML_MAPPING_NODE else {
+            throw SettingsFailure(lines: ["\(path):\(root.start_mark.line + 1): expected keys with values, such as `name: n1`"])
+        }
+        func node(_ number: Int32) -> yaml_node_t { yaml_document_get_node(&document, number).pointee }
+        return (root.data.mapping.pairs.start..<root.data.mapping.pairs.top).map { pair in
+            let key = node(pair.pointee.key)
+            return Entry(key: key.text ?? "", line: key.start_mark.line + 1, value: value(of: node(pair.pointee.value), node))
+        }
+    }
+
+    private static func value(of value: yaml_node_t, _ node: (Int32) -> yaml_node_t) -> Value {
+        if let text = value.text { return value.isNull ? .nothing : .text(text) }
+        guard value.type == YAML_SEQUENCE_NODE else { return .nested }
+        let items = (value.data.sequence.items.start..<value.data.sequence.items.top).map { node($0.pointee).text }
+        return items.contains(nil) ? .nested : .list(items.compactMap { $0 })
+    }
+}
+
+extension yaml_node_t {
+    fileprivate var text: String? {
+        guard type == YAML_SCALAR_NODE else { return nil }
+        return String(decoding: UnsafeBufferPointer(start: data.scalar.value, count: data.scalar.length), as: UTF8.self)
+    }
+
+    fileprivate var isNull: Bool { ["", "~", "null"].contains(text) && data.scalar.style == YAML_PLAIN_SCALAR_STYLE }
+}
