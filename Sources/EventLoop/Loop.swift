@@ -42,8 +42,8 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var closedHandshakes = 0
     /// See `postpone`.
     var postponed = Deque<() -> Void>()
-    /// How long the turns took that are over. Loop's thread only.
-    public internal(set) var turnTimes = TurnTimes()
+    /// How long the loop was busy at a time, from waking up to waiting again, by the clock. Loop's thread only.
+    public internal(set) var turnTimes = Durations()
     /// When the last turn ended, and how long the loop had waited in all until then.
     var lastTurn: (end: UInt64, idle: UInt64)?
     /// Requests on libuv's pool that have not come back.

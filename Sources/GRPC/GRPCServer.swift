@@ -76,6 +76,11 @@ public final class GRPCServer: @unchecked Sendable {
     /// The registered paths, in byte order.
     public var methods: [MethodPath] { core.methods.values.map(\.path).sorted { $0.bytes < $1.bytes } }
 
+    /// How long the calls of clients took, by method. Calls from within this process do not count.
+    public var clientDurations: [String: CallDurations] {
+        Dictionary(uniqueKeysWithValues: core.methods.values.filter { $0.policy.access == .client }.map { ("\($0.path)", $0.durations) })
+    }
+
     // MARK: Running
 
     /// Listens; port 0 lets the system choose. The port it got. May be called for several addresses.
@@ -217,6 +222,7 @@ public final class GRPCServer: @unchecked Sendable {
     private static let maxEnding = 32
 
     private func flush() {
+        core.now = loop.now
         // What is left is flushed in the next turn, which a job brings at once.
         if core.flushList.flush() { loop.perform {} }
     }

@@ -35,6 +35,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     // The stream.
 
     @exclusivity(unchecked) unowned(unsafe) var session: ServerSession?
+    @exclusivity(unchecked) private var openedAt = Instant.zero
     @exclusivity(unchecked) var streamID: Int32 = 0
     @exclusivity(unchecked) unowned(unsafe) var next: ServerCall?
     @exclusivity(unchecked) unowned(unsafe) var previous: ServerCall?
@@ -160,7 +161,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         (caller, isAtGate) = (.anonymous, false)
         if context != nil { context = nil }
         request.listLimit = session.core.options.maxHeaderListBytes
-        stalledSince = session.core.now
+        openedAt = session.core.now
+        stalledSince = openedAt
     }
 
     /// The stream is gone: forgets everything, ready for another.
@@ -169,6 +171,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         phase = .closed
         isActive = false
         if let session {
+            if !session.isOwn { measure(session.core) }
             if context != nil { session.core.onCallEnd?(self, outgoing.isEnded ? status : Status(.cancelled)) }
             session.core.deadlines.cancel(timeout)
             releaseInput(session)
@@ -197,6 +200,14 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         if !trailers.isEmpty { trailers = Metadata() }
         if !responseMetadata.isEmpty { responseMetadata = Metadata() }
         if !status.isOK { status = .ok }
+    }
+
+    /// Reads no clock: `core.now` is the time of the read that brought the call, and then of the flush that ends it.
+    private func measure(_ core: ServerCore) {
+        // A client whose deadline passes often resets the stream before our own timer fires, which started a little later.
+        let code: StatusCode =
+            outgoing.isEnded ? status.code : core.now + core.deadlines.tick >= deadline ?? .never ? .deadlineExceeded : .cancelled
+        serverMethod?.durations.note(code, core.now - openedAt)
     }
 
     /// Closures often hold the call itself: they must not outlive it.

@@ -15,6 +15,7 @@ final class ServerMethod {
     /// Longest request message, in bytes; nil: `ServerOptions.maxMessageBytes`.
     let maxMessageBytes: Int?
     let handler: Handler
+    @exclusivity(unchecked) var durations = CallDurations()
 
     init(path: MethodPath, policy: MethodPolicy = MethodPolicy(.client), maxMessageBytes: Int? = nil, handler: Handler) {
         self.path = path
@@ -40,7 +41,7 @@ final class ServerCore {
     let deadlines: TimeoutWheel
     /// Handshakes and signs of life of connections.
     let lifeSigns: TimeoutWheel
-    /// The time of the latest read or tick.
+    /// The time of the latest read, flush or tick.
     @exclusivity(unchecked) var now: Instant
     /// Bytes of answers that clients have not read yet.
     @exclusivity(unchecked) private(set) var outboundBytes = 0

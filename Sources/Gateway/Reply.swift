@@ -1,5 +1,6 @@
 import Server
 import FoundationEssentials
+import GRPC
 import Keyspace
 import Replica
 
@@ -65,6 +66,22 @@ struct Reply: Sendable {
         reply.headers.append(("WWW-Authenticate", "Bearer"))
         return reply
     }()
+
+    /// Its status in gRPC's terms, so that metrics have one set of codes.
+    var code: StatusCode {
+        if let outcome, let code = StatusCode.allCases.first(where: { $0.name == outcome }) { return code }
+        return switch status {
+        case ..<400: .ok
+        case 401: .unauthenticated
+        case 403: .permissionDenied
+        case 404: .notFound
+        case 409: .failedPrecondition
+        case 413, 429: .resourceExhausted
+        case 501: .unimplemented
+        case 500...: .unavailable
+        default: .invalidArgument
+        }
+    }
 
     /// A 503 says when to try again.
     var retriable: Reply {

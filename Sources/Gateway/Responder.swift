@@ -1,4 +1,5 @@
 import Base
+import EventLoop
 import FoundationEssentials
 import Glibc
 import HTTPTypes
@@ -62,6 +63,7 @@ struct Responder {
         if clearance == .signIn, visitor.isStranger, asked.method == "POST", declared ?? .max > Member.maxAuthMessageBytes {
             return .invalid("a request to sign in has a Content-Length of at most \(Member.maxAuthMessageBytes)")
         }
+        let start = Loop.now
         let visit = Visit(asked, by: visitor, clearance)
         var reply: Reply
         do throws(Dismissal) {
@@ -72,8 +74,14 @@ struct Responder {
             if let seconds = error.retryAfter { reply.headers.append(("Retry-After", "\(seconds)")) }
         }
         let outcome = reply.outcome ?? (reply.status < 300 ? "OK" : reply.status == 403 ? "PERMISSION_DENIED" : "HTTP \(reply.status)")
+        let (bytes, route, code, time) = (asked.body.count + reply.body.count, routes.name(of: asked.path), reply.code, Loop.now - start)
         // Nobody waits for this.
-        Task { [bytes = asked.body.count + reply.body.count] in await member.end(visit, outcome: outcome, bytes: UInt64(bytes)) }
+        Task {
+            await { (member: isolated Member) in
+                member.end(visit, outcome: outcome, bytes: UInt64(bytes))
+                if let route { member.measure(route: route, code, time) }
+            }(member)
+        }
         return reply
     }
 

@@ -43,6 +43,13 @@ struct Routes: Sendable {
     /// Strangers do not even learn which paths there are.
     func clearance(of path: Substring) -> Clearance { path.hasPrefix(Self.keys) ? .data : table[String(path)]?.clearance ?? .client }
 
+    /// What metrics call a request: never a key, nor a path that a client made up. Nil for the page's files and for monitoring itself.
+    func name(of path: Substring) -> String? {
+        if path.hasPrefix(Self.keys) { return Self.keys + "{key}" }
+        guard let route = table[String(path)], route.clearance != .page, !Self.isForOperators(path) else { return nil }
+        return String(path)
+    }
+
     func match(_ asked: Asked) -> Match {
         if asked.path.hasPrefix(Self.keys), asked.path.count > Self.keys.count {
             switch asked.method {
@@ -178,8 +185,7 @@ struct Routes: Sendable {
             await member.isReady ? .text(200, "ready\n") : Reply.text(503, "no leader is known\n").retriable
         }
         add("GET", "/metrics", for: .user) { [traffic] _, member in
-            Reply(
-                200, contentType: Metrics.contentType, body: Data(Metrics.text(await member.report(), traffic).utf8))
+            Reply(200, contentType: Metrics.contentType, body: Data(try await Metrics.text(of: member, traffic).utf8))
         }
         for file in PageFile.all {
             add("GET", file.path, for: file.path == "/openapi.json" ? .client : .page) { _, _ in file.reply }

@@ -40,17 +40,17 @@ public final class DiskExecutor: Sendable {
         var reads: [Bytes] = []
         do {
             for step in operation.steps { try perform(step, &reads) }
-            return .done(reads: reads, free: operation.lane == .background ? freeBytes : nil)
+            return .done(reads: reads, free: operation.lane == .background ? space?.free : nil)
         } catch {
             return .failed(error)
         }
     }
 
-    /// What the file system has left for this process; nil when it does not say.
-    private var freeBytes: Int? {
+    /// What the file system has left for this process, and its size, in bytes; nil when it does not say.
+    var space: (free: Int, size: Int)? {
         var system = statvfs()
         guard fstatvfs(directory.number, &system) == 0 else { return nil }
-        return Int(clamping: UInt64(system.f_bavail).multipliedReportingOverflow(by: UInt64(system.f_frsize)).partialValue)
+        return (Int(clamping: system.f_bavail &* system.f_frsize), Int(clamping: system.f_blocks &* system.f_frsize))
     }
 
     func perform(_ step: DiskStep, _ reads: inout [Bytes]) throws(DiskError) {

@@ -11,18 +11,34 @@ final class DiskRunner {
     /// More than storage ever has under way in one lane.
     static let capacity = 1024
 
-    private let lanes: [WorkerThread<DiskOperation, DiskCompletion>]
+    private static let names = ["log", "read", "segments", "snapshots"]
+
+    private var lanes: [WorkerThread<DiskOperation, (completion: DiskCompletion, time: Interval)>] = []
+    /// The log's operations: each is a write and its sync, and there is one at a time.
+    private(set) var syncs = Durations()
+    private(set) var syncingSince: Instant?
 
     /// `completed` is called on the loop with what ended, in the order in which it ended in its lane.
-    init(_ loop: Loop, directory: RealDirectory, completed: @escaping ([DiskCompletion]) -> Void) {
+    init(_ loop: Loop, directory: RealDirectory, completed: @escaping (DiskCompletion) -> Void) {
         let executor = directory.executor
-        lanes = ["log", "read", "segments", "snapshots"].map { name in
+        lanes = Self.names.map { name in
             WorkerThread(
                 loop, name: "disk-\(name)", urgency: name == "snapshots" ? .background : .usual, capacity: Self.capacity,
-                work: { DiskCompletion(operation: $0.id, result: executor.run($0)) },
-                onOutcomes: completed)
+                work: { operation in
+                    let start = Loop.now
+                    return (DiskCompletion(operation: operation.id, result: executor.run(operation)), Loop.now - start)
+                },
+                onOutcomes: { [unowned self] outcomes in
+                    for outcome in outcomes { completed(outcome.completion) }
+                    guard name == "log" else { return }
+                    for outcome in outcomes { syncs.note(outcome.time) }
+                    syncingSince = nil
+                })
         }
     }
+
+    /// Operations that run or wait.
+    var queues: [(lane: String, count: Int)] { zip(Self.names, lanes).map { ($0, $1.outstanding) } }
 
     func run(_ operation: DiskOperation) {
         let lane =
@@ -31,6 +47,7 @@ final class DiskRunner {
             case .read: 1
             case .background: operation.isForSnapshots ? 3 : 2
             }
+        if operation.lane == .log { syncingSince = Loop.now }
         let taken = lanes[lane].submit(operation)
         precondition(taken, "storage asked for more disk operations at a time than it promised")
     }

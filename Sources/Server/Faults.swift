@@ -57,6 +57,9 @@ final class Faults: @unchecked Sendable {
         return false
     }
 
+    /// Nil while the link is as it would be without faults.
+    func link(to peer: String) -> Wire.Link? { links[peer] }
+
     /// Whether a Hello is heard and answered.
     func answersHello(of peer: String) -> Bool { hears(peer) && admits(.hello, to: peer) }
 

@@ -1,7 +1,7 @@
 import TLS
 public import Base
 public import Consensus
-public import EventLoop
+import EventLoop
 import GRPC
 import Keyspace
 import Node
@@ -53,7 +53,6 @@ extension Member {
         let now = loop.now
         var report = MemberReport(status: status(), counters: counters)
         report.tlsFailures = TLSLedger.shared(on: loop).failures
-        report.turnTimes = loop.turnTimes
         let view = node.replica.view
         report.durableIndex = view.durableIndex
         report.hasQuorum = view.leader != nil
@@ -97,8 +96,6 @@ public struct MemberReport: Sendable {
     public var watchers = 0
     /// Of the newest snapshot's content; 0 when there is none.
     public var snapshotBytes = 0
-    /// How long the member's loop was busy at a time, and had a processor.
-    public var turnTimes = TurnTimes()
     public var electionTimeout = Interval.zero...Interval.zero
     public var heartbeatInterval = Interval.zero
     /// Until the replica next acts by itself: on a follower that nobody writes to, until it campaigns.

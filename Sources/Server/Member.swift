@@ -95,6 +95,7 @@ public actor Member {
     var counters = MemberReport.Counters()
     /// How long clients have waited, all together.
     var waiting = WaitingTime()
+    @exclusivity(unchecked) var meters = Meters()
     let tap: EventTap
 
     /// Between members: a batch of 1 MiB, the largest entry, and what is around them.
@@ -130,9 +131,7 @@ public actor Member {
     /// without syncing anything again.
     func run(onFailure: @escaping @Sendable (ReplicaFailure) -> Void) {
         self.onFailure = onFailure
-        disk = DiskRunner(loop, directory: directory) { [unowned self] completions in
-            input.completions.append(contentsOf: completions)
-        }
+        disk = DiskRunner(loop, directory: directory) { [unowned self] in input.completions.append($0) }
         encoders = SnapshotEncoders(
             loop, name: "snapshot", urgency: .background, capacity: 2, work: { $0.run() },
             onOutcomes: { [unowned self] in input.turn.snapshotWork = $0.last })
@@ -150,6 +149,7 @@ public actor Member {
         obeyFaults()
         loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
         watchHealth()
+        startMeasuring()
         if let credentials = options.credentials { credentialWatch = CredentialWatch(loop, credentials, log: log) }
         if node.replica.isRemoved { note(.removed(at: node.replica.configurationIndex)) }
         arm()
@@ -165,6 +165,7 @@ public actor Member {
         input.turn.wallMs = wallMilliseconds()
         if tap.isWatched { input.turn.messages.forEach(tap.received) }
         node.step(&input, into: &effects)
+        measureStep(since: now)
         obey()
         waiting.turn(calls.clients, now)
         effects.removeAll()
@@ -227,6 +228,7 @@ public actor Member {
     }
 
     private func give(_ answer: Answer) {
+        if case .failed(let failure) = answer.result, let reason = RefusalReason(failure) { meters.refusals[reason, default: 0] += 1 }
         switch calls.take(answer.id) {
         case .unary(let call): reply(to: call, answer.result, answer.age)
         case .read(let call, let command, let freshness): reply(to: call, command, freshness, answer)
@@ -262,6 +264,7 @@ public actor Member {
         log.info("shutting down")
         healthTimer.close()
         gate.timer?.close()
+        meters.probeTimer?.close()
         credentialWatch?.close()
         setHealth(.notServing)
         await handOver()

@@ -18,6 +18,7 @@ final class PeerConnection: @unchecked Sendable {
     private unowned let member: Member
     private var channel: Channel
     private var stream: ClientStream?
+    private(set) var roundTrips = Durations()
 
     /// How long the answer to a RequestVote may take.
     private static let voteTimeout = Interval.seconds(10)
@@ -66,6 +67,17 @@ final class PeerConnection: @unchecked Sendable {
 
     func greet(_ hello: Bytes, completion: @escaping (UnaryResult) -> Void) {
         channel.unary(.hello, message: hello, timeout: Self.helloTimeout, completion: completion)
+    }
+
+    /// By a health check: Raft's replies do not name their requests, and many of them wait for a disk.
+    func measureRoundTrip(_ member: isolated Member) {
+        // The check goes past the fault switch, whose counts are for Raft's messages. Its result shows the fault all the same.
+        let fault = member.faults?.link(to: member.name(of: id))
+        guard fault?.dropsTo != true, fault?.dropsFrom != true else { return }
+        let start = Loop.now
+        channel.unary("/grpc.health.v1.Health/Check", message: Bytes(), timeout: .seconds(10)) { [weak self] result in
+            if result.status.isOK { self?.roundTrips.note(Loop.now - start + .milliseconds(fault?.delayMs ?? 0)) }
+        }
     }
 
     func forward(_ request: Bytes, completion: @escaping (UnaryResult) -> Void) -> CallHandle {

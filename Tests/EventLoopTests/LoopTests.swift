@@ -66,11 +66,11 @@ struct LoopTests {
                 let _: Bool = try await test.until { loop, done in Timer(loop) { done(true) }.start(after: .milliseconds(1)) }
             }
             let after = try await test.on { $0.turnTimes }
-            let long = TurnTimes.bounds.firstIndex(of: .milliseconds(50))! + 1
+            let long = Durations.bounds.firstIndex(of: .milliseconds(50))! + 1
             let more = zip(after.counts, before.counts).map { $0 - $1 }
             #expect(more[long...].reduce(0, +) >= 1)
             #expect(more.reduce(0, +) >= 2)
-            let busy = Interval(nanoseconds: after.total.nanoseconds - before.total.nanoseconds)
+            let busy = Interval(nanoseconds: UInt64((after.seconds - before.seconds) * 1e9))
             #expect(busy >= .milliseconds(60) && busy + .milliseconds(290) <= Loop.now - start)
         }
     }

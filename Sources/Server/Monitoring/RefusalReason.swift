@@ -1,0 +1,27 @@
+import Keyspace
+import Replica
+
+/// Why a member turned away a request that was well formed and allowed.
+enum RefusalReason: String, CaseIterable {
+    case noLeader = "no_leader"
+    case behind
+    case overloaded
+    case diskFull = "disk_full"
+    /// A value or a request is too large.
+    case limit
+    /// The member stops, was removed, or waits for an upgrade of others.
+    case unavailable
+
+    /// Nil for a request that was wrong, or whose outcome is unknown.
+    init?(_ failure: Failure) {
+        switch failure {
+        case .noLeader: self = .noLeader
+        case .behind: self = .behind
+        case .tooManyWaiting: self = .overloaded
+        case .diskFull, .disksFull: self = .diskFull
+        case _ where failure.code == .resourceExhausted: self = .limit
+        case _ where failure.code == .unavailable && failure.notApplied: self = .unavailable
+        default: return nil
+        }
+    }
+}
