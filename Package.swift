@@ -130,7 +130,7 @@ let package = Package(
         tests("TLSTests", ["TLS", "EventLoop", "Base"]),
         tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Base"], resources: [.copy("grpcio_client.py")]),
         tests("WireTests", ["Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
-        tests("ServerTests", ["Server", "EventLoop", "Storage", "Replica", "Keyspace", "Consensus", "Base"]),
+        tests("ServerTests", ["Server", "EventLoop", "Storage", "Replica", "Keyspace", "Consensus", "Base", logging]),
         tests("ClientTests", ["Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),
         tests(
             "ToolsTests",

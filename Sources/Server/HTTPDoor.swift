@@ -2,6 +2,7 @@ import Base
 import EventLoop
 import GRPC
 import Logging
+import Logging
 import TLS
 
 /// A client that speaks HTTP/1.1 at the other end of a socket. Whoever gets it closes the socket.
@@ -21,7 +22,7 @@ public struct HTTPVisitor: Sendable {
 /// Confined to the member's loop.
 final class HTTPDoor {
     private let loop: Loop
-    private let log: ConnectionLog
+    private let log: Logger
     private let security: ServerSecurity?
     private let serve: @Sendable (HTTPVisitor) -> Void
     private let limit: Int
@@ -39,7 +40,7 @@ final class HTTPDoor {
     /// How long a client may read nothing of what waits for it.
     static let patience = Interval.seconds(20)
 
-    init(_ loop: Loop, _ security: ServerSecurity?, log: ConnectionLog, serve: @escaping @Sendable (HTTPVisitor) -> Void) {
+    init(_ loop: Loop, _ security: ServerSecurity?, log: Logger, serve: @escaping @Sendable (HTTPVisitor) -> Void) {
         self.loop = loop
         self.security = security
         self.log = log

@@ -137,7 +137,7 @@ public actor Startup {
 
     private func openDoor(beside server: GRPCServer) throws(StartFailure) {
         guard let onHTTP = options.onHTTP else { return }
-        let door = HTTPDoor(loop, options.security, log: ConnectionLog(loop, log), serve: onHTTP)
+        let door = HTTPDoor(loop, options.security, log: log, serve: onHTTP)
         server.onOtherProtocol = { door.enter($0, said: $1) }
         server.onWebRequest = { door.enter($0, $1) }
         server.onDeparture { door.close() }
@@ -163,8 +163,7 @@ public actor Startup {
         server.security = options.security
         server.policy = { Clearance(method: $0.description).policy }
         server.maxConnections = min(server.maxConnections, ConnectionBudget.ofThisProcess().grpc)
-        let connections = ConnectionLog(loop, log)
-        server.onEvent = { connections.note($0) }
+        server.onEvent = { [log] in log.note($0) }
         return server
     }
 

@@ -116,8 +116,8 @@ final class LabRecorder: Sendable {
 
     /// Reads a line of a member's log; nil when it tells of no election.
     static func word(_ line: String, _ member: String, _ time: Instant) -> Word? {
-        guard let source = line.firstRange(of: "] ") else { return nil }
-        let said = line[source.upperBound...]
+        guard let head = line.firstRange(of: ": ") else { return nil }
+        let said = line[head.upperBound...].split(separator: " ").prefix { !$0.contains("=") }.joined(separator: " ")
         let term = line.split(separator: " ").first { $0.hasPrefix("term=") }.flatMap { UInt64($0.dropFirst(5)) } ?? 0
         let kind: Word.Kind
         if said.hasPrefix("no leader was heard within the election timeout") {

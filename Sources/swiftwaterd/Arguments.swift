@@ -9,6 +9,8 @@ extension HostPort: ExpressibleByArgument {
 
 extension Logger.Level: @retroactive ExpressibleByArgument {}
 
+extension LogStyle: ExpressibleByArgument {}
+
 /// NAME=HOST:PORT,NAME=HOST:PORT,…
 struct MemberList: ExpressibleByArgument {
     var members: [NamedAddress]

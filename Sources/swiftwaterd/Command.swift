@@ -136,6 +136,9 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error or critical.", valueName: "level"))
     var logLevel = Logger.Level.info
 
+    @Option(help: ArgumentHelp("How it writes its log to standard error: for people, or one JSON object a line.", valueName: "format"))
+    var logFormat = LogStyle.text
+
     /// This value holds the flags alone. `merged` holds the environment and the file, too.
     func run() throws {
         do {
@@ -147,7 +150,8 @@ struct Command: ParsableCommand {
             do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
             let warnings = settings.ignoredVariables.map { "\($0) is no setting, and is ignored" }
             guard checkConfig || printConfig else {
-                return try Process.run(options, gateway: merged.gatewayOptions, logLevel: merged.logLevel, warnings: warnings)
+                let lines = MemberLog(member: merged.name ?? "swiftwaterd", style: merged.logFormat, level: merged.logLevel)
+                return try Process.run(options, gateway: merged.gatewayOptions, lines: lines, warnings: warnings)
             }
             complain(warnings)
             if !printConfig { print("The configuration is valid.") }

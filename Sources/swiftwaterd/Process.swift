@@ -7,13 +7,9 @@ import Server
 
 /// The life of the process: one loop on a thread of its own, signals, and the exit code that says how it ended.
 enum Process {
-    static func run(_ options: MemberOptions, gateway: GatewayOptions, logLevel: Logger.Level, warnings: [String]) throws {
-        let lines = LineWriter(to: .descriptor(STDERR_FILENO)) { count in
-            "\(count) lines of this log are missing here: they came faster than they were read\n"
-        }
-        LoggingSystem.bootstrap { StreamLogHandler(label: $0, stream: lines) }
-        var log = Logger(label: options.name ?? "swiftwaterd")
-        log.logLevel = logLevel
+    static func run(_ options: MemberOptions, gateway: GatewayOptions, lines: MemberLog, warnings: [String]) throws {
+        LoggingSystem.bootstrap { _ in lines.handler }
+        let log = Logger(label: "swiftwaterd")
         for warning in warnings { log.warning("\(warning)") }
         raiseOpenFileLimit()
         returnFreedMemory()
@@ -34,7 +30,7 @@ actor Life {
     private let options: MemberOptions
     private let gateway: Gateway
     private let log: Logger
-    private let lines: LineWriter
+    private let lines: MemberLog
     private var signals: [SignalWatcher] = []
     private var member: Member?
     private var isStopping = false
@@ -44,7 +40,7 @@ actor Life {
     /// How long the end of the process waits for who reads its log.
     static let lastWords = Interval.milliseconds(300)
 
-    init(thread: LoopThread, options: MemberOptions, gateway: Gateway, log: Logger, lines: LineWriter) {
+    init(thread: LoopThread, options: MemberOptions, gateway: Gateway, log: Logger, lines: MemberLog) {
         loop = thread.loop
         var options = options
         options.onHTTP = { gateway.take($0) }
@@ -59,6 +55,7 @@ actor Life {
             SignalWatcher(loop, signal: signal) { [unowned self] in stopRequested() }
         }
         let (log, lines) = (log, lines)
+        EventLoop.Timer(loop) { lines.tellRepeats(at: Loop.now) }.start(after: .zero, repeating: .milliseconds(250))
         do throws(StartFailure) {
             let startup = Startup(loop: loop, options: options, log: log)
             let member = try await startup.start { failure in

@@ -140,19 +140,19 @@ struct LabReportTests {
         let lines =
             [
                 (
-                    "2026-11-21T01:40:34+0000 info n1: [Server] no leader was heard within the election timeout",
+                    "2026-11-21T01:40:34.250Z info n1: no leader was heard within the election timeout",
                     LabRecorder.Word.Kind.timedOut, 0
                 ),
-                ("2026-11-21T01:40:34+0000 info n1: term=7 [Server] asking whether an election could be won", .asks, 7),
-                ("2026-11-21T01:40:34+0000 info n1: term=7 transfer=false [Server] campaigning", .campaigns, 7),
-                ("2026-11-21T01:40:34+0000 notice n1: term=7 [Server] became leader", .leads, 7),
-                ("2026-11-21T01:40:34+0000 notice n1: term=7 [Server] stepped down: no quorum", .stepsDown("no quorum"), 7),
+                ("2026-11-21T01:40:34.250Z info n1: asking whether an election could be won term=7", .asks, 7),
+                ("2026-11-21T01:40:34.250Z info n1: campaigning term=7 transfer=false", .campaigns, 7),
+                ("2026-11-21T01:40:34.250Z notice n1: became leader term=7", .leads, 7),
+                ("2026-11-21T01:40:34.250Z notice n1: stepped down: no quorum term=7", .stepsDown("no quorum"), 7),
             ] as [(String, LabRecorder.Word.Kind, UInt64)]
         for (line, kind, term) in lines {
             let word = LabRecorder.word(line, "n1", .zero)
             #expect(word == LabRecorder.Word(time: .zero, member: "n1", kind: kind, term: term), "\(line)")
         }
-        for line in ["", "] ", "2026-11-21T01:40:34+0000 info n1: [Server] connected to n2", "] became leader of the pack"] {
+        for line in ["", ": ", "2026-11-21T01:40:34.250Z info n1: connected to n2", ": became leader of the pack"] {
             #expect(LabRecorder.word(line, "n1", .zero) == nil)
         }
     }

@@ -166,7 +166,7 @@ def figures(history, cluster, timeline, seconds, able):
                         ("are replaced", "times entries without a majority were replaced"), ("a snapshot from the leader is installed", "snapshots installed"),
                         ("the log is cut behind", "times a log was cut behind a snapshot")]:
         lines.append(f"  {logs.count(words)} {what}")
-    terms = re.findall(r"term=(\d+).*became leader", logs)
+    terms = re.findall(r"became leader term=(\d+)", logs)
     if len(terms) != len(set(terms)):
         timeline.complain(f"two members led in one term: {[term for term, count in collections.Counter(terms).items() if count > 1][:5]}")
     status = cluster.members[0].status(5)
