@@ -38,6 +38,11 @@ public final class GRPCServer: @unchecked Sendable {
         get { core.onCallEnd }
         set { core.onCallEnd = newValue }
     }
+    /// The stream of a call from another process is gone. Its metadata can still be read.
+    public var onCallMeasured: ((ServerCall, StatusCode, Range<Instant>) -> Void)? {
+        get { core.onCallMeasured }
+        set { core.onCallMeasured = newValue }
+    }
     private var onDepartures: [() -> Void] = []
 
     public init(loop: Loop, options: ServerOptions = ServerOptions()) {

@@ -204,10 +204,12 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 
     /// Reads no clock: `core.now` is the time of the read that brought the call, and then of the flush that ends it.
     private func measure(_ core: ServerCore) {
+        guard let serverMethod else { return }
         // A client whose deadline passes often resets the stream before our own timer fires, which started a little later.
         let code: StatusCode =
             outgoing.isEnded ? status.code : core.now + core.deadlines.tick >= deadline ?? .never ? .deadlineExceeded : .cancelled
-        serverMethod?.durations.note(code, core.now - openedAt)
+        serverMethod.durations.note(code, core.now - openedAt)
+        core.onCallMeasured?(self, code, openedAt..<core.now)
     }
 
     /// Closures often hold the call itself: they must not outlive it.

@@ -32,9 +32,10 @@ final class ServerCore {
     @exclusivity(unchecked) private(set) var methods: [Bytes: ServerMethod] = [:]
     /// See `GRPCServer.onWebRequest`.
     @exclusivity(unchecked) var onWebRequest: ((ServerCall, WebRequest) -> Void)?
-    /// See `GRPCServer.gate` and `onCallEnd`.
+    /// See `GRPCServer.gate`, `onCallEnd` and `onCallMeasured`.
     @exclusivity(unchecked) var gate: ((ServerCall) -> Bool)?
     @exclusivity(unchecked) var onCallEnd: ((ServerCall, Status) -> Void)?
+    @exclusivity(unchecked) var onCallMeasured: ((ServerCall, StatusCode, Range<Instant>) -> Void)?
     /// Of the calls that such requests become.
     let webMethod = ServerMethod(path: "/web", policy: MethodPolicy(.stranger), handler: .stream { _ in })
     /// Deadlines of calls.

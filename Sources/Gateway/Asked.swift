@@ -14,6 +14,7 @@ struct Asked: Sendable {
     var lastEventID: String?
     /// Who asks, as the header says it.
     var authorization: String?
+    var traceparent: String?
     /// The token in the page's cookie.
     var cookie: String?
     /// Whether it came over TLS, and from a page of another site.

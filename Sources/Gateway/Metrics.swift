@@ -74,6 +74,8 @@ struct Metrics {
         page.add(
             "requests_refused_total", .counter, "Requests that were refused, by reason.",
             each: measured.refusals.map { (["reason": $0.reason], $0.count) })
+        page.add("spans_exported_total", .counter, "Spans that the collector has taken.", measured.spans?.exported)
+        page.add("spans_dropped_total", .counter, "Spans that did not reach the collector.", measured.spans?.dropped)
     }
 
     private func calls(openEnded: Bool) -> [(MetricsPage.Labels, Durations)] {

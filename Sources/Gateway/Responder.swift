@@ -67,21 +67,17 @@ struct Responder {
         let visit = Visit(asked, by: visitor, clearance)
         var reply: Reply
         do throws(Dismissal) {
-            try await member.admit(visit)
+            try await member.admit(visit, traceparent: asked.traceparent)
             reply = await Visit.$current.withValue(visit) { await answer(&asked, &incoming) }
         } catch {
             reply = asked.path.hasPrefix("/v3") ? EtcdAPI.refusal(of: error.failure) : .refusal(error.failure)
             if let seconds = error.retryAfter { reply.headers.append(("Retry-After", "\(seconds)")) }
         }
         let outcome = reply.outcome ?? (reply.status < 300 ? "OK" : reply.status == 403 ? "PERMISSION_DENIED" : "HTTP \(reply.status)")
-        let (bytes, route, code, time) = (asked.body.count + reply.body.count, routes.name(of: asked.path), reply.code, Loop.now - start)
+        let bytes = UInt64(asked.body.count + reply.body.count)
+        let answered = routes.name(of: asked.path).map { AnsweredRoute(asked.method, $0, reply.status, reply.code, start..<Loop.now) }
         // Nobody waits for this.
-        Task {
-            await { (member: isolated Member) in
-                member.end(visit, outcome: outcome, bytes: UInt64(bytes))
-                if let route { member.measure(route: route, code, time) }
-            }(member)
-        }
+        Task { await member.end(visit, outcome: outcome, bytes: bytes, answered) }
         return reply
     }
 
@@ -206,6 +202,7 @@ extension Asked {
         self.init(method: request.method.rawValue, target: request.head.path ?? "")
         lastEventID = request.headers[.lastEventID]
         authorization = request.headers[.authorization]
+        traceparent = request.headers[.traceparent]
         isCrossSite = request.headers[.fetchSite] == "cross-site"
         self.isSecure = isSecure
         let start = AuthAPI.cookie(isSecure: isSecure) + "="
@@ -226,5 +223,6 @@ private func httpDate() -> String {
 
 extension HTTPField.Name {
     fileprivate static let contentTypeOptions = HTTPField.Name("X-Content-Type-Options")!
+    fileprivate static let traceparent = HTTPField.Name("traceparent")!
     fileprivate static let lastEventID = HTTPField.Name("Last-Event-ID")!
 }

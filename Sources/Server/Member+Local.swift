@@ -25,9 +25,10 @@ extension Member {
         let deadline = loop.now + patience
         return await withCheckedContinuation { continuation in
             Visit.current?.note(body)
-            ask(
+            let id = ask(
                 body, deadline: deadline, as: Visit.current?.caller ?? .anonymous,
                 for: .local(LocalCall(loop, continuation, patience: patience)))
+            tracer?.traceparents[id] = Visit.current?.trace?.traceparent
         }
     }
 

@@ -57,12 +57,13 @@ extension Member {
         }
         server.register(reading: Wire.Path.raftPropose, maxMessageBytes: Self.maxPeerMessageBytes) {
             [unowned self] call, span throws(Wire.DecodeFailure) in
-            let (header, writes) = try codec.decodePropose(span)
+            let (header, writes, traceparents) = try codec.decodePropose(span)
             guard accepts(header, call) else { return answerInVain(call) }
             // No follower passes on what is no command: whoever sends thousands of them gets one answer.
             guard !writes.contains(where: { $0.proposal.kind == .command && $0.proposal.data.isEmpty }) else {
                 return call.fail(Status(.invalidArgument, "a proposal has no command"), trailers: .notApplied)
             }
+            tracer?.follow(traceparents, in: call)
             let id = proposeCalls.add(call)
             input.heard.append(.forward(id, group: Int(header.group), from: header.from, writes))
         }

@@ -79,7 +79,7 @@ extension Member {
     // MARK: Writes on their way to the leader, and back
 
     private func forward(_ call: CallID, of group: Int, to id: MemberID, _ writes: [Forward]) {
-        let request = codec.encode(writes, header(to: id, group: group))
+        let request = codec.encode(writes, header(to: id, group: group), traceparents: tracer?.traceparents ?? [:])
         forwards[call] = OutgoingCall()
         guard let faults else { return post(request, call, to: id) }
         if !faults.send(.propose, to: name(of: id), { [unowned self] in post(request, call, to: id) }) { forwardIsLost(call) }

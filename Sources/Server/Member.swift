@@ -96,6 +96,7 @@ public actor Member {
     /// How long clients have waited, all together.
     var waiting = WaitingTime()
     @exclusivity(unchecked) var meters = Meters()
+    @exclusivity(unchecked) var tracer: Tracer?
     let tap: EventTap
 
     /// Between members: a batch of 1 MiB, the largest entry, and what is around them.
@@ -150,6 +151,7 @@ public actor Member {
         loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
         watchHealth()
         startMeasuring()
+        startTracing()
         if let credentials = options.credentials { credentialWatch = CredentialWatch(loop, credentials, log: log) }
         if node.replica.isRemoved { note(.removed(at: node.replica.configurationIndex)) }
         arm()
@@ -214,10 +216,12 @@ public actor Member {
     /// Hands a client's request to the next turn.
     func ask(_ body: Request.Body, by call: ServerCall, for waiter: PendingCalls.Waiter) {
         call.visit?.note(body)
-        ask(body, deadline: call.deadline, as: call.caller, for: waiter)
+        let id = ask(body, deadline: call.deadline, as: call.caller, for: waiter)
+        if let tracer { tracer.traceparents[id] = tracer.context(of: call)?.traceparent }
     }
 
-    func ask(_ body: Request.Body, deadline: Instant?, as caller: Caller, for waiter: PendingCalls.Waiter) {
+    @discardableResult
+    func ask(_ body: Request.Body, deadline: Instant?, as caller: Caller, for waiter: PendingCalls.Waiter) -> RequestID {
         let id = calls.add(waiter)
         switch body {
         case .propose(_, isForwarded: false): counters.writes += 1
@@ -225,10 +229,12 @@ public actor Member {
         case .propose, .lease, .log, .changeMembers, .transferLeadership: break
         }
         input.turn.requests.append(Request(id: id, deadline: deadline ?? .never, caller: caller, body: body))
+        return id
     }
 
     private func give(_ answer: Answer) {
         if case .failed(let failure) = answer.result, let reason = RefusalReason(failure) { meters.refusals[reason, default: 0] += 1 }
+        tracer?.traceparents[answer.id] = nil
         switch calls.take(answer.id) {
         case .unary(let call): reply(to: call, answer.result, answer.age)
         case .read(let call, let command, let freshness): reply(to: call, command, freshness, answer)
@@ -264,7 +270,7 @@ public actor Member {
         log.info("shutting down")
         healthTimer.close()
         gate.timer?.close()
-        meters.probeTimer?.close()
+        meters.timer?.close()
         credentialWatch?.close()
         setHealth(.notServing)
         await handOver()
@@ -282,6 +288,7 @@ public actor Member {
         encoders.stop()
         disk.stop()
         audit.flush()
+        await exportLastSpans()
         log.info("stopped")
     }
 
@@ -295,6 +302,14 @@ public actor Member {
         }
         // What was passed on to the new leader comes back first.
         while calls.count > 0, loop.now - started < .seconds(2) { await pause(.milliseconds(5)) }
+    }
+
+    private func exportLastSpans() async {
+        let deadline = loop.now + .milliseconds(300)
+        while tracer?.exporter.isIdle == false, loop.now < deadline {
+            tracer?.exporter.flush()
+            await pause(.milliseconds(5))
+        }
     }
 
     private func pause(_ interval: Interval) async {

@@ -40,6 +40,10 @@ public struct MemberOptions: Sendable {
     public var auditLog: String?
     /// Every read and write gets a line there.
     public var auditsData = false
+    /// Nil: no traces.
+    public var traceEndpoint: TraceEndpoint?
+    /// The share of requests without a traceparent that are traced.
+    public var traceSample = 0.0
     /// Serves the Fault service: for experiments and tests, never where anything depends on this member.
     public var enableFaults = false
 
@@ -75,6 +79,8 @@ public struct MemberOptions: Sendable {
         if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is no address at which others find anybody") }
         guard !isLearner || join != nil else { throw .usage("--learner goes with --join") }
         guard auditLog != nil || !auditsData else { throw .usage("--audit-data goes with --audit-log") }
+        guard (0...1).contains(traceSample) else { throw .usage("--trace-sample must be between 0 and 1") }
+        guard traceEndpoint != nil || traceSample == 0 else { throw .usage("--trace-sample goes with --trace-endpoint") }
         try validateCluster()
         try checkExposure()
         if let name { try checkCertificate(of: name) }

@@ -1,10 +1,12 @@
 import Glibc
 
 /// Milliseconds since 1970. The log's time begins with it; else it is for people to read, and decides nothing.
-public func wallMilliseconds() -> UInt64 {
+public func wallMilliseconds() -> UInt64 { wallNanoseconds() / 1_000_000 }
+
+func wallNanoseconds() -> UInt64 {
     var time = timespec()
     clock_gettime(CLOCK_REALTIME, &time)
-    return UInt64(max(0, time.tv_sec)) * 1000 + UInt64(time.tv_nsec) / 1_000_000
+    return UInt64(max(0, time.tv_sec)) * 1_000_000_000 + UInt64(time.tv_nsec)
 }
 
 /// The same as RFC 3339 writes it: 2026-12-24T18:30:00.250Z.

@@ -9,16 +9,16 @@ extension Wire.Codec {
     /// The number of `proposals` in ProposeRequest, and of `outcomes` in ProposeResponse: the highest, so that they come last.
     private static let elementsField = 6
 
-    public func encode(_ writes: [Forward], _ header: Header) -> Bytes {
+    public func encode(_ writes: [Forward], _ header: Header, traceparents: [RequestID: String] = [:]) -> Bytes {
         var packed: [Bytes] = []
         packed.reserveCapacity(writes.count)
-        for write in writes { packed.append(encode(write)) }
+        for write in writes { packed.append(encode(write, traceparents[write.id])) }
         let request = arena.make(swiftwater__v1__propose_request__init)
         request.pointee.header = header
         return pack(request, followedBy: packed, field: Self.elementsField, packed: \.self)
     }
 
-    private func encode(_ write: Forward) -> Bytes {
+    private func encode(_ write: Forward, _ traceparent: String?) -> Bytes {
         let proposal = write.proposal
         let message = arena.make(swiftwater__v1__proposal__init)
         message.pointee.proposal_id = write.id.rawValue
@@ -26,6 +26,7 @@ extension Wire.Codec {
         message.pointee.sequence = proposal.sequence
         // Rounded up, at least 1: 0 is no deadline.
         message.pointee.deadline_left_ms = write.deadlineLeft.map { max(1, $0.milliseconds) } ?? 0
+        if let traceparent { message.pointee.traceparent = arena.copy(traceparent) }
         message.pointee.version = proposal.version
         message.pointee.command = ProtobufCBinaryData(borrowing: proposal.data)
         message.pointee.kind = proposal.kind == .command ? 0 : proposal.kind.rawValue
@@ -34,19 +35,22 @@ extension Wire.Codec {
         return withExtendedLifetime((proposal, caller)) { pack(message) }
     }
 
-    public func decodePropose(_ span: RawSpan) throws(Wire.DecodeFailure) -> (header: Header, writes: [Forward]) {
+    /// `traceparents`: of the writes that have one.
+    public func decodePropose(_ span: RawSpan) throws(Wire.DecodeFailure) -> (header: Header, writes: [Forward], traceparents: [String]) {
         guard let envelope = Envelope(Bytes(copying: span), taking: Self.elementsField) else {
             throw .malformed("ProposeRequest")
         }
         let header = try unpack(swiftwater__v1__propose_request__unpack, "ProposeRequest", envelope.rest) { $0.header }
         var writes: [Forward] = []
+        var traceparents: [String] = []
         writes.reserveCapacity(envelope.elements.count)
-        for packed in envelope.elements { writes.append(try decodeForward(packed)) }
-        return (header, writes)
+        for packed in envelope.elements { writes.append(try decodeForward(packed, &traceparents)) }
+        return (header, writes, traceparents)
     }
 
-    private func decodeForward(_ packed: Bytes) throws(Wire.DecodeFailure) -> Forward {
+    private func decodeForward(_ packed: Bytes, _ traceparents: inout [String]) throws(Wire.DecodeFailure) -> Forward {
         try unpack(swiftwater__v1__proposal__unpack, "Proposal", packed) { message throws(Wire.DecodeFailure) in
+            if message.traceparent.len > 0 { traceparents.append(String(decoding: message.traceparent.buffer, as: UTF8.self)) }
             var command = ByteWriter(capacity: message.command.len, headroom: Entry.headroom)
             command.write(message.command.buffer)
             // A number of milliseconds that does not fit nanoseconds is as good as no deadline: 584 years.

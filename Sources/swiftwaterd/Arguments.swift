@@ -11,6 +11,10 @@ extension Logger.Level: @retroactive ExpressibleByArgument {}
 
 extension LogStyle: ExpressibleByArgument {}
 
+extension TraceEndpoint: ExpressibleByArgument {
+    public init?(argument: String) { self.init(argument) }
+}
+
 /// NAME=HOST:PORT,NAME=HOST:PORT,…
 struct MemberList: ExpressibleByArgument {
     var members: [NamedAddress]

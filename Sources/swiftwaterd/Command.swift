@@ -139,6 +139,15 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("How it writes its log to standard error: for people, or one JSON object a line.", valueName: "format"))
     var logFormat = LogStyle.text
 
+    @Option(
+        help: ArgumentHelp(
+            "An OpenTelemetry collector (OTLP/HTTP), which gets spans of the requests that come with a sampled traceparent.",
+            valueName: "http://host:port"))
+    var traceEndpoint: TraceEndpoint?
+
+    @Option(help: ArgumentHelp("With --trace-endpoint: the share of requests without a traceparent to trace, 0 to 1.", valueName: "share"))
+    var traceSample = 0.0
+
     /// This value holds the flags alone. `merged` holds the environment and the file, too.
     func run() throws {
         do {
@@ -187,6 +196,7 @@ struct Command: ParsableCommand {
         options.isInsecure = insecure
         (options.auditLog, options.auditsData) = (auditLog, auditData)
         options.http = http
+        (options.traceEndpoint, options.traceSample) = (traceEndpoint, traceSample)
         try options.validate()
         return options
     }

@@ -76,7 +76,8 @@ extension Member {
     }
 
     /// The same for a request over HTTP. `end` must be called, whether or not it throws.
-    public func admit(_ visit: Visit) async throws(Dismissal) {
+    public func admit(_ visit: Visit, traceparent: String?) async throws(Dismissal) {
+        visit.trace = tracer?.context(under: traceparent)
         if let dismissal = await withCheckedContinuation({ continuation in judge(visit) { continuation.resume(returning: $0) } }) {
             throw dismissal
         }
@@ -142,7 +143,7 @@ extension Member {
     }
 
     /// `outcome`: the name of a status code of gRPC's. `bytes`: of the request and the answer.
-    public func end(_ visit: Visit, outcome: String, bytes: UInt64) {
+    func end(_ visit: Visit, outcome: String, bytes: UInt64) {
         // A long stream has paid with its time.
         let seconds = (loop.now - visit.since).nanoseconds / 1_000_000_000
         if visit.quota.bytes > 0, bytes / visit.quota.bytes >= seconds {

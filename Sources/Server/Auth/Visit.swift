@@ -24,6 +24,8 @@ public final class Visit: @unchecked Sendable {
     var isAudited = false
     /// Where the status of its answer does not tell.
     var outcome: String?
+    /// Of a request over HTTP that is traced.
+    var trace: TraceContext?
     private var notes: [String] = []
     /// The first request that it made of the store: looked at only if there is a line to write.
     private var request: Request.Body?

@@ -23,7 +23,12 @@ public struct Measurements: Sendable {
     public var unsentBytes: Int
     public var store: (keys: Int, leases: Int)
     public var sessions: Int
+    /// Nil without traces.
+    public var spans: (exported: Int, dropped: Int)?
 }
+
+/// A request that the gateway has answered. Its route is one of a fixed set.
+public typealias AnsweredRoute = (method: String, route: String, status: Int, code: StatusCode, time: Range<Instant>)
 
 /// The instruments that a member keeps itself. Its loop, disk, server and connections have their own.
 struct Meters {
@@ -32,16 +37,17 @@ struct Meters {
     var applied: Index = 0
     var refusals: [RefusalReason: UInt64] = [:]
     var routes: [String: CallDurations] = [:]
-    var probeTimer: EventLoop.Timer?
+    var timer: EventLoop.Timer?
 }
 
 extension Member {
     func startMeasuring() {
         meters.applied = node.replica.appliedIndex
-        meters.probeTimer = EventLoop.Timer(loop) { [unowned self] in
+        meters.timer = EventLoop.Timer(loop) { [unowned self] in
             for (id, connection) in connections where node.reaches(id) { connection.measureRoundTrip(self) }
+            tracer?.exporter.flush()
         }
-        meters.probeTimer?.start(after: .seconds(1), repeating: .seconds(1))
+        meters.timer?.start(after: .seconds(1), repeating: .seconds(1))
     }
 
     /// The node has just taken the step that began at `start`. It reads no clock itself, so applying is timed with the whole step.
@@ -52,9 +58,12 @@ extension Member {
         meters.applies.note(loop.now - start)
     }
 
-    /// The gateway has answered a request. `route` is one of a fixed set.
-    public func measure(route: String, _ code: StatusCode, _ time: Interval) {
-        meters.routes[route, default: CallDurations()].note(code, time)
+    /// Ends a visit over HTTP. `answered` is nil for a request that is not measured.
+    public func end(_ visit: Visit, outcome: String, bytes: UInt64, _ answered: AnsweredRoute?) {
+        end(visit, outcome: outcome, bytes: bytes)
+        guard let answered else { return }
+        meters.routes[answered.route, default: CallDurations()].note(answered.code, answered.time.upperBound - answered.time.lowerBound)
+        trace(visit, answered)
     }
 
     public func measurements() -> Measurements {
@@ -66,7 +75,7 @@ extension Member {
             commits: meters.commits.durations, applies: meters.applies,
             roundTrips: node.replica.configuration.members.compactMap { peer in connections[peer.id].map { (peer.name, $0.roundTrips) } },
             diskQueues: disk.queues, connections: server.connectionCount, unsentBytes: server.outboundBytes,
-            store: node.replica.storeCounts, sessions: node.replica.sessionCount)
+            store: node.replica.storeCounts, sessions: node.replica.sessionCount, spans: tracer?.exporter.counts)
     }
 
     /// Asks the file system, and may block: not for the member's loop.
