@@ -1,0 +1,228 @@
+#!/usr/bin/env python3
+"""A real Prometheus scrapes three members over TLS. Each alert is silent at first, and fires when its fault is caused.
+
+    monitoring.py .build/release
+
+The disk of n3 is a small file system in a namespace of its own. A new alert needs a check here and a line in docs/MONITORING.md.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import resource
+import subprocess
+import sys
+import time
+
+import grpc
+import httpx
+from grafana_foundation_sdk.cog.encoder import JSONEncoder
+from grafana_foundation_sdk.cog.plugins import register_default_plugins
+from grafana_foundation_sdk.models.dashboard import Dashboard
+
+from cluster import ROOT, Cluster, free_ports, generate_stubs
+from expect import equal, true
+from prometheus import ALERTS, Prometheus, promtool
+from runner import Runner, checks_of
+
+stubs = generate_stubs()
+from member import MIB, Member  # noqa: E402
+from swiftwater.v1 import fault_pb2, fault_pb2_grpc  # noqa: E402
+
+GRAFANA = json.loads((ROOT / "packaging/monitoring/grafana.json").read_text())
+
+
+class World(Cluster):
+    def start(self, i):
+        if i == 0:
+            self.command("certs", "ca")
+            self.command("certs", "client", "prometheus")
+        self.command("certs", "member", f"n{i + 1}", "127.0.0.1")
+        super().start(i)
+
+    def arguments(self, i):
+        own = self.directory / f"certs/n{i + 1}"
+        small_disk = ["unshare", "-Urm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs -o size=128m none "$0" && exec "$@"', self.directory / "n3"]
+        return (small_disk if i == 2 else []) + super().arguments(i) + [
+            "--cert", f"{own}.crt", "--key", f"{own}.key", "--ca", own.with_name("ca.crt"), "--insecure", "--enable-faults", "--election-timeout", "1s"]
+
+    def command(self, *words):
+        subprocess.run([self.binaries / "swiftwater", *words], cwd=self.directory, stdout=subprocess.DEVNULL, check=True)
+
+    def lead(self, name):
+        self.command("--endpoints", ",".join(self.endpoints), "--timeout", "30s", "transfer-leadership", name)
+
+    def write(self, size=1, timeout=5):
+        """Through n1. Under a fault it may fail: the metrics tell."""
+        with contextlib.suppress(grpc.RpcError):
+            self.n1.kv.Set(self.n1.pb.SetRequest(key=b"k", value=self.n1.data(bytes(size))), timeout=timeout)
+
+    def until(self, condition, what, doing=None):
+        deadline = time.monotonic() + 60
+        while not condition():
+            true(time.monotonic() < deadline, f"not within a minute: {what}; firing: {[alert['labels'] for alert in self.prometheus.firing()]}")
+            (doing or self.write)()
+            time.sleep(0.1)
+
+    def fires(self, name, doing=None, **labels):
+        self.until(lambda: self.prometheus.fires(name, **labels), f"{name} fires", doing)
+
+    def ends(self, name, **labels):
+        self.until(lambda: not self.prometheus.fires(name, **labels), f"{name} ends")
+
+    def kill(self, i):
+        self.processes[i].kill()
+        self.processes[i].wait()
+
+    @contextlib.contextmanager
+    def links(self, i, peers, **fault):
+        switch = fault_pb2_grpc.FaultStub(Member(self.endpoints[i]).channel)
+        switch.SetLinks(fault_pb2.SetLinksRequest(links=[fault_pb2.Link(peer=peer, **fault) for peer in peers]), timeout=30)
+        try:
+            yield
+        finally:
+            switch.Heal(fault_pb2.HealRequest(), timeout=30)
+
+    @contextlib.contextmanager
+    def slow_syncs(self, i, seconds):
+        threads = pathlib.Path(f"/proc/{self.processes[i].pid}/task").iterdir()
+        thread = next(thread.name for thread in threads if (thread / "comm").read_text() == "disk-log\n")
+        with subprocess.Popen(["strace", "-q", "-o", "/dev/null", "-e", f"inject=fdatasync:delay_enter={seconds}s", "-p", thread]) as tracer:
+            try:
+                yield
+            finally:
+                tracer.kill()
+
+
+def check_a_sound_cluster_raises_no_alert(world):
+    def alerts():
+        # The disks of n1 and n2 are this machine's, and may really be almost full.
+        return world.prometheus.query('ALERTS unless ALERTS{alertname="SwiftwaterDiskAlmostFull", instance!="n3"}')
+    scraped = "count(count_over_time(swiftwater_info[1m]) > 3) == 3"
+    world.until(lambda: world.prometheus.query(scraped) and not alerts(), "all members are scraped, and all is quiet")
+    world.lead("n1")
+
+
+def check_promtool_accepts_metrics_and_rules_and_the_manual_names_them_all(world):
+    promtool("check", "rules", "--lint-fatal", ALERTS)
+    names = re.findall(r"alert: (\w+)", ALERTS.read_text())
+    for endpoint in world.endpoints:
+        text = httpx.get(f"http://{endpoint}/metrics", timeout=30).text
+        promtool("check", "metrics", text=text)
+        names += re.findall(r"^# TYPE (?:swiftwater_)?(\w+)", text, re.M)
+    manual = (ROOT / "docs/MONITORING.md").read_text()
+    equal({name for name in names if f"`{name}`" not in manual}, set())
+
+
+def check_a_certificate_near_its_end_and_few_descriptors(world):
+    world.command("certs", "member", "n2", "127.0.0.1", "--days", "3")
+    process = world.processes[1].pid
+    limits = resource.prlimit(process, resource.RLIMIT_NOFILE)
+    resource.prlimit(process, resource.RLIMIT_NOFILE, (len(os.listdir(f"/proc/{process}/fd")) * 5 // 4, limits[1]))
+    world.fires("FileDescriptorsLow", instance="n2")
+    resource.prlimit(process, resource.RLIMIT_NOFILE, limits)
+    world.fires("CertificateExpiring", instance="n2")
+
+
+def check_a_slow_network(world):
+    with world.links(0, ["n2", "n3"], delay_ms=550):
+        world.fires("NetworkSlow", instance="n1", peer="n2")
+        world.fires("RequestsSlow", instance="n1")
+
+
+def check_a_slow_disk_and_one_that_stands_still(world):
+    with world.slow_syncs(1, 0.3):
+        world.fires("DiskSlow", instance="n2")
+    with world.slow_syncs(1, 100):
+        world.fires("DiskStalled", instance="n2")
+        world.fires("FollowerBehind", peer="n2")
+    world.ends("DiskStalled")
+    world.ends("FollowerBehind")
+
+
+def check_a_disk_that_fills_up(world):
+    filler = pathlib.Path(f"/proc/{world.processes[2].pid}/root{world.directory}/n3/filler")
+    with open(filler, "wb") as file:
+        space = os.fstatvfs(file.fileno())
+        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - MIB)
+    world.fires("DiskAlmostFull", instance="n3")
+    world.fires("DiskFull", lambda: world.write(MIB), instance="n3")
+    filler.unlink()
+    world.ends("DiskFull")
+
+
+def check_a_member_that_is_cut_off(world):
+    def hasty():
+        world.write(timeout=0.3)
+    with world.links(0, ["n2", "n3"], drop_to=True, drop_from=True):
+        world.fires("NoLeader", hasty, instance="n1")
+        world.fires("RequestsFailing", hasty, instance="n1")
+        world.fires("PeerUnreachable", hasty, instance="n1", peer="n3")
+        world.until(lambda: world.prometheus.query('swiftwater_requests_refused_total{reason="no_leader"} > 0'), "refusals are counted")
+    world.ends("NoLeader")
+    world.ends("PeerUnreachable")
+
+
+def check_leaders_that_change(world):
+    world.fires("FrequentLeaderChanges", lambda: [world.lead(name) for name in ("n2", "n1")])
+
+
+def check_a_member_that_crashes_again_and_again(world):
+    def crash():
+        started = 'process_start_time_seconds{instance="n2"}'
+        world.kill(1)
+        killed = time.time()
+        world.restart(1)
+        world.until(lambda: world.prometheus.query(f"{started} > {killed - 0.02} < time()"), "the new process is scraped")
+    world.fires("Restarting", crash, instance="n2")
+
+
+def check_every_query_of_the_grafana_dashboard_finds_data(world):
+    for panel in GRAFANA["panels"]:
+        for target in panel.get("targets", []):
+            query = target["expr"].replace("$job", "swiftwater").replace("$instance", ".*").replace("$__rate_interval", "10m")
+            world.until(lambda query=query: any(series["value"][1] != "NaN" for series in world.prometheus.query(query)), query)
+
+
+def check_the_models_of_grafana_know_every_field_of_the_dashboard(_):
+    def leaves(value, path=""):
+        if not isinstance(value, (dict, list)):
+            return {(path, value)}
+        return {leaf for key, part in (value.items() if isinstance(value, dict) else enumerate(value)) for leaf in leaves(part, f"{path}/{key}")}
+    register_default_plugins()
+    equal(leaves(GRAFANA) - leaves(json.loads(JSONEncoder().encode(Dashboard.from_json(GRAFANA)))), set())
+
+
+def check_members_that_die(world):
+    world.kill(2)
+    world.fires("MemberDown", instance="n3")
+    world.ends("QuorumLost")
+    world.kill(1)
+    world.fires("QuorumLost")
+    world.kill(0)
+    world.fires("MemberDown", instance="n1")
+    true(world.prometheus.fires("QuorumLost"), "it goes on when no member is left to say so")
+
+
+def check_every_alert_has_fired(world):
+    equal(world.prometheus.unfired, set())
+
+
+def main():
+    runner = Runner()
+    port, *ports = free_ports(4)
+    targets = {f"n{i + 1}": f"127.0.0.1:{port}" for i, port in enumerate(ports)}
+    with World(sys.argv[1], endpoints=list(targets.values())) as world, Prometheus(world.directory, port, targets) as world.prometheus:
+        world.prometheus.wait()
+        world.n1 = Member(world.endpoints[0])
+        for title, check in checks_of(sys.modules[__name__]):
+            runner.check(title, check, world)
+        if runner.failures:
+            print(world.logs())
+    return runner.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,199 @@
+#!/usr/bin/env python3
+"""What three members tell about themselves: metrics, logs in JSON, and spans, which OpenTelemetry's own messages decode.
+
+    telemetry.py .build/release
+"""
+
+import http.server
+import json
+import re
+import secrets
+import socket
+import sys
+import threading
+import time
+
+import grpc
+import httpx
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+
+from cluster import Cluster, generate_stubs
+from expect import equal, eventually, true
+from runner import Runner, checks_of
+
+stubs = generate_stubs()
+from member import MIB, Member, fails  # noqa: E402
+
+
+def attributes(of):
+    return {pair.key: getattr(pair.value, pair.value.WhichOneof("value")) for pair in of.attributes}
+
+
+class Collector(http.server.BaseHTTPRequestHandler):
+    spans, status, is_open = [], 200, threading.Event()
+
+    def do_POST(self):
+        equal((self.path, self.headers["Content-Type"]), ("/v1/traces", "application/x-protobuf"))
+        request = ExportTraceServiceRequest.FromString(self.rfile.read(int(self.headers["Content-Length"])))
+        self.is_open.wait()
+        for group in request.resource_spans:
+            self.spans.extend((attributes(group.resource)["service.instance.id"], span) for span in group.scope_spans[0].spans)
+        self.send_response_only(self.status)
+        self.end_headers()
+
+
+class Trace:
+    def __init__(self, form="00-{}-{}-01"):
+        self.id, self.parent = secrets.token_bytes(16), secrets.token_bytes(8)
+        self.headers = [("traceparent", form.format(self.id.hex(), self.parent.hex()))]
+
+    def spans(self, count):
+        """By member."""
+        def found():
+            return [(member, span) for member, span in Collector.spans if span.trace_id == self.id]
+        eventually(lambda: len(found()) >= count, f"{count} spans arrive", 30)
+        equal(len(found()), count)
+        return dict(found())
+
+
+class World(Cluster):
+    """n1 leads. n3 traces every request."""
+
+    def __init__(self, binaries):
+        self.collector = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Collector)
+        threading.Thread(target=self.collector.serve_forever, daemon=True).start()
+        Collector.is_open.set()
+        super().__init__(binaries)
+
+    def arguments(self, i):
+        return super().arguments(i) + ["--log-format", "json", "--election-timeout", "2s", "--trace-sample", str(int(i == 2)),
+                                       "--trace-endpoint", f"http://127.0.0.1:{self.collector.server_port}"]
+
+    def elect(self):
+        eventually(lambda: all(self.lines(i, "serving") and self.metric(i, "has_quorum") for i in range(3)), "a leader", 60)
+        self.members = [Member(endpoint) for endpoint in self.endpoints]
+        leader = next(i for i in range(3) if self.metric(i, "leader"))
+        if leader != 0:
+            self.post(leader, "/v1/cluster/transfer-leadership", {"name": "n1"}).raise_for_status()
+        eventually(lambda: all(member.status().leader == "n1" for member in self.members), "n1 leads", 30)
+
+    def post(self, i, path, body, headers=()):
+        return HTTP.post(f"http://{self.endpoints[i]}{path}", json=body, headers=list(headers))
+
+    def metrics(self, i):
+        return HTTP.get(f"http://{self.endpoints[i]}/metrics").text
+
+    def metric(self, i, series):
+        found = re.search(rf"^swiftwater_{re.escape(series)} (\S+)$", self.metrics(i), re.M)
+        return float(found[1]) if found else 0
+
+    def lines(self, i, words=""):
+        lines = map(json.loads, (self.directory / f"n{i + 1}.log").read_text().split("\n")[:-1])
+        return [line for line in lines if words in line["message"]]
+
+    def ping(self, i, trace):
+        self.members[i].channel.unary_unary("/swiftwater.v1.KV/Ping")(b"", metadata=trace.headers, timeout=30)
+
+
+HTTP = httpx.Client(timeout=30)
+
+
+def check_requests_are_counted_and_timed_by_method_and_code(world):
+    began = time.monotonic()
+    for _ in range(20):
+        world.members[1].set(b"secret", b"v")
+    took = time.monotonic() - began
+    fails(lambda: world.members[1].set(b"secret", bytes(2 * MIB)), grpc.StatusCode.RESOURCE_EXHAUSTED)
+    sets = '{code="OK",method="/swiftwater.v1.KV/Set"}'
+    equal([world.metric(i, f"request_duration_seconds_count{sets}") for i in range(3)], [0, 20, 0])
+    true(20 * 20e-6 < world.metric(1, f"request_duration_seconds_sum{sets}") < took, "the member's time lies within the client's")
+    equal(world.metric(1, f"request_duration_seconds_count{sets}".replace("OK", "RESOURCE_EXHAUSTED")), 1)
+    equal(world.metric(1, 'requests_refused_total{reason="limit"}'), 1)
+    for name, least in [("commit", 20), ("apply", 20), ("fsync", 2)]:
+        true(world.metric(0, f"{name}_duration_seconds_count") >= least and world.metric(0, f"{name}_duration_seconds_sum") > 0, name)
+
+
+def check_labels_hold_nothing_that_a_client_made_up(world):
+    fails(lambda: world.members[1].raw("/secret.KV/Set", b""), grpc.StatusCode.UNIMPLEMENTED)
+    world.post(1, "/secret", {})
+    world.post(1, "/keys/secret", {"type": "PUT", "value": []})
+    eventually(lambda: world.metric(1, 'request_duration_seconds_count{code="OK",method="/keys/{key}"}') == 1, "the route is counted")
+    true("secret" not in world.metrics(1), "no key and no unknown path")
+
+
+def check_a_watch_is_no_slow_request(world):
+    fails(lambda: world.members[1].raw_stream("/swiftwater.v1.KV/Watch", b"\x0a\x01k", timeout=1), grpc.StatusCode.DEADLINE_EXCEEDED)
+    eventually(lambda: "KV/Watch" in world.metrics(1), "it is counted")
+    equal(set(re.findall(r"^swiftwater_(\w+)_duration.*KV/Watch", world.metrics(1), re.M)), {"stream"})
+
+
+def check_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(world):
+    n2 = world.members[1]
+    writes = {"swiftwater.v1.KV/Set": lambda headers: n2.kv.Set(n2.pb.SetRequest(key=b"secret", value=n2.data(b"secret")), metadata=headers),
+              "POST /keys/{key}": lambda headers: world.post(1, "/keys/secret", {"type": "PUT", "value": []}, headers),
+              "POST /v3/kv/put": lambda headers: world.post(1, "/v3/kv/put", {"key": "aw=="}, headers)}
+    for name, write in writes.items():
+        trace, began = Trace(), time.time_ns()
+        write(trace.headers)
+        ended, spans = time.time_ns(), trace.spans(2)
+        outer, inner = spans["n2"], spans["n1"]
+        equal((outer.name, outer.parent_span_id, outer.kind, outer.status.code), (name, trace.parent, outer.SPAN_KIND_SERVER, 0))
+        equal((inner.name, inner.parent_span_id), ("swiftwater.v1.Raft/Propose", outer.span_id))
+        true(began < outer.start_time_unix_nano < inner.start_time_unix_nano < inner.end_time_unix_nano < outer.end_time_unix_nano < ended, spans)
+        equal(attributes(outer)["swiftwater.leader"], "n1")
+        true(b"secret" not in outer.SerializeToString(), outer)
+
+
+def check_the_caller_decides_what_is_traced_and_else_the_sample(world):
+    unsampled, later = Trace("00-{}-{}-00"), Trace("01-{}-{}-01-more")
+    broken = [Trace(form) for form in ("ff-{}-{}-01", "00-{}-0000000000000000-01", "00-{}-{}-01-more", "00-{}-{}-+1", "00-{}")]
+    for count, i in enumerate((1, 2), 1):
+        for trace in [unsampled, *broken, later]:
+            world.ping(i, trace)
+        later.spans(count)
+    unsampled.spans(0)
+    equal([member for member, span in Collector.spans if span.name.endswith("Ping") and not span.parent_span_id], ["n3"] * len(broken))
+
+
+def check_a_collector_that_hangs_or_refuses_costs_only_spans(world):
+    Collector.is_open.clear()
+    Collector.status = 503
+    try:
+        call = world.members[2].channel.unary_unary("/swiftwater.v1.KV/Ping")
+        for _ in range(50):
+            for answer in [call.future(b"", timeout=30) for _ in range(100)]:
+                answer.result()
+        true(world.metric(2, "spans_dropped_total") > 0, "the queue has a limit")
+    finally:
+        Collector.is_open.set()
+    eventually(lambda: world.metric(2, "spans_dropped_total") == 5000, "each lost span is counted", 30)
+    eventually(lambda: len(world.lines(2, "HTTP/1.0 503")) > 0, "the log says why")
+    Collector.status = 200
+    world.ping(2, trace := Trace())
+    trace.spans(1)
+
+
+def check_a_repeated_warning_is_said_once_and_a_member_that_stops_tells_the_rest(world):
+    host, port = world.endpoints[1].split(":")
+    for _ in range(50):
+        with socket.create_connection((host, port), timeout=30) as client:
+            client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\xff" * 9)
+            client.makefile("rb").read()
+    world.ping(1, trace := Trace())
+    world.stop()
+    trace.spans(1)
+    first, *counts = world.lines(1, "a connection was dropped")
+    equal((first["level"], first["member"], sum(line["repeated"] for line in counts)), ("warning", "n2", 49))
+    true(all(re.fullmatch(r"[-\d]{10}T[:\d]{8}\.\d{3}Z", line["time"]) for line in world.lines(1)), "times have milliseconds")
+    true(world.lines(0, "became leader")[0]["term"] >= 1, "a term is a number")
+
+
+if __name__ == "__main__":
+    runner = Runner()
+    with World(sys.argv[1]) as cluster:
+        cluster.elect()
+        for title, check in checks_of(sys.modules[__name__]):
+            runner.check(title, check, cluster)
+        if runner.failures:
+            print(cluster.logs())
+    sys.exit(runner.finish())
