@@ -1,5 +1,6 @@
 import Base
 import Client
+import Glibc
 import Wire
 
 /// How answers are printed.
@@ -11,6 +12,8 @@ struct Arguments {
     /// On the shell's command line the connection's options are understood here too.
     let isOneShot: Bool
     var words: [Bytes] = []
+    /// How many of `words` stand before `--`; nil without it.
+    private(set) var wordsBeforeDashes: Int?
     var flags: [String] = []
     var values: [String: Bytes] = [:]
     var connection = Grammar.Connection()
@@ -18,7 +21,7 @@ struct Arguments {
 
     /// The options that every command of the shell's command line takes.
     static let connectionOptions: [CommandReference.Option] = [
-        .init(name: "--endpoints", value: "H:P,…", meaning: "members to ask (127.0.0.1:7401, or $SWIFTWATER_ENDPOINTS)"),
+        .init(name: "--endpoints", value: "H:P,…", meaning: "members to ask, or their URLs (127.0.0.1:7401, or $SWIFTWATER_ENDPOINTS)"),
         .init(name: "--timeout", value: "5s", meaning: "how long to go on trying"),
         .init(name: "--output", value: "text|json", meaning: "how to print answers"),
         .init(name: "--ca", value: "FILE", meaning: "speak TLS, and believe members that this authority has signed ($SWIFTWATER_CA)"),
@@ -46,12 +49,11 @@ struct Arguments {
 
     mutating func read(_ all: ArraySlice<Bytes>) throws(UsageError) {
         var rest = all
-        var optionsEnded = false
         while let word = rest.popFirst() {
-            if optionsEnded || !word.hasPrefix("--") && word != "-h" {
+            if wordsBeforeDashes != nil || !word.hasPrefix("--") && word != "-h" {
                 words.append(word)
             } else if word == "--" {
-                optionsEnded = true
+                wordsBeforeDashes = words.count
             } else if takesFreeValues, !words.isEmpty, !(isComplete && isKnown(word)) {
                 try refuseKnownOption(word)
                 words.append(word)
@@ -121,6 +123,22 @@ struct Arguments {
         return reference.arguments.contains(.value) ? problem + ": put a value with blanks in quotes" : problem
     }
 
+    /// A word that is a value. In a shell's command line, and before `--`, `-` reads standard input and `@FILE` reads a file.
+    func value(at place: Int) throws(UsageError) -> Bytes {
+        let word = words[place]
+        guard isOneShot, place < wordsBeforeDashes ?? .max else { return word }
+        if word == "-" { return Bytes(try readInput(STDIN_FILENO, named: "standard input")) }
+        guard word.hasPrefix("@") else { return word }
+        let descriptor = open(word.array.dropFirst().map { CChar(truncatingIfNeeded: $0) } + [0], O_RDONLY | O_CLOEXEC)
+        let reason = String(cString: strerror(errno))
+        let path = String(decoding: word.array.dropFirst(), as: UTF8.self)
+        guard descriptor >= 0 else {
+            throw UsageError("cannot read \(path): \(reason)", hint: "to store the word '@\(path)' itself, put -- before it")
+        }
+        defer { close(descriptor) }
+        return Bytes(try readInput(descriptor, named: path))
+    }
+
     func number(_ name: String, from least: UInt64 = 1) throws(UsageError) -> UInt64? {
         guard let value = values[name] else { return nil }
         guard let number = UInt64(value.utf8String ?? ""), number >= least else {
@@ -156,20 +174,27 @@ extension Wire.Consistency {
 }
 
 extension Grammar.Connection {
-    /// What a tool's own options say counts, and what they leave open is taken from here.
-    func overridden(endpoints: String? = nil, timeout: String? = nil, output: String? = nil) throws(UsageError) -> Self {
-        var connection = self
-        for (name, value) in [("--endpoints", endpoints), ("--timeout", timeout), ("--output", output)] {
-            if let value { _ = try connection.read(name, value) }
+    /// Reads the connection's options out of a tool's words, up to `--`. Returns the other words.
+    mutating func take(from words: [String]) throws(UsageError) -> [String] {
+        var (rest, others) = (words[...], [String]())
+        while rest.first != "--", let word = rest.popFirst() {
+            let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+            guard Arguments.connectionOptions.contains(where: { $0.name == parts[0] }) else {
+                others.append(word)
+                continue
+            }
+            guard let value = parts.count == 2 ? parts[1] : rest.popFirst() else { throw UsageError("\(word) needs a value") }
+            _ = try read(parts[0], value)
         }
-        return connection
+        return others + rest
     }
 
     /// Takes over one of the connection's options; false when `name` is none of them.
     mutating func read(_ name: String, _ value: String) throws(UsageError) -> Bool {
         switch name {
         case "--endpoints":
-            do { endpoints = try Endpoint.list(value) } catch { throw UsageError("--endpoints: \(error)") }
+            let list = try EndpointList(value, of: name)
+            (endpoints, needsTLS) = (list.endpoints, list.needsTLS)
         case "--timeout":
             guard let interval = Durations.parse(value) else {
                 throw UsageError("--timeout takes a length of time like 5s or 500ms, not '\(value)'")
@@ -193,7 +218,8 @@ extension Grammar.Connection {
     /// What `other` says counts, and what it leaves open is taken from here.
     func overridden(by other: Self) -> Self {
         Self(
-            endpoints: other.endpoints ?? endpoints, timeout: other.timeout ?? timeout, output: other.output ?? output,
+            endpoints: other.endpoints ?? endpoints, needsTLS: other.endpoints == nil ? needsTLS : other.needsTLS,
+            timeout: other.timeout ?? timeout, output: other.output ?? output,
             certificate: other.certificate ?? certificate, key: other.key ?? key, authorities: other.authorities ?? authorities,
             user: other.user ?? user)
     }

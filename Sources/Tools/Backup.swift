@@ -28,15 +28,12 @@ struct BackupArguments: ParsableCommand {
     @Argument(help: "Where it goes; - for standard output.") var file: String
     @Option(help: ArgumentHelp("A stopped member's data directory to take it from: no member is asked.", valueName: "DATA-DIR"))
     var from: String?
-    @Option(help: ArgumentHelp("Members to ask (default: 127.0.0.1:7401, or $SWIFTWATER_ENDPOINTS).", valueName: "h:p,…"))
-    var endpoints: String?
-    @Option(help: "How long to wait for a member that says nothing, like 5s or 500ms.") var timeout: String?
-    @Option(help: "How to print the result: text or json.") var output: String?
 }
 
 extension BackupArguments: Tool {
-    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        let connection = try before.overridden(endpoints: endpoints, timeout: timeout, output: output)
+    static let showsActivity = true
+
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         // Before anything is written: whom to ask.
         let client = from == nil ? try program.client(connection) : nil
         let isPiped = file == "-"

@@ -35,14 +35,17 @@ extension CertsArguments: Tool {
         try check()
         do throws(Failure) {
             let directory = CertificateDirectory(path: dir)
-            switch action {
-            case .ca: return Printed(lines: try directory.makeAuthority(words.first ?? "swiftwater", days: days ?? 3650))
-            case .member:
-                return Printed(lines: try directory.make(words[0], for: .member(hosts: Array(words.dropFirst())), days: days ?? 365))
-            case .client: return Printed(lines: try directory.make(words[0], for: .client, days: days ?? 365))
-            case .revoke: return Printed(lines: try directory.revoke(words[0]))
-            case .show: return Printed(lines: try directory.show(words))
-            }
+            let lines =
+                switch action {
+                case .ca: try directory.makeAuthority(words.first ?? "swiftwater", days: days ?? 3650)
+                case .member: try directory.make(words[0], for: .member(hosts: Array(words.dropFirst())), days: days ?? 365)
+                case .client: try directory.make(words[0], for: .client, days: days ?? 365)
+                case .revoke: try directory.revoke(words[0])
+                case .show: try directory.show(words)
+                }
+            guard before.output == .json else { return Printed(lines: lines) }
+            let files = action == .show ? words : [action == .ca ? directory.authority : directory.certificate(words[0])]
+            return Printed(line: JSONText.of([(action == .revoke ? "revoked" : "certificates", try directory.json(files))]).text)
         } catch {
             return error.printed
         }
@@ -136,16 +139,32 @@ struct CertificateDirectory {
         var table = TextTable([
             ("FILE", .left), ("NAME", .left), ("KIND", .left), ("ENDS IN", .right), ("SIGNED BY", .left), ("HOSTS", .left),
         ])
-        for file in try files.isEmpty ? all() : files {
-            for report in try convert({ () throws(TLSFailure) in try CertificateReport.all(in: file) }) {
-                let left = report.certificate.secondsLeft
-                table.add([
-                    file, report.certificate.name, report.isAuthority ? "authority" : report.certificate.mayServe ? "member" : "client",
-                    left < 0 ? "it has ended" : "\(left / 86_400) days", report.issuer, report.hosts,
-                ])
-            }
+        for (file, report) in try reports(files) {
+            let left = report.certificate.secondsLeft
+            table.add([
+                file, report.certificate.name, report.kind, left < 0 ? "it has ended" : "\(left / 86_400) days", report.issuer,
+                report.hosts,
+            ])
         }
         return table.lines
+    }
+
+    func json(_ files: [String]) throws(Failure) -> [JSONText] {
+        try reports(files).map { file, report in
+            .of([
+                ("file", file), ("name", report.certificate.name), ("kind", report.kind),
+                ("seconds_left", report.certificate.secondsLeft), ("issuer", report.issuer), ("hosts", report.hosts),
+            ])
+        }
+    }
+
+    /// Without files: of the whole directory.
+    private func reports(_ files: [String]) throws(Failure) -> [(String, CertificateReport)] {
+        var reports: [(String, CertificateReport)] = []
+        for file in try files.isEmpty ? all() : files {
+            reports += try convert { () throws(TLSFailure) in try CertificateReport.all(in: file) }.map { (file, $0) }
+        }
+        return reports
     }
 
     private func all() throws(Failure) -> [String] {
@@ -169,4 +188,8 @@ struct CertificateDirectory {
     private func convert<T>(_ body: () throws(TLSFailure) -> T) throws(Failure) -> T {
         do { return try body() } catch { throw Failure("\(error)") }
     }
+}
+
+extension CertificateReport {
+    fileprivate var kind: String { isAuthority ? "authority" : certificate.mayServe ? "member" : "client" }
 }

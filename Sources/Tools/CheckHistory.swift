@@ -23,6 +23,8 @@ struct CheckHistoryArguments: ParsableCommand {
 }
 
 extension CheckHistoryArguments: Tool {
+    static let showsActivity = true
+
     /// A longer file is no history that anybody could check.
     private static let maxHistory = 1 << 30
 
@@ -36,6 +38,14 @@ extension CheckHistoryArguments: Tool {
             throw error as? UsageError ?? UsageError("\(error)")
         }
         let verdict = Linearizability.check(history, budget: budget)
+        guard before.output != .json else {
+            let outcome = verdict.rejection != nil ? "not linearizable" : verdict.undecided > 0 ? "undecided" : "ok"
+            let report = JSONText.of([
+                ("file", file), ("verdict", outcome), ("operations", verdict.operations), ("keys", verdict.keys),
+                ("reasons", verdict.rejection.map { [$0.summary] + $0.lines } ?? []),
+            ])
+            return Printed(line: report.text, code: outcome == "ok" ? .done : .noSuchKey)
+        }
         if let rejection = verdict.rejection {
             return Printed(lines: ["\(file): not linearizable: \(rejection.summary)"] + rejection.lines.map { "  " + $0 }, code: .noSuchKey)
         }

@@ -65,6 +65,9 @@ extension CommandReference {
     private static let past = Option(
         name: "--at", value: "N", meaning: "as it was at revision N of the store: see help history")
 
+    private static let valueSources =
+        "As an argument in a shell, V may be - for standard input or @FILE for a file. After -- it is taken as it stands."
+
     /// In the order of the help.
     static let all: [CommandReference] =
         keyCommands + leaseCommands + lockCommands + clusterCommands + labCommands + toolCommands + promptCommands
@@ -77,14 +80,15 @@ extension CommandReference {
 
     private static let keyCommands: [CommandReference] = [
         CommandReference(
-            name: "get", chapter: .keys, synopsis: ["K"], summary: "the value of a key",
+            name: "get", chapter: .keys, synopsis: ["K…"], summary: "the value of a key, or of several",
             details: [
                 "A list prints as a JSON array. A missing key prints nothing and exits with 1;",
                 "at the prompt values stand in quotes and a missing one is (nil).",
+                "Several keys are read at one revision, and print as key and value, a line each.",
             ],
             options: [
                 Option(name: "--prefix", value: nil, meaning: "of every key that begins with K: key and value, a line each"), consistency,
-                past,
+                past, Option(name: "--raw", value: nil, meaning: "the value's bytes alone, without a newline: for files"),
             ], arguments: [.key],
             examples: [
                 ("get greeting", "hello"), ("get greeting --at 7", "good morning"), ("get --prefix user/", "user/ada \"Ada Lovelace\""),
@@ -94,6 +98,7 @@ extension CommandReference {
             details: [
                 "Creates the key, or replaces what it had. OK means: committed by a majority, on disk.",
                 "With a condition that does not hold, nothing is written: the key's revision is on standard error, the exit code is 1.",
+                valueSources,
             ],
             options: [
                 Option(name: "--list", value: nil, meaning: "the value is a list of strings, none or more"),
@@ -105,10 +110,11 @@ extension CommandReference {
             arguments: [.key, .value],
             examples: [
                 ("set greeting hello", "OK"), ("set --list pets cat dog", "OK"), ("set lock me --if-absent --ttl 30s", "OK"),
+                ("set logo @logo.png", "OK"),
             ]),
         CommandReference(
             name: "append", chapter: .keys, synopsis: ["K V", "--item K V"], summary: "add to the end of a value, or an item to a list",
-            details: ["Creates the key when it is missing."],
+            details: ["Creates the key when it is missing.", valueSources],
             options: [Option(name: "--item", value: nil, meaning: "V becomes one more item of a list")],
             arguments: [.key, .value],
             examples: [("append greeting ', world'", "OK"), ("append --item pets mouse", "OK")]),
@@ -213,7 +219,10 @@ extension CommandReference {
         CommandReference(
             name: "replace-server", chapter: .cluster, synopsis: ["NAME NEW-ADDR"],
             summary: "a new member in the place of a lost one",
-            details: ["The new one runs at NEW-ADDR, under a new name. It is let in, catches up, votes; then NAME is let go."],
+            details: [
+                "Start the new one at NEW-ADDR first, with --join and a new name. This waits until it votes, then removes NAME.",
+                "Refused when NEW-ADDR is a voter already and an even number of voters would remain: use remove-server for that.",
+            ],
             arguments: [.member, .address]),
         CommandReference(
             name: "transfer-leadership", chapter: .cluster, synopsis: ["NAME"], summary: "ask the leader to hand over to NAME",

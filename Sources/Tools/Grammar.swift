@@ -11,6 +11,8 @@ struct Grammar: Sendable {
     /// What a command line can hold beside its request: set once, for the program or for this command.
     struct Connection: Sendable, Equatable {
         var endpoints: [Endpoint]?
+        /// An endpoint was given as an `https` URL.
+        var needsTLS = false
         var timeout: Interval?
         var output: OutputFormat?
         /// Where certificates are, for members with TLS.
@@ -132,9 +134,8 @@ struct Grammar: Sendable {
         case "keys" where arguments.flags.contains("--count"):
             try arguments.expect(0...1)
             return .range(try range(.count, arguments))
-        case "get" where arguments.flags.contains("--prefix"):
-            try arguments.expect(1...1)
-            return .range(try range(.values, arguments))
+        case "get":
+            return try get(arguments)
         case "lock", "elect":
             return .lock(try LockOrder(arguments))
         case "keys":
@@ -142,11 +143,11 @@ struct Grammar: Sendable {
             return try read(.keys(prefix: arguments.words.first ?? Bytes(), startAfter: Bytes(), limit: 0), arguments)
         case "if":
             return .transaction(Transaction(if: [try Conditions.read(arguments)], []))
-        case "get", "strln", "del":
+        case "strln", "del":
             try arguments.expect(1...1)
             let key = try Self.key(arguments.words[0])
             if name == "del" { return .operation(.delete(key: key)) }
-            return try read(name == "get" ? .get(key: key) : .strlen(key: key), arguments)
+            return try read(.strlen(key: key), arguments)
         case "set":
             return try set(arguments)
         case "watch":
@@ -155,7 +156,7 @@ struct Grammar: Sendable {
             return .lease(try LeaseOrder(arguments))
         case "append":
             try arguments.expect(2...2)
-            let (key, addition) = (try Self.key(arguments.words[0]), arguments.words[1])
+            let (key, addition) = (try Self.key(arguments.words[0]), try arguments.value(at: 1))
             guard arguments.flags.contains("--item") else { return .operation(.append(key: key, suffix: addition)) }
             return .operation(.appendItem(key: key, item: try Self.items([addition])[0]))
         case "request_log":
@@ -177,11 +178,25 @@ struct Grammar: Sendable {
         }
     }
 
+    private func get(_ arguments: Arguments) throws(UsageError) -> Request {
+        let (isPrefix, isRaw) = (arguments.flags.contains("--prefix"), arguments.flags.contains("--raw"))
+        if isPrefix, isRaw { throw UsageError("get: either --prefix or --raw") }
+        try arguments.expect(isPrefix || isRaw || depth > 0 ? 1...1 : 1...Int.max)
+        if isPrefix { return .range(try range(.values, arguments)) }
+        let keys = try arguments.words.map(Self.key)
+        if keys.count == 1, !isRaw { return try read(.get(key: keys[0]), arguments) }
+        let (revision, consistency) = (try arguments.number("--at") ?? 0, try arguments.consistency() ?? .linearizable)
+        let reads = keys.map { Operation.get(key: $0).at(revision) }
+        if isRaw { return .rawValue(reads[0], consistency) }
+        guard consistency == .linearizable else { throw UsageError("get: several keys are one transaction, which is always linearizable") }
+        return .values(reads)
+    }
+
     private func set(_ arguments: Arguments) throws(UsageError) -> Request {
         let isList = arguments.flags.contains("--list")
         try arguments.expect(isList ? 1...Int.max : 2...2)
         let key = try Self.key(arguments.words[0])
-        let value: Value = isList ? .list(ItemList(try Self.items(arguments.words.dropFirst()))) : .data(arguments.words[1])
+        let value: Value = isList ? .list(ItemList(try Self.items(arguments.words.dropFirst()))) : .data(try arguments.value(at: 1))
         let isNew = arguments.flags.contains("--if-absent")
         let revision = try arguments.number("--if-revision", from: 0)
         if isNew, revision != nil { throw UsageError("set: either --if-absent or --if-revision") }

@@ -27,15 +27,16 @@ struct InspectArguments: ParsableCommand {
     @Flag(help: "List the entries of the log too, in the order of the files.") var records = false
     @Option(help: ArgumentHelp("With --records: from this index on.", valueName: "I")) var from: UInt64 = 0
     @Option(help: ArgumentHelp("With --records: at most so many.", valueName: "N")) var limit: UInt64?
-    @Option(help: "How to print it: text or json.") var output: String?
 }
 
 extension InspectArguments: Tool {
+    static let showsActivity = true
+
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         guard records || from == 0 && limit == nil else {
             throw UsageError("--from and --limit choose among --records", hint: "try: swiftwater inspect --help")
         }
-        let format = try before.overridden(output: output).output ?? .text
+        let format = before.output ?? .text
         if BackupFile.isFile(directory) { return Self.inspected(backup: directory, format) }
         let image: ReadOnlyDirectory
         do { image = try ReadOnlyDirectory(path: directory) } catch { return Self.refusal(error).printed }

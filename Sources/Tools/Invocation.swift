@@ -46,6 +46,8 @@ struct UpArguments: ParsableCommand {
     @Flag(help: "Speak TLS, with certificates that are made in the data directory. Later starts do so by themselves.") var tls = false
     @Flag(help: "Let links between the members be cut and slowed down on purpose (fault.proto), for experiments.")
     var enableFaults = false
+    @Argument(parsing: .postTerminator, help: "A first request, sent once there is a leader: swiftwater up -- set greeting hello")
+    var command: [String] = []
 }
 
 /// `swiftwater bench …`
@@ -75,10 +77,6 @@ struct BenchArguments: ParsableCommand {
     @Flag(help: "Watch the writes at the next endpoint, and tell how long after their answers the events come.")
     var watch = false
     @Option(help: "Where the sequence of keys begins: the same seed draws the same keys.") var seed: UInt64 = 1
-    @Option(help: ArgumentHelp("Members to load (default: 127.0.0.1:7401, or $SWIFTWATER_ENDPOINTS).", valueName: "h:p,…"))
-    var endpoints: String?
-    @Option(help: "How long one request may take, like 5s or 500ms.") var timeout: String?
-    @Option(help: "How to print the result: text or json.") var output: String?
 
     /// The settings that these arguments make, for the endpoints given.
     func settings(_ endpoints: [Endpoint], timeout: Interval) throws(UsageError) -> BenchSettings {

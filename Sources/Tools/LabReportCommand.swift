@@ -21,7 +21,6 @@ struct LabReportArguments: ParsableCommand {
             """)
 
     @Option(help: ArgumentHelp("Where to write the report; made when it is missing.", valueName: "DIR")) var out = "swiftwater-lab-report"
-    @Option(help: "How to print the summary: text or json.") var output: String?
 }
 
 extension LabReportArguments: Tool {
@@ -29,7 +28,7 @@ extension LabReportArguments: Tool {
     static let reportPatience = Interval.seconds(170)
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        let isJSON = try before.overridden(output: output).output == .json
+        let isJSON = before.output == .json
         do throws(Failure) {
             // First, so that nobody waits for a report that cannot be kept.
             try Self.prepare(out)
@@ -56,7 +55,7 @@ extension LabReportArguments: Tool {
             interrupts.end()
         }
         let result = blocking(within: Self.reportPatience) { () async -> Result<LabReport, Failure> in
-            let reporter = LabReporter(rig, progress: showProgress)
+            let reporter = LabReporter(rig, progress: StatusLine.show)
             let result: Result<LabReport, Failure>
             do throws(Failure) { result = .success(try await reporter.run()) } catch { result = .failure(error) }
             await reporter.close()

@@ -78,7 +78,8 @@ extension Runner {
             case .cancelled: return Printed()
             }
         case .revoke(let id):
-            return try await client.revoke(id) ? Printed(line: "OK") : lost(id, "there is no lease \(id), or no more")
+            return try await client.revoke(id)
+                ? Printed(line: style == .json ? JSONText.of([("id", id)]).text : "OK") : lost(id, "there is no lease \(id), or no more")
         case .show(let id):
             let (lease, keys) = try await client.timeToLive(of: id, withKeys: true)
             guard lease.ttlMs > 0 else { return lost(id, "there is no lease \(id), or no more") }

@@ -17,6 +17,13 @@ extension Printed {
     init(lines: [String], code: ExitCode = .done) {
         self.init(output: lines.flatMap { Array($0.utf8) + [10] }, code: code)
     }
+
+    /// For `--output json`: an error that is plain text becomes `{"error": …}`.
+    var withErrorAsJSON: Printed {
+        guard code != .done, !errors.isEmpty, !errors.hasPrefix(#"{""#) else { return self }
+        let message = errors.trimmingPrefix("swiftwater: ").split(separator: "\n").joined(separator: "\n")
+        return Printed(output: output, errors: JSONText.of([("error", message)]).text + "\n", code: code)
+    }
 }
 
 /// Where a command's answer is shown.

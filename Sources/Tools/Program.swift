@@ -2,11 +2,12 @@ import ArgumentParser
 import Base
 import Client
 import Glibc
+import Server
 import TLS
 
 /// The program `swiftwater`, from its words to its exit code.
 public struct Program: Sendable {
-    static let version = "0.1.0"
+    static let version = softwareVersion
     static let defaultEndpoint = Endpoint(host: "127.0.0.1", port: 7401)
     static let environmentVariable = "SWIFTWATER_ENDPOINTS"
 
@@ -21,12 +22,14 @@ public struct Program: Sendable {
     /// `words` are the program's arguments without its own name, byte for byte. To be called on the program's first
     /// thread, which it keeps.
     public func run(_ words: [Bytes]) -> ExitCode {
-        do throws(UsageError) {
-            return try dispatch(words)
-        } catch {
-            writeErrors("swiftwater: \(error)\n")
-            return .usage
-        }
+        // Looked for first, so that a usage error is JSON too.
+        let options = words.prefix { $0 != "--" }
+        let isJSON = options.contains("--output=json") || zip(options, options.dropFirst()).contains { $0 == "--output" && $1 == "json" }
+        let printed: Printed
+        do { printed = try dispatch(words) } catch { printed = Failure("\(error)", code: .usage).printed }
+        _ = writeAll(printed.output)
+        writeErrors(isJSON ? printed.withErrorAsJSON.errors : printed.errors)
+        return printed.code
     }
 
     /// What a command line asks for, before anything is done.
@@ -51,11 +54,14 @@ public struct Program: Sendable {
     func task(_ words: [Bytes]) throws(UsageError) -> Task {
         let texts = words.map { String(decoding: $0.array, as: UTF8.self) }
         guard let invocation = try Invocation.read(texts) else { return .print(Help(.commandLine).overview) }
-        if invocation.version { return .print(["swiftwater \(Self.version)"]) }
-        let certificates = Grammar.Connection(
+        var connection = Grammar.Connection(
             certificate: invocation.cert, key: invocation.key, authorities: invocation.ca, user: invocation.user)
-        let connection = try certificates.overridden(
-            endpoints: invocation.endpoints, timeout: invocation.timeout, output: invocation.output)
+        for (name, value) in [("--endpoints", invocation.endpoints), ("--timeout", invocation.timeout), ("--output", invocation.output)] {
+            if let value { _ = try connection.read(name, value) }
+        }
+        if invocation.version {
+            return .print([connection.output == .json ? JSONText.of([("version", Self.version)]).text : "swiftwater \(Self.version)"])
+        }
         let command = invocation.words
         if invocation.help { return .print(try help(about: command.first)) }
         guard let name = command.first else { return .prompt(connection) }
@@ -77,7 +83,7 @@ public struct Program: Sendable {
 
     func help(about name: String?) throws(UsageError) -> [String] {
         guard let name else { return Help(.commandLine).overview }
-        if let tool = Self.tools[name] { return [tool.helpMessage()] }
+        if let tool = Self.tools[name] { return tool.help }
         guard let lines = Help(.commandLine).about(name) else {
             let near = CommandReference.nearest(to: name, in: CommandReference.oneShot).map { "did you mean: \($0)" }
             throw UsageError("there is no command '\(name)'", hint: near ?? "try: swiftwater help")
@@ -85,34 +91,32 @@ public struct Program: Sendable {
         return lines
     }
 
-    private func dispatch(_ words: [Bytes]) throws(UsageError) -> ExitCode {
+    private func dispatch(_ words: [Bytes]) throws(UsageError) -> Printed {
         switch try task(words) {
         case .print(let lines):
-            return finish(Printed(lines: lines))
+            return Printed(lines: lines)
         case .prompt(var connection):
-            if let failure = try signIn(&connection) { return finish(failure) }
+            if let failure = try signIn(&connection) { return failure }
             let client = try client(connection)
-            let style: Style? = connection.output == .json ? .json : nil
-            let code = Prompt(client: client, style: style ?? .prompt).run()
+            let code = Prompt(client: client, style: connection.output == .json ? .json : .prompt).run()
             blocking { await client.close() }
-            return code
+            return Printed(code: code)
         case .one(let command, var connection):
-            if let failure = try signIn(&connection) { return finish(failure) }
+            if let failure = try signIn(&connection) { return failure }
             return try one(command, connection)
-        case .tool(let name, let words, var connection):
-            if let failure = try signIn(&connection) { return finish(failure) }
-            return finish(try Self.tools[name]!.run(words, in: self, connection))
+        case .tool(let name, let words, let connection):
+            return try Self.tools[name]!.run(words, in: self, connection)
         }
     }
 
-    private func one(_ command: Grammar.Command, _ connection: Grammar.Connection) throws(UsageError) -> ExitCode {
+    private func one(_ command: Grammar.Command, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         switch command {
         case .help(let name):
-            return finish(Printed(lines: try help(about: name)))
+            return Printed(lines: try help(about: name))
         case .exit:
-            return .done
+            return Printed()
         case .transactionFromInput:
-            let statements = try Grammar.statements(readAll(STDIN_FILENO, limit: Self.maxInput) ?? [])
+            let statements = try Grammar.statements(try readInput(STDIN_FILENO, named: "standard input"))
             return try one(.request(try Grammar(.commandLine).transaction(statements)), connection)
         case .request(let request):
             let client = try client(try Lab.connection(connection, for: request, environment(Self.environmentVariable)))
@@ -122,26 +126,20 @@ public struct Program: Sendable {
                 await client.close()
                 return printed
             }
-            return finish(request.isEndless ? blockingUntilInterrupted(work) : blocking(work))
+            return request.isEndless ? blockingUntilInterrupted(work) : StatusLine.during(request.activity) { blocking(work) }
         }
-    }
-
-    func finish(_ printed: Printed) -> ExitCode {
-        _ = writeAll(printed.output)
-        writeErrors(printed.errors)
-        return printed.code
     }
 
     // MARK: Settings
 
     func endpoints(_ connection: Grammar.Connection) throws(UsageError) -> [Endpoint] {
         if let endpoints = connection.endpoints { return endpoints }
-        guard let text = environment(Self.environmentVariable), !text.isEmpty else { return [Self.defaultEndpoint] }
-        do {
-            return try Endpoint.list(text)
-        } catch {
-            throw UsageError("\(Self.environmentVariable): \(error)")
-        }
+        return try environmentEndpoints()?.endpoints ?? [Self.defaultEndpoint]
+    }
+
+    private func environmentEndpoints() throws(UsageError) -> EndpointList? {
+        guard let text = environment(Self.environmentVariable), !text.isEmpty else { return nil }
+        return try EndpointList(text, of: Self.environmentVariable)
     }
 
     func client(_ connection: Grammar.Connection) throws(UsageError) -> Client {
@@ -157,6 +155,8 @@ public struct Program: Sendable {
         let key = connection.key ?? environment("SWIFTWATER_KEY")
         guard let authorities = connection.authorities ?? environment("SWIFTWATER_CA") else {
             guard certificate == nil else { throw UsageError("--cert needs --ca too: whom to believe") }
+            let needsTLS = connection.endpoints == nil ? try environmentEndpoints()?.needsTLS == true : connection.needsTLS
+            guard !needsTLS else { throw UsageError("https:// needs --ca: the authority that has signed the members' certificates") }
             return nil
         }
         guard (certificate == nil) == (key == nil) else { throw UsageError("--cert and --key go together") }
@@ -166,47 +166,64 @@ public struct Program: Sendable {
             throw UsageError("\(error)")
         }
     }
-
-    /// The most that is read of a transaction from standard input: more than a request may hold.
-    private static let maxInput = 16 << 20
 }
 
 /// A command with options of its own: `swiftwater bench …`.
 protocol Tool: ParsableCommand {
-    /// `before`: what was said before its name.
-    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed
+    /// Whether a terminal shows a moving bar while the tool is silent.
+    static var showsActivity: Bool { get }
+
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed
 }
 
 extension Tool {
+    static var showsActivity: Bool { false }
+
+    static var help: [String] { [helpMessage(), "For --endpoints, --timeout, --output and certificates, see swiftwater help."] }
+
+    /// `before`: the options that stood before the tool's name.
     static func run(_ words: [String], in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        guard let arguments = try read(words) else { return Printed(line: helpMessage()) }
-        return try arguments.run(in: program, before)
+        var connection = before
+        guard let arguments = try read(try connection.take(from: words)) else { return Printed(lines: help) }
+        if let failure = try program.signIn(&connection) { return failure }
+        return try StatusLine.during(showsActivity ? configuration.commandName : nil) { () throws(UsageError) in
+            try arguments.run(in: program, connection)
+        }
     }
 }
 
 extension UpArguments: Tool {
-    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         var plan = try UpPlan(
             directory: dataDir, nodes: nodes, basePort: basePort, httpBasePort: httpBasePort, stored: try Up.stored(in: dataDir))
         plan.enablesFaults = enableFaults
         plan.usesTLS = tls || plan.certificates.hasAuthority
-        let up = Up(plan: plan, server: Program.siblingProgram("swiftwaterd")) { line in
-            _ = writeAll(Array((line + "\n").utf8))
+        let isJSON = connection.output == .json
+        let up = Up(plan: plan, server: Program.siblingProgram("swiftwaterd"), request: try request(), style: isJSON ? .json : .plain) {
+            line in
+            _ = writeAll(Printed(line: isJSON ? JSONText.of([("message", line)]).text : line).output)
         }
         return Printed(code: blocking { await up.run() })
+    }
+
+    private func request() throws(UsageError) -> Request? {
+        guard !command.isEmpty else { return nil }
+        guard Program.tools[command[0]] == nil, !command.starts(with: ["lab", "report"]),
+            case .request(let request) = try Grammar(.commandLine).parse(words: command.map(Bytes.init(utf8:))).command
+        else { throw UsageError("up runs a request, such as set or get: run '\(command[0])' in another terminal") }
+        return request
     }
 }
 
 extension BenchArguments: Tool {
-    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        let all = try before.overridden(endpoints: endpoints, timeout: timeout, output: output)
-        var settings = try settings(try program.endpoints(all), timeout: all.timeout ?? .seconds(5))
-        settings.token = try program.token(all)
-        settings.credentials = try program.credentials(all)
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
+        var settings = try settings(try program.endpoints(connection), timeout: connection.timeout ?? .seconds(5))
+        settings.token = try program.token(connection)
+        settings.credentials = try program.credentials(connection)
         let report = blocking { [settings] in
-            await Bench(settings: settings).run(progress: showProgress)
+            await Bench(settings: settings).run(progress: StatusLine.show)
         }
-        return report.printed(all.output ?? .text)
+        return report.printed(connection.output ?? .text)
     }
 }
 
@@ -214,7 +231,9 @@ extension Program {
     /// The path of a program that lies beside this one.
     static func siblingProgram(_ name: String) -> String {
         let own = Up.program(of: getpid()) ?? CommandLine.arguments[0]
-        guard let slash = own.lastIndex(of: "/") else { return name }
-        return own[...slash] + name
+        if let slash = own.lastIndex(of: "/") { return own[...slash] + name }
+        // Without /proc, as in a chroot, look where the shell found this program.
+        let directories = getenv("PATH").map { String(cString: $0).split(separator: ":") } ?? []
+        return directories.map { "\($0)/\(name)" }.first { access($0, X_OK) == 0 } ?? name
     }
 }

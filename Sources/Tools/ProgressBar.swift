@@ -1,29 +1,29 @@
 import Base
 import EventLoop
-import Glibc
 
 /// A line on a terminal's standard error that is written again and again; nothing where that is no terminal.
 final class ProgressBar: @unchecked Sendable {
-    private let isShown = isatty(STDERR_FILENO) == 1
     private var last = Instant.zero
-    private var isDrawn = false
 
     /// How often it is drawn anew.
-    private static let pause = Interval.milliseconds(100)
+    static let pause = Interval.milliseconds(100)
     private static let width = 30
 
     /// `text` stands behind the bar. `total` 0: there is no bar, as nobody knows how much it is.
     func show(_ done: UInt64, of total: UInt64, _ text: @autoclosure () -> String) {
-        guard isShown, Loop.now >= last + Self.pause || !isDrawn else { return }
+        guard StatusLine.isVisible, Loop.now >= last + Self.pause else { return }
         last = Loop.now
-        isDrawn = true
-        writeErrors("\r" + Self.bar(done, of: total) + text() + "\u{1b}[K")
+        StatusLine.show(Self.bar(done, of: total) + text())
     }
 
     /// Takes the line away.
-    func clear() {
-        if isDrawn { writeErrors("\r\u{1b}[K") }
-        isDrawn = false
+    func clear() { StatusLine.show("") }
+
+    /// `[....###.....] 4 s  `, for work of unknown length.
+    static func moving(after elapsed: Interval) -> String {
+        let start = Int(elapsed.milliseconds / pause.milliseconds) % width
+        let cells = (0..<width).map { ($0 + width - start) % width < 3 ? "#" : "." }
+        return "[\(cells.joined())] \(elapsed.milliseconds / 1000) s  "
     }
 
     /// `[######……] 23 %  `

@@ -23,10 +23,11 @@ struct Prompt: Sendable {
     /// Until Ctrl-D or `exit`. On a terminal it ends with 0; lines from a pipe end with the worst that happened.
     func run() -> ExitCode {
         guard isatty(STDIN_FILENO) == 1, isatty(STDOUT_FILENO) == 1 else {
+            // A status names the other members, so the script outlives the one it was given. Each command reports its own failure.
+            _ = blocking { try? await client.status(timeout: min(Self.greetingTimeout, client.options.timeout)) }
             return converse(PlainLines(), isTerminal: false)
         }
         let history = HistoryFile.standard()
-        let client = client
         guard
             let editor = LineEditor(
                 prompt: "swiftwater> ", history: history?.load() ?? [],
@@ -85,7 +86,7 @@ struct Prompt: Sendable {
                 switch understand(line) {
                 case .leave: return isTerminal ? .done : worst
                 case .show(let answer): printed = answer
-                case .ask(let request): printed = interruptibly { await runner.run(request) }
+                case .ask(let request): printed = StatusLine.during(request.activity) { interruptibly { await runner.run(request) } }
                 }
                 show(printed)
                 worst = max(worst, printed.code)
@@ -126,7 +127,7 @@ struct Prompt: Sendable {
 
     private func show(_ printed: Printed) {
         _ = writeAll(printed.output)
-        writeErrors(printed.errors)
+        writeErrors(runner.style == .json ? printed.withErrorAsJSON.errors : printed.errors)
     }
 
     // MARK: Completion

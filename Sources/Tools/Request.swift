@@ -7,6 +7,10 @@ enum Request: Equatable, Sendable {
     case operation(Operation)
     /// A get, strln or keys that is as fresh as this.
     case read(Operation, Wire.Consistency)
+    /// A get that prints the value's bytes and nothing else.
+    case rawValue(Operation, Wire.Consistency)
+    /// Gets of several keys, all at one revision.
+    case values([Operation])
     case transaction(Transaction)
     /// Only when `revision` is still the one that last changed the key; 0: when there is no such key.
     case conditionalSet(key: Bytes, value: Value, revision: UInt64, lease: KeyLease? = nil)
@@ -29,6 +33,15 @@ enum Request: Equatable, Sendable {
     case transferLeadership(name: String)
     case watch(WatchOrder)
     case lab(LabOrder)
+
+    /// What a terminal shows while the answer is late; nil for requests that are meant to last.
+    var activity: String? {
+        switch self {
+        case .watch, .lock, .lease(.keepAlive): nil
+        case .addServer, .replaceServer: "waiting for the new member"
+        default: "waiting for the cluster"
+        }
+    }
 }
 
 /// What is wrong with a command line, and how it would be right. Exit code 64.

@@ -36,12 +36,13 @@ struct RestoreArguments: ParsableCommand {
     @Option(help: ArgumentHelp("The new member's data directory.", valueName: "DIR")) var dataDir: String
     @Option(help: ArgumentHelp("The new member's name.", valueName: "NAME")) var name = "n1"
     @Option(help: ArgumentHelp("How others will reach it.", valueName: "HOST:PORT")) var advertise = "127.0.0.1:7401"
-    @Option(help: "How to print the result: text or json.") var output: String?
 }
 
 extension RestoreArguments: Tool {
+    static let showsActivity = true
+
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        let format = try before.overridden(output: output).output ?? .text
+        let format = before.output ?? .text
         let target = FirstMember(directory: dataDir, name: name, address: advertise)
         try target.check()
         do throws(Failure) {

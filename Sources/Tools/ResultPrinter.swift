@@ -52,6 +52,26 @@ struct ResultPrinter: Sendable {
             code: code)
     }
 
+    /// A value without quotes or a newline.
+    func raw(_ result: OperationResult, of operation: Operation) -> Printed {
+        guard style != .json, case .value(let value?, _, _, _, _) = result else { return printed(result, of: operation, revision: 0) }
+        return Printed(output: ResultPrinter(.plain).bytes(value))
+    }
+
+    /// Key and value, a line each. Missing keys are named on standard error.
+    func values(_ answer: TransactionAnswer, of reads: [Operation]) -> Printed {
+        var all = style == .json ? printed(answer, of: Transaction(if: [], reads)) : Printed()
+        all.code = answer.results.map(code).max() ?? .done
+        for (result, read) in zip(answer.results, reads) where style != .json {
+            if case .value(let value?, _, _, _, _) = result, let key = read.key {
+                all.output += "\(Quoting.word(key)) \(Self.word(value))\n".utf8
+            } else {
+                all.errors += "key not found: \(shown(read.key))\n"
+            }
+        }
+        return all
+    }
+
     /// What became of a set with a condition; `expected`: the revision that the key was to have.
     func printed(_ answer: ConditionalWrite, key: Bytes, expected: UInt64) -> Printed {
         switch (answer, style) {

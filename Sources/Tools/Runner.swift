@@ -29,6 +29,10 @@ struct Runner: Sendable {
             case .operation(let operation):
                 let (result, revision) = try await client.perform(operation)
                 return ResultPrinter(style).printed(result, of: operation, revision: revision)
+            case .rawValue(let operation, let consistency):
+                return ResultPrinter(style).raw(try await client.perform(operation, consistency).result, of: operation)
+            case .values(let reads):
+                return ResultPrinter(style).values(try await client.transact(if: [], then: reads), of: reads)
             case .transaction(let transaction):
                 return ResultPrinter(style).printed(try await client.transact(transaction), of: transaction)
             case .conditionalSet(let key, let value, let revision, let lease):
@@ -56,12 +60,11 @@ struct Runner: Sendable {
             case .requestLog(let from, let limit, let node):
                 return try await log(from: from, limit: limit, node: node)
             case .addServer(let name, let address, let isLearner):
-                return ClusterPrinter(style).change(
-                    try await client.addServer(name: name, address: address, isLearner: isLearner))
+                return try await addServer(name, at: address, isLearner: isLearner)
             case .replaceServer(let name, let address):
-                return ClusterPrinter(style).change(try await client.replaceServer(name: name, address: address))
+                return try await replaceServer(name, by: address)
             case .removeServer(let name, let isForced):
-                return ClusterPrinter(style).change(try await client.removeServer(name: name, isForced: isForced))
+                return try await removeServer(name, isForced: isForced)
             case .transferLeadership(let name):
                 return ClusterPrinter(style).change(try await client.transferLeadership(to: name))
             case .watch(let order):

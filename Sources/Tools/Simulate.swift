@@ -91,8 +91,8 @@ extension SeedOutcome {
 
 extension SimulateArguments: Tool {
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        let format = try before.overridden(output: output).output ?? .text
+        let format = before.output ?? .text
         if listSabotage { return bugs(format) }
-        return try Simulate(settings: try settings(format), progress: showProgress).run()
+        return try Simulate(settings: try settings(format), progress: StatusLine.show).run()
     }
 }

@@ -44,7 +44,6 @@ struct SimulateArguments: ParsableCommand {
             "Write what clients asked for and were told to FILE, as lines of JSON; of several seeds that of the one that fails.",
             valueName: "FILE"))
     var history: String?
-    @Option(help: "How to print the result: text or json.") var output: String?
 
     func settings(_ format: OutputFormat) throws(UsageError) -> SimulateSettings {
         let range = try seedRange()

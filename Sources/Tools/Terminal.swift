@@ -4,14 +4,15 @@ import Glibc
 import Synchronization
 
 /// Writes all of it to standard output. False when nobody reads it any more.
-@Sendable func writeAll(_ bytes: [UInt8]) -> Bool { write(bytes, to: STDOUT_FILENO) }
+@Sendable func writeAll(_ bytes: [UInt8]) -> Bool {
+    StatusLine.makeWay()
+    return write(bytes, to: STDOUT_FILENO)
+}
 
 /// Writes to standard error. When even that fails, there is nobody left to tell.
-func writeErrors(_ text: String) { _ = write(Array(text.utf8), to: STDERR_FILENO) }
-
-/// Shows a line in the place of the one before, on a terminal alone; an empty one takes it away.
-@Sendable func showProgress(_ line: String) {
-    if isatty(STDERR_FILENO) == 1 { writeErrors("\r\(line)\u{1b}[K") }
+func writeErrors(_ text: String) {
+    StatusLine.makeWay()
+    _ = write(Array(text.utf8), to: STDERR_FILENO)
 }
 
 /// All of it; false, and errno, when that cannot be done.
@@ -42,6 +43,16 @@ func readAll(_ descriptor: Int32, limit: Int) -> [UInt8]? {
         if count == 0 { break }
         if count > 0 { bytes += buffer[..<count] } else if errno != EINTR { return nil }
     }
+    return bytes
+}
+
+/// All of a value or a transaction. Input over the limit is refused, never cut.
+func readInput(_ descriptor: Int32, named name: String) throws(UsageError) -> [UInt8] {
+    let limit = 64 << 20
+    guard let bytes = readAll(descriptor, limit: limit + 1) else {
+        throw UsageError("cannot read \(name): \(String(cString: strerror(errno)))")
+    }
+    guard bytes.count <= limit else { throw UsageError("\(name) is longer than \(limit >> 20) MiB, more than a request can hold") }
     return bytes
 }
 

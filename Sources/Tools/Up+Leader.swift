@@ -6,7 +6,7 @@ import TLS
 import Wire
 
 extension Up {
-    /// Asks the members until one of them says that it leads.
+    /// Asks the members until one of them says that it leads; then sends `request`.
     func findLeader(_ feed: AsyncStream<Event>.Continuation, _ credentials: CredentialStore?) async {
         var options = ClientOptions()
         options.statusTimeout = .seconds(1)
@@ -19,11 +19,13 @@ extension Up {
             for report in reports {
                 guard case .success(let status) = report.answer, status.role == .leader, isOurs(report) else { continue }
                 feed.yield(.leader(status.name, term: status.term.rawValue))
+                await sendRequest(client, feed)
                 await client.close()
                 return
             }
             if reports.contains(where: \.wantsUser) {
                 feed.yield(.wantsUser)
+                await sendRequest(client, feed)
                 return await client.close()
             }
             await sleep(Self.pollInterval)
@@ -35,6 +37,11 @@ extension Up {
             return "\(report.endpoint): \(failure.brief)"
         }
         feed.yield(.noLeader(silent.isEmpty ? "all members answer, and none of them leads" : silent.joined(separator: "; ")))
+    }
+
+    private func sendRequest(_ client: Client, _ feed: AsyncStream<Event>.Continuation) async {
+        guard let request else { return }
+        feed.yield(.answered(await Runner(client: client, style: style, write: writeAll).run(request)))
     }
 
     /// Whether it comes from one of the plan's members, under its own address: not from a stranger on its port.

@@ -11,6 +11,9 @@ struct Up: Sendable {
     let plan: UpPlan
     /// The path of `swiftwaterd`.
     let server: String
+    /// Sent once there is a leader.
+    var request: Request?
+    var style = Style.plain
     let print: @Sendable (String) -> Void
 
     /// How long a new cluster may take to elect its first leader.
@@ -24,6 +27,8 @@ struct Up: Sendable {
         case signal(Int32)
         case ended(String, ChildProcess.Ending)
         case leader(String, term: UInt64)
+        /// The answer to `request`.
+        case answered(Printed)
         case noLeader(String)
         /// The members run, and tell only users who leads.
         case wantsUser
@@ -128,9 +133,11 @@ struct Up: Sendable {
                 members.hasLeader = true
                 // From now on this directory's cluster has these members.
                 note(plan.stored, in: plan.directory + "/cluster")
-                print("\(name) leads, in term \(term).\n")
-                let leader = members.running[name] ?? members.running.values.first
-                plan.suggestions(process: leader?.id ?? 0, token: members.token).forEach(print)
+                announce(leader: name, term: term, members)
+            case .answered(let printed):
+                _ = writeAll(printed.output)
+                writeErrors(printed.errors)
+                members.code = max(members.code, printed.code)
             case .wantsUser:
                 members.hasLeader = true
                 print("The members run, and authentication is on: swiftwater --endpoints \(plan.members[0].address) login NAME")
@@ -147,6 +154,22 @@ struct Up: Sendable {
             }
         }
         return members.code
+    }
+
+    private func announce(leader: String, term: UInt64, _ members: Members) {
+        guard style != .json else {
+            let list = plan.members.map { member in
+                JSONText.of([
+                    ("name", member.name), ("address", "\(member.address)"), ("http", member.http?.description),
+                    ("process", members.running[member.name].map { Int($0.id) }),
+                ])
+            }
+            _ = writeAll(Printed(line: JSONText.of([("leader", leader), ("term", term), ("members", list)]).text).output)
+            return
+        }
+        print("\(leader) leads, in term \(term).\n")
+        let process = members.running[leader] ?? members.running.values.first
+        plan.suggestions(process: process?.id ?? 0, token: members.token).forEach(print)
     }
 
     /// SIGTERM to all; those that take longer than `grace` are killed.

@@ -168,8 +168,8 @@ struct GrammarTests {
         arguments: [
             ("gte a", "there is no command 'gte'", "did you mean: get"),
             ("frobnicate", "there is no command 'frobnicate'", "try: swiftwater help"),
-            ("get", "get: the key is missing", "usage: get K"),
-            ("get a b", "get: there is one word too many", "usage: get K"),
+            ("get", "get: the key is missing", "usage: get K…"),
+            ("get --raw a b", "get: there is one word too many", "usage: get K…"),
             ("set", "set: the key is missing", "usage: set K V\n       set --list K V…"),
             ("set k", "set: the value is missing", "usage: set K V\n       set --list K V…"),
             (
@@ -224,7 +224,7 @@ struct GrammarTests {
     @Test("A mistake inside a transaction is named by its operation")
     func transactionMistakes() {
         let grammar = Grammar(.prompt)
-        #expect(throws: UsageError("operation 2: get: the key is missing", hint: "usage: get K")) {
+        #expect(throws: UsageError("operation 2: get: the key is missing", hint: "usage: get K…")) {
             try grammar.parse(line: "set a b; get")
         }
         #expect(

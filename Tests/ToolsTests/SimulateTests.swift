@@ -8,10 +8,11 @@ import Testing
 @Suite("swiftwater simulate")
 struct SimulateTests {
     private func settings(_ words: String) throws -> SimulateSettings {
-        guard let arguments = try SimulateArguments.read(words.split(separator: " ").map(String.init)) else {
+        var connection = Grammar.Connection()
+        guard let arguments = try SimulateArguments.read(connection.take(from: words.split(separator: " ").map(String.init))) else {
             throw UsageError("help")
         }
-        return try arguments.settings(try Grammar.Connection().overridden(output: arguments.output).output ?? .text)
+        return try arguments.settings(connection.output ?? .text)
     }
 
     private func recipe(of words: String) throws -> Recipe { try settings(words).recipe(of: 1) }

@@ -147,7 +147,7 @@ extension Program {
         -> Printed
     {
         let client = try client(connection)
-        return blocking {
+        let ask = { @Sendable in
             var printed: Printed
             do throws(ClientError) { printed = try await work(client) } catch {
                 printed = Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll).printed(error)
@@ -155,6 +155,7 @@ extension Program {
             await client.close()
             return printed
         }
+        return StatusLine.during("waiting for the cluster") { blocking(ask) }
     }
 
     fileprivate func change(_ request: Wire.AuthRequest, _ connection: Grammar.Connection) throws(UsageError) -> Printed {

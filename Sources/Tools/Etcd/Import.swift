@@ -29,17 +29,16 @@ struct ImportArguments: ParsableCommand {
     @Option(help: ArgumentHelp("The new member's name.", valueName: "NAME")) var name = "n1"
     @Option(help: ArgumentHelp("How others will reach it.", valueName: "HOST:PORT")) var advertise = "127.0.0.1:7401"
     @OptionGroup var etcdFiles: EtcdFiles
-    @Option(help: "How long to wait for an etcd that says nothing, like 5s or 500ms.") var timeout: String?
-    @Option(help: "How to print the result: text or json.") var output: String?
 }
 
 extension ImportArguments: Tool {
-    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        let connection = try before.overridden(timeout: timeout, output: output)
+    static let showsActivity = true
+
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         let target = FirstMember(directory: dataDir, name: name, address: advertise)
         try target.check()
         let isFile = BackupFile.isFile(fromEtcd)
-        let etcd = isFile ? [] : try EtcdAddress.list(fromEtcd)
+        let etcd = isFile ? [] : try EndpointList(fromEtcd, of: "--from-etcd").endpoints
         let credentials = try etcdFiles.credentials(for: fromEtcd)
         do throws(Failure) {
             let file = isFile ? try BoltFile(fromEtcd) : try EtcdDownload.file(from: etcd, credentials, connection, beside: dataDir)
@@ -53,14 +52,6 @@ extension ImportArguments: Tool {
     }
 }
 
-enum EtcdAddress {
-    /// Of a list of members, each with `http://` or `https://` or without.
-    static func list(_ text: String) throws(UsageError) -> [Endpoint] {
-        let bare = text.split(separator: "https://").joined().split(separator: "http://").joined()
-        do { return try Endpoint.list(bare) } catch { throw UsageError("--from-etcd: \(error)") }
-    }
-}
-
 /// What an etcd with TLS wants to see.
 struct EtcdFiles: ParsableArguments {
     @Option(help: ArgumentHelp("For an etcd with TLS: the authority that has signed its certificates.", valueName: "FILE")) var etcdCa:
@@ -70,7 +61,7 @@ struct EtcdFiles: ParsableArguments {
 
     func credentials(for addresses: String?) throws(UsageError) -> CredentialStore? {
         guard let etcdCa else {
-            guard addresses?.contains("https://") != true, etcdCert == nil else {
+            guard addresses?.lowercased().contains("https://") != true, etcdCert == nil else {
                 throw UsageError("an etcd with TLS needs --etcd-ca, and mostly --etcd-cert and --etcd-key", hint: "see docs/MOVING.md")
             }
             return nil

@@ -30,14 +30,10 @@ struct MirrorArguments: ParsableCommand {
     @Flag(help: "Close the one that is followed, and let the other take its place.") var switchOver = false
     @Flag(help: "Take the place of an etcd that is lost.") var withoutEtcd = false
     @OptionGroup var etcdFiles: EtcdFiles
-    @Option(help: ArgumentHelp("Members of the new cluster (default: 127.0.0.1:7401, or $SWIFTWATER_ENDPOINTS).", valueName: "h:p,…"))
-    var endpoints: String?
-    @Option(help: "How long to try before something is said to fail, like 30s.") var timeout: String?
-    @Option(help: "How to print the result: text or json.") var output: String?
 }
 
 extension MirrorArguments: Tool {
-    func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         let address = fromEtcd ?? toEtcd
         guard [untilCaughtUp, switchOver, withoutEtcd].count(where: { $0 }) <= 1, fromEtcd == nil || toEtcd == nil,
             withoutEtcd == (address == nil)
@@ -46,7 +42,6 @@ extension MirrorArguments: Tool {
                 "either --from-etcd or --to-etcd HOST:PORT, with --until-caught-up, --switch-over or neither; or --without-etcd",
                 hint: "try: swiftwater mirror --help")
         }
-        let connection = try before.overridden(endpoints: endpoints, timeout: timeout, output: output)
         var options = ClientOptions(timeout: connection.timeout ?? .seconds(30))
         // To count the keys of a large store takes longer than a member usually has.
         options.readAttempt = min(options.timeout, .seconds(5))
@@ -55,7 +50,9 @@ extension MirrorArguments: Tool {
         ownOptions.credentials = try program.credentials(connection)
         let store = Client(endpoints: try program.endpoints(connection), options: ownOptions)
         options.credentials = try etcdFiles.credentials(for: address)
-        let etcd = try address.map { text throws(UsageError) in Client(endpoints: try EtcdAddress.list(text), options: options) }
+        let etcd = try address.map { text throws(UsageError) in
+            Client(endpoints: try EndpointList(text, of: fromEtcd == nil ? "--to-etcd" : "--from-etcd").endpoints, options: options)
+        }
         let runner = Runner(client: store, style: connection.output == .json ? .json : .plain, write: writeAll)
         let goal: EtcdMirror.Goal? = switchOver ? .switchOver : untilCaughtUp ? .catchUp : nil
         let printed = blockingUntilInterrupted {

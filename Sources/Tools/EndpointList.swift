@@ -1,0 +1,27 @@
+import Base
+import Client
+
+/// Members as a user names them: `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`, with commas between.
+struct EndpointList {
+    let endpoints: [Endpoint]
+    /// A URL says `https`, so nothing may be sent in the clear.
+    let needsTLS: Bool
+
+    /// `option` names the source of `text` in an error.
+    init(_ text: String, of option: String) throws(UsageError) {
+        var (addresses, schemes) = ([Substring](), [String]())
+        for part in text.split(whereSeparator: { $0 == "," || $0.isWhitespace }) {
+            guard let separator = part.firstRange(of: "://") else {
+                addresses.append(part)
+                continue
+            }
+            schemes.append(part[..<separator.lowerBound].lowercased())
+            addresses.append(part[separator.upperBound...].dropLast(part.hasSuffix("/") ? 1 : 0))
+        }
+        if let other = schemes.first(where: { $0 != "http" && $0 != "https" }) {
+            throw UsageError("\(option): a URL begins with http:// or https://, not \(other)://")
+        }
+        needsTLS = schemes.contains("https")
+        do { endpoints = try Endpoint.list(addresses.joined(separator: ",")) } catch { throw UsageError("\(option): \(error)") }
+    }
+}

@@ -1,0 +1,57 @@
+import Base
+import Client
+import Consensus
+import EventLoop
+import Wire
+
+// A membership change may take a minute, while a newcomer catches up. These commands first check that it can happen at all.
+extension Runner {
+    func addServer(_ name: String, at address: String, isLearner: Bool) async throws(ClientError) -> Printed {
+        if let refusal = try await missingQuorum() { return refusal.printed }
+        return ClusterPrinter(style).change(try await client.addServer(name: name, address: address, isLearner: isLearner))
+    }
+
+    func removeServer(_ name: String, isForced: Bool) async throws(ClientError) -> Printed {
+        if let refusal = try await missingQuorum() { return refusal.printed }
+        return ClusterPrinter(style).change(try await client.removeServer(name: name, isForced: isForced))
+    }
+
+    func replaceServer(_ name: String, by address: String) async throws(ClientError) -> Printed {
+        if let refusal = try await missingQuorum() { return refusal.printed }
+        if let refusal = await missingNewcomer(for: name, at: address) { return refusal.printed }
+        return ClusterPrinter(style).change(try await client.replaceServer(name: name, address: address))
+    }
+
+    /// Nil when there is a leader to ask. Waits only while an election may bring one, or a leader may be about to step down.
+    private func missingQuorum() async throws(ClientError) -> Failure? {
+        let deadline = Loop.now + client.options.timeout
+        let voters = try await client.status().members.filter(\.isVoter)
+        while true {
+            let answers = await client.statusOfAll().compactMap(\.status)
+            if Task.isCancelled { throw ClientError(.cancelled(isCertain: true), isWrite: true) }
+            let silent = voters.filter { voter in !answers.contains { $0.memberID == voter.id } }.map(\.name).sorted()
+            let (hasQuorum, isLate) = (silent.count * 2 < voters.count, Loop.now >= deadline)
+            if answers.contains(where: { !$0.leader.isEmpty }) {
+                // A leader that lasts has a quorum, even if a firewall hides it from this client.
+                if hasQuorum || isLate { return nil }
+            } else if !hasQuorum || isLate {
+                let reason = silent.isEmpty ? "the members elect no leader" : "no answer from \(silent.joined(separator: ", "))"
+                return Failure(
+                    "no quorum: \(reason). A change of members needs \(voters.count / 2 + 1) of \(voters.count) voters; nothing was changed",
+                    hint: "bring them back; if they are lost for good, see swiftwater restore --help", code: .noAnswer)
+            }
+            await sleep(.milliseconds(50))
+        }
+    }
+
+    /// A newcomer joins by itself, so it may vote already. It then makes the number of voters even; an odd number suggests that the
+    /// address is an old member's, and that the cluster would tolerate one failure less.
+    private func missingNewcomer(for name: String, at address: String) async -> Failure? {
+        guard let endpoint = Endpoint(address), let other = await client.status(at: endpoint).status else { return nil }
+        let voters = other.members.filter(\.isVoter).map(\.name)
+        guard other.name != name, voters.contains(other.name), voters.contains(name), !voters.count.isMultiple(of: 2) else { return nil }
+        return Failure(
+            "\(address) is \(other.name), one of the \(voters.count) voters already: this would only remove \(name); nothing was changed",
+            hint: "start a new member with --join and name its address; or, to go on with \(voters.count - 1): remove-server \(name)")
+    }
+}
