@@ -65,6 +65,7 @@ let package = Package(
         .systemLibrary(name: "CISAL", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
         .systemLibrary(name: "CJemalloc", pkgConfig: "jemalloc", providers: [.apt(["libjemalloc-dev"])]),
         .systemLibrary(name: "CYAML", pkgConfig: "yaml-0.1", providers: [.apt(["libyaml-dev"])]),
+        .target(name: "CArguments", publicHeadersPath: "."),
         .target(name: "CProto", dependencies: ["CProtobufC"]),
 
         // Pure: no Foundation, no clock, no randomness, no I/O, no async.
@@ -105,10 +106,12 @@ let package = Package(
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [
-                "CJemalloc", "CYAML", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging, argumentParser, configuration,
+                "CArguments", "CJemalloc", "CYAML", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging, argumentParser,
+                configuration,
             ],
             swiftSettings: settings),
-        .executableTarget(name: "swiftwater", dependencies: ["Tools", "Client", "Base", argumentParser], swiftSettings: settings),
+        .executableTarget(
+            name: "swiftwater", dependencies: ["CArguments", "Tools", "Client", "Base", argumentParser], swiftSettings: settings),
 
         // A member that fails as it is told, for the tests of what speaks to members.
         .target(
