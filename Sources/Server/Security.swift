@@ -36,7 +36,7 @@ extension MemberOptions {
         let (name, host) = (name ?? "n1", advertise?.host ?? (open.isUnspecified ? "HOST" : open.host))
         throw .usage(
             """
-            without TLS, whoever reaches \(open) could read and change everything. Make certificates:
+            without TLS, whoever reaches \(open == http ? "--http" : "--listen") \(open) could read and change everything. Make certificates:
               swiftwater certs ca
               swiftwater certs member \(name) \(host)
             and start with --ca certs/ca.crt --cert certs/\(name).crt --key certs/\(name).key. Or say --insecure, where the network keeps others away

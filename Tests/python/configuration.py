@@ -127,6 +127,7 @@ def check_all_mistakes_of_a_file_are_named_by_line():
 
 def check_contradictions_name_their_sources():
     refused("\nheartbeat: 2s\n", "twice", "--heartbeat comes from f:2", "comes from SWIFTWATER_ELECTION_TIMEOUT", SWIFTWATER_ELECTION_TIMEOUT="1s")
+    refused('{"listen":"0.0.0.0:1"}', "without TLS", "--listen comes from f:1")
     refused("cert: no.crt\nkey: no.key\nca: no-ca.crt\n", "no-ca.crt", "--ca comes from f:3")
 
 
