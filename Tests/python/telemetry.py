@@ -156,6 +156,7 @@ def check_the_caller_decides_what_is_traced_and_else_the_sample(world):
 
 
 def check_a_collector_that_hangs_or_refuses_costs_only_spans(world):
+    eventually(lambda: world.metric(2, "spans_exported_total") == sum(member == "n3" for member, _ in Collector.spans), "no export is open")
     Collector.is_open.clear()
     Collector.status = 503
     try:
