@@ -40,7 +40,6 @@ let package = Package(
     products: [
         .executable(name: "swiftwaterd", targets: ["swiftwaterd"]),
         .executable(name: "swiftwater", targets: ["swiftwater"]),
-        .library(name: "SwiftwaterClient", targets: ["Client"]),
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),

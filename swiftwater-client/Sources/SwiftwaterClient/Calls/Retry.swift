@@ -1,0 +1,72 @@
+/// The rules for repeating one call, and the state that they need.
+struct Retry {
+    enum Step { case nextMember, signInAgain }
+
+    /// The write was not applied, and may be sent in a new session.
+    struct SessionExpired: Error {}
+
+    let options: Swiftwater.Options
+    private let isWrite: Bool
+    private(set) var deadline: Instant
+    /// An earlier attempt at the write may have been applied.
+    private(set) var isInDoubt = false
+    private var hasSignedInAgain = false
+    private var failures = 0
+    private var timeouts = 0
+
+    init(_ options: Swiftwater.Options, isWrite: Bool = false, deadline: Instant? = nil) {
+        self.options = options
+        self.isWrite = isWrite
+        self.deadline = deadline ?? .now + options.timeout
+    }
+
+    /// Returns how to go on after a failed attempt, or throws the error that ends the call.
+    mutating func step(after failure: Attempt.Failure) throws -> Step {
+        if failure.madeProgress { self = Retry(options) } else { failures += 1 }
+        switch failure.code {
+        case .unavailable:
+            if failure.timedOut { timeouts += 1 }
+            if isWrite, !failure.isNotApplied { isInDoubt = true }
+            return .nextMember
+        case .resourceExhausted where isInDoubt || failure.madeProgress:
+            return .nextMember
+        case .unauthenticated where !hasSignedInAgain:
+            guard case .named = options.user else { break }
+            hasSignedInAgain = true
+            return .signInAgain
+        case .failedPrecondition where failure.isSessionExpired && !isInDoubt:
+            throw SessionExpired()
+        case .failedPrecondition, .notFound, .outOfRange:
+            // The session records these answers, so they hold for all attempts (RequestId in kv.proto). Other refusals do not.
+            if failure.isNotApplied { isInDoubt = false }
+        default:
+            break
+        }
+        throw SwiftwaterError(failure.code, failure.reason)
+    }
+
+    /// Doubles after each round of timeouts. Otherwise an overloaded client or cluster would never finish an attempt.
+    func attemptTimeout(members: Int) -> Duration {
+        min(options.attemptTimeout * (1 << min(timeouts / members, 5)), deadline - .now)
+    }
+
+    /// Waits after a broken stream, and after each round in which all members failed: twice as long each time, with jitter.
+    func backOff(members: Int) async throws {
+        guard failures.isMultiple(of: members) else { return }
+        let pause = Duration.milliseconds(10 << min(failures / members, 5)) * Double.random(in: 0.5...1)
+        try await Task.sleep(until: min(.now + pause, deadline))
+    }
+}
+
+/// Repeats `work` for as long as it fails with one of these codes. Watches and renewals outlast outages with it.
+func persisting<Result>(
+    through codes: Set<SwiftwaterError.Code> = [.unavailable, .resourceExhausted], _ work: () async throws -> Result
+) async throws -> Result {
+    while true {
+        do {
+            return try await work()
+        } catch let error as SwiftwaterError where codes.contains(error.code) {
+            try await Task.sleep(for: .milliseconds(Int.random(in: 100...300)))
+        }
+    }
+}

@@ -1,0 +1,58 @@
+import SwiftwaterProtobuf
+
+#if canImport(FoundationEssentials)
+import FoundationEssentials
+#else
+import Foundation
+#endif
+
+/// A key: 1 byte to 64 KiB, ordered by its bytes. A string stands for its UTF-8.
+public struct Key: Sendable, Hashable, Comparable, ExpressibleByStringInterpolation, CustomStringConvertible {
+    public let data: Data
+
+    public init(_ bytes: some Sequence<UInt8>) { data = Data(bytes) }
+    public init(_ text: String) { self.init(text.utf8) }
+    public init(stringLiteral text: String) { self.init(text.utf8) }
+
+    public var description: String { String(decoding: data, as: UTF8.self) }
+
+    public static func < (left: Key, right: Key) -> Bool { left.data.lexicographicallyPrecedes(right.data) }
+}
+
+/// Keys that are adjacent in byte order. A string literal stands for that one key.
+public enum KeyRange: Sendable, Hashable, ExpressibleByStringInterpolation {
+    case key(Key)
+    /// All keys with this prefix. The empty prefix selects the whole store.
+    case prefix(Key)
+    /// The keys from the first bound up to, but without, the second. An empty bound is open.
+    case span(Key, before: Key)
+
+    public init(stringLiteral text: String) { self = .key(Key(text)) }
+}
+
+/// A message that names a key, a prefix or a span.
+protocol KeySelecting {
+    init()
+    var key: Data { get set }
+    var prefix: Data { get set }
+    var span: ProtoKeySpan { get set }
+}
+
+extension KeySelecting {
+    init(_ range: KeyRange, _ fill: (inout Self) -> Void = { _ in }) {
+        self.init()
+        switch range {
+        case .key(let key): self.key = key.data
+        case .prefix(let prefix): self.prefix = prefix.data
+        case .span(let start, let end):
+            span.start = start.data
+            span.end = end.data
+        }
+        fill(&self)
+    }
+}
+
+extension ProtoRangeRequest: KeySelecting {}
+extension ProtoDeleteRangeRequest: KeySelecting {}
+extension ProtoWatchRequest: KeySelecting {}
+extension ProtoComparison: KeySelecting {}

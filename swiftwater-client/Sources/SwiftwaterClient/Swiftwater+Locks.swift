@@ -1,0 +1,70 @@
+/// A lock that the caller holds.
+public struct HeldLock: Sendable, Hashable {
+    /// The holder's key in the lock's queue. Deleting it takes the lock away.
+    public let key: Key
+    /// A fencing token, greater than that of every earlier holder. A paused holder may act after it has lost the lock, so other systems
+    /// should refuse a smaller token than they have seen. Within the store, use ``Condition/held(_:)``.
+    public let token: Revision
+}
+
+// The protocol of `swiftwater lock` and of etcd's clients: each waiter has a leased key under "NAME/", and the oldest key holds.
+extension Swiftwater {
+    /// Waits for a lock, runs `body`, and releases the lock. Waiters get their turn in order of arrival.
+    ///
+    /// When the lock is lost, this cancels `body`, waits for it, and throws ``SwiftwaterError/Code/lost``.
+    ///
+    /// - Parameters:
+    ///   - name: The lock. Its queue takes up the prefix `name/`.
+    ///   - value: The holder's description in ``holders(of:)``. With it, a lock is an election.
+    ///   - ttl: The time for which a dead holder blocks the others.
+    ///   - body: The work that needs the lock.
+    public func withLock<Result: Sendable>(
+        _ name: String, value: Value = "", ttl: Duration = .seconds(10), _ body: @escaping @Sendable (HeldLock) async throws -> Result
+    ) async throws -> Result {
+        try await withLease(ttl: ttl) { [self] lease in
+            let key: Key = "\(name)/\(String(lease.id, radix: 16))"
+            guard let token = try await set(key, to: value, expires: .with(lease), if: .absent(.key(key))) else {
+                throw SwiftwaterError(.failedPrecondition, "the key \(key) exists already")
+            }
+            let lock = HeldLock(key: key, token: token)
+            @Sendable func watchOwnKey() async throws {
+                try await self.waitForDeletion(of: key, created: token)
+                throw lock.loss
+            }
+            return try await supervised(by: [watchOwnKey]) {
+                try await self.waitForTurn(of: lock, in: .prefix("\(name)/"))
+                return try await body(lock)
+            }
+        }
+    }
+
+    /// Streams the holder of a lock, or the leader of an election: first the present one, then each change. Nil means none.
+    public func holders(of name: String) -> Feed<Entry?> {
+        Feed { send in
+            var last: Entry?? = .none
+            for try await queue in self.follow(.prefix("\(name)/")) {
+                let holder = queue.entries.min { $0.created < $1.created }
+                if last != .some(holder) { await send([holder]) }
+                last = .some(holder)
+            }
+        }
+    }
+
+    /// Watches only the predecessor, so that a release wakes one waiter.
+    private func waitForTurn(of lock: HeldLock, in range: KeyRange) async throws {
+        while true {
+            let queue = try await persisting { try await list(range) }.entries.sorted { $0.created < $1.created }
+            guard let place = queue.firstIndex(where: { $0.created == lock.token }) else { throw lock.loss }
+            guard place > 0 else { return }
+            try await waitForDeletion(of: queue[place - 1].key, created: queue[place - 1].created)
+        }
+    }
+
+    private func waitForDeletion(of key: Key, created: Revision) async throws {
+        for try await listing in follow(.key(key)) where listing.entries.first?.created != created { return }
+    }
+}
+
+extension HeldLock {
+    fileprivate var loss: SwiftwaterError { SwiftwaterError(.lost, "the lock's key \(key) was deleted") }
+}

@@ -1,0 +1,43 @@
+import Synchronization
+
+typealias Instant = ContinuousClock.Instant
+
+/// A supervisor that throws when its deadline passes.
+final class Watchdog: Sendable {
+    private let deadline: Mutex<Instant?>
+    private let error: any Error
+
+    init(deadline: Instant, error: any Error) {
+        self.deadline = Mutex(deadline)
+        self.error = error
+    }
+
+    var hasExpired: Bool { deadline.withLock { $0.map { $0 <= .now } ?? false } }
+
+    /// Nil suspends the watchdog.
+    func postpone(to instant: Instant?) { deadline.withLock { $0 = instant } }
+
+    func run() async throws {
+        while !hasExpired { try await Task.sleep(until: deadline.withLock { $0 } ?? .now + .seconds(1)) }
+        throw error
+    }
+}
+
+/// Returns the result of `work`. If a supervisor throws first, cancels `work`, waits for it, and throws the supervisor's error.
+func supervised<Result: Sendable>(
+    by supervisors: [@Sendable () async throws -> Void], work: @escaping @Sendable () async throws -> Result
+) async throws -> Result {
+    try await withThrowingTaskGroup(of: Result?.self) { group in
+        for supervisor in supervisors {
+            group.addTask {
+                // After cancellation `work` has the last word: it may have an unknown outcome to report.
+                do { try await supervisor() } catch is CancellationError {}
+                return nil
+            }
+        }
+        group.addTask { .some(try await work()) }
+        defer { group.cancelAll() }
+        for try await case .some(let result) in group { return result }
+        preconditionFailure("work neither returned nor threw")
+    }
+}
