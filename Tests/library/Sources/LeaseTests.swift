@@ -1,0 +1,88 @@
+import Foundation
+import SwiftwaterClient
+import Testing
+
+extension Library {
+    @Test("A kept lease outlives its time to live and the leader, and ends with its body")
+    func keptLease() async throws {
+        try await Cluster.run(members: 3) { cluster, client in
+            try await cluster.command("transfer-leadership n0")
+            let lease = try await client.withLease(ttl: .seconds(6)) { lease in
+                try await client.set("kept", to: "", expires: .with(lease))
+                try await cluster.kill(0)
+                try await client.set("clock", to: "", expires: .after(.seconds(7)))
+                try await until { try await client.get("clock") == nil }
+                #expect(try await client.get("kept")?.lease == lease)
+                #expect(try await client.renew(lease))
+                #expect(try await client.timeLeft(of: lease) != nil)
+                return lease
+            }
+            #expect(try await client.get("kept") == nil)
+            #expect(try await !client.renew(lease))
+            #expect(try await client.timeLeft(of: lease) == nil)
+            await expect(.notFound) { try await client.set("kept", to: "", expires: .with(lease)) }
+            await expect(.invalidArgument) { try await client.set("kept", to: "", expires: .after(.zero)) }
+        }
+    }
+
+    @Test("A lease is lost when it is revoked, and when no member answers")
+    func lostLease() async throws {
+        try await Cluster.run { cluster, client in
+            for isRevoked in [true, false] {
+                await expect(.lost) {
+                    try await client.withLease(ttl: .seconds(2)) { lease in
+                        if isRevoked { try await client.revoke(lease) } else { cluster.signal(0, SIGSTOP) }
+                        try await waitForCancellation()
+                    }
+                }
+            }
+        }
+    }
+
+    @Test("Holders of a lock never overlap, and their tokens grow")
+    func exclusion() async throws {
+        try await Cluster.run { _, client in
+            try await withThrowingDiscardingTaskGroup { group in
+                for _ in 0..<8 {
+                    group.addTask {
+                        try await client.withLock("door") { lock in
+                            for _ in 0..<3 { try await client.append(item: "\(lock.token)", to: "visits") }
+                        }
+                    }
+                }
+            }
+            let visits = try #require(await client.get("visits")?.value.items)
+            let tokens = visits.compactMap { Int($0) }
+            #expect(tokens == tokens.sorted() && Set(tokens).count == 8)
+            #expect(try await client.count(.prefix("door/")) == 0)
+        }
+    }
+
+    @Test("A leader whose key is deleted is cancelled and fenced; a cancelled leader resigns")
+    func election() async throws {
+        try await Cluster.run { _, client in
+            let (locks, won) = AsyncStream<HeldLock>.makeStream()
+            func campaign(_ name: Value) -> Task<Void, any Error> {
+                Task {
+                    try await client.withLock("office", value: name, ttl: .seconds(600)) {
+                        won.yield($0)
+                        try await waitForCancellation()
+                    }
+                }
+            }
+            let ann = campaign("ann")
+            let lock = try #require(await locks.first { _ in true })
+            let leaders = client.holders(of: "office").makeAsyncIterator()
+            #expect(try await leaders.next()??.value == "ann")
+            let bob = campaign("bob")
+            try await until { try await client.count(.prefix("office/")) == 2 }
+            #expect(try await client.set("order", to: "1", if: .held(lock)) != nil)
+            try await client.delete(lock.key)
+            await expect(.lost) { try await ann.value }
+            #expect(try await client.set("order", to: "2", if: .held(lock)) == nil)
+            #expect(try await leaders.next()??.value == "bob")
+            bob.cancel()
+            #expect(try await leaders.next() == .some(nil))
+        }
+    }
+}

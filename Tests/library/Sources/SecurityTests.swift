@@ -1,0 +1,44 @@
+import SwiftwaterClient
+import Testing
+
+extension Library {
+    @Test("Over TLS a certificate or a password names the user, and an ended token is replaced")
+    func users() async throws {
+        try await Cluster.run(isSecure: true) { cluster, root in
+            for line in [
+                "user add root --no-password", "user grant root root", "role add shop", "role grant shop readwrite --prefix shop/",
+                "user add ann", "user grant ann shop", "auth enable",
+            ] { try await cluster.command(line, input: "open sesame\n") }
+            var options = Cluster.patient
+            options.tls = .init(caFile: cluster.directory + "/certs/ca.crt")
+            options.user = .named("ann", password: "open sesame")
+            try await Swiftwater.withClient(endpoints: ["localhost:\(cluster.ports[0])"], options: options) { ann in
+                let changes = ann.changes(of: "shop/k", from: try await root.set("shop/k", to: "1")).makeAsyncIterator()
+                #expect(try await changes.next()?.entry?.value == "1")
+                await expect(.permissionDenied) { try await ann.set("other", to: "") }
+                await expect(.permissionDenied) { try await ann.changes(of: "other").all() }
+                try await cluster.command("user passwd ann", input: "open sesame\n")
+                try await ann.set("shop/k", to: "2")
+                #expect(try await changes.next()?.entry?.value == "2")
+            }
+            for user: Swiftwater.User? in [nil, .token("made-up"), .named("ann", password: "wrong")] {
+                options.user = user
+                await expect(.unauthenticated) {
+                    try await Swiftwater.withClient(endpoints: cluster.endpoints, options: options) { try await $0.get("shop/k") }
+                }
+            }
+        }
+    }
+
+    @Test("The client does not trust a member of another authority, and says so")
+    func foreignAuthority() async throws {
+        try await Cluster.run(isSecure: true) { cluster, _ in
+            try await cluster.command("certs ca --dir foreign")
+            let options = Swiftwater.Options(timeout: .seconds(3), tls: .init(caFile: cluster.directory + "/foreign/ca.crt"))
+            let error = await #expect(throws: SwiftwaterError.self) {
+                try await Swiftwater.withClient(endpoints: cluster.endpoints, options: options) { try await $0.get("k") }
+            }
+            #expect(error?.message.contains("CERTIFICATE_VERIFY_FAILED") == true, "\(error?.message ?? "")")
+        }
+    }
+}
