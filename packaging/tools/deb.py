@@ -1,0 +1,69 @@
+"""The Debian package. Its own files lie in packaging/debian."""
+
+import email.utils
+import hashlib
+import re
+
+from common import ARCHITECTURE, EPOCH, PROGRAMS, ROOT, gzipped, mode, output
+
+SOURCE = ROOT / "packaging/debian"
+DOCS = "usr/share/doc/swiftwater"
+
+
+def make(programs, shared, notices, version, level, work):
+    control = (SOURCE / "control").read_text()
+    files = content(programs) | {f"usr/{path}": data for path, data in shared.items()}
+    files[f"{DOCS}/THIRD-PARTY.gz"] = gzipped(notices)
+    files[f"{DOCS}/changelog.gz"] = gzipped(changelog(version, re.search(r"^Maintainer: (.*)", control, re.M)[1]).encode())
+    write(files, work / "tree")
+    (work / "tree/DEBIAN").mkdir()
+    size = sum(len(data) // 1024 + 1 for data in files.values())
+    metadata = {name: (SOURCE / name).read_text() for name in ["postinst", "prerm", "postrm"]} | {
+        "control": control.format(version=version, architecture=ARCHITECTURE, size=size, libraries=libraries(work)),
+        "conffiles": "".join(f"/{path}\n" for path in files if path.startswith("etc/")),
+        "md5sums": "".join(f"{hashlib.md5(files[path]).hexdigest()}  {path}\n" for path in sorted(files) if not path.startswith("etc/")),
+    }
+    write({name: text.encode() for name, text in metadata.items()}, work / "tree/DEBIAN")
+    # gzip unpacks several times faster than xz.
+    output("dpkg-deb", "--root-owner-group", "-Zgzip", f"-z{level}", "--build", "tree", "made.deb", cwd=work, SOURCE_DATE_EPOCH=str(EPOCH))
+    return (work / "made.deb").read_bytes()
+
+
+def write(files, directory):
+    for path, data in files.items():
+        target = directory / path
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_bytes(data)
+        target.chmod(mode(data))
+
+
+def content(programs):
+    sources = {f"usr/bin/{name}": programs / name for name in PROGRAMS} | {
+        "etc/swiftwater/swiftwater.yaml": SOURCE / "swiftwater.yaml",
+        "usr/libexec/swiftwater/backup": SOURCE / "backup",
+        "usr/share/lintian/overrides/swiftwater": SOURCE / "lintian-overrides",
+        f"{DOCS}/copyright": SOURCE / "copyright",
+    }
+    sources |= {f"usr/lib/systemd/system/{unit.name}": unit for unit in [*SOURCE.glob("*.service"), *SOURCE.glob("*.timer")]}
+    # Laid out as in the repository, so that the links between them hold.
+    for pattern in ["README.md", "SECURITY.md", "docs/**/*.*", "proto/**/*.proto", "packaging/kubernetes/*", "packaging/monitoring/*.*"]:
+        sources |= {f"{DOCS}/{path.relative_to(ROOT)}": path for path in ROOT.glob(pattern)}
+    files = {path: source.read_bytes() for path, source in sources.items()}
+    unit = files["usr/lib/systemd/system/swiftwater.service"]
+    template = unit.replace(b"/swiftwater.yaml", b"/%i.yaml").replace(b"Description=Swiftwater member", b"Description=Swiftwater member %i")
+    return files | {"usr/lib/systemd/system/swiftwater@.service": template}
+
+
+def changelog(version, maintainer):
+    commit = output("git", "rev-parse", "HEAD").strip()
+    date = email.utils.formatdate(EPOCH).replace("-0000", "+0000")
+    return f"swiftwater ({version}) stable; urgency=medium\n\n  * Built from commit {commit}.\n\n -- {maintainer}  {date}\n"
+
+
+def libraries(work):
+    """The packages of the shared libraries that the programs need. Swift's belong to none; a release does not need them."""
+    (work / "source/debian").mkdir(parents=True)
+    (work / "source/debian/control").write_text("Source: swiftwater\n")
+    programs = [work / "tree/usr/bin" / name for name in PROGRAMS]
+    found = output("dpkg-shlibdeps", "-O", "--warnings=0", "--ignore-missing-info", *programs, cwd=work / "source")
+    return found.strip().removeprefix("shlibs:Depends=")

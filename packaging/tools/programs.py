@@ -1,0 +1,105 @@
+"""Builds the two programs with Swift's runtime and the C libraries linked in."""
+
+import json
+import pathlib
+import re
+import shutil
+import sys
+import tempfile
+
+from common import PROGRAMS, ROOT, output, run
+
+SWIFT = json.loads(output("swiftc", "-print-target-info"))
+TOOLCHAIN = pathlib.Path(SWIFT["paths"]["runtimeResourcePath"]).parents[1]
+SCRATCH = ROOT / ".build-package"
+# The linker looks here first, and finds only archives.
+LIBRARIES = SCRATCH / "libraries"
+
+# The name that a module map links: Debian's archives that stand for it.
+ARCHIVES = {"uv": ["uv_a"], "nghttp2": ["nghttp2"], "protobuf-c": ["protobuf-c"], "edit": ["edit", "bsd", "md"], "yaml": ["yaml"]}
+OPENSSL = {"ssl": ["ssl"], "crypto": ["crypto"]}
+LINKED_PACKAGES = ["libbsd-dev", "libedit-dev", "libisal-dev", "libjemalloc-dev", "libmd-dev", "libnghttp2-dev", "libprotobuf-c-dev",
+                   "libssl-dev", "libuv1-dev", "libyaml-dev"]
+# Every Debian has these, because apt and bash need them.
+EVERYWHERE = ("ld-linux", "libc.", "libm.", "libgcc_s.", "libstdc++.", "libtinfo.")
+
+
+def build(work):
+    """Returns two directories of programs: one with OpenSSL linked in, and one for the .deb, which uses the system's."""
+    run(ROOT / "scripts/setup", "build", "package")
+    portable = strip(link(ARCHIVES | OPENSSL), work / "portable")
+    for name in PROGRAMS:
+        if others := [library for library in needed(portable / name) if not library.startswith(EVERYWHERE)]:
+            sys.exit(f"package: {name} needs {', '.join(others)}, which a bare system lacks: add to ARCHIVES in {__file__}")
+    return portable, strip(link(ARCHIVES), work / "debian")
+
+
+def needed(program):
+    return re.findall(r"NEEDED +(\S+)", output("objdump", "--private-headers", program))
+
+
+def strip(source, target):
+    target.mkdir()
+    for name in PROGRAMS:
+        # GNU strip would drop the RELRO segment. The first two sections hold hashes that depend on the build's directory.
+        run(TOOLCHAIN / "bin/llvm-objcopy", "--strip-all", "-R", ".swift_modhash", "-R", ".note.gnu.build-id", "-R", ".comment",
+            source / name, target / name)
+    return target
+
+
+def system_archive(name):
+    return output("gcc", f"-print-file-name=lib{name}.a").strip()
+
+
+def link(archives):
+    LIBRARIES.mkdir(parents=True, exist_ok=True)
+    for stale in [*LIBRARIES.glob("*.a"), *(SCRATCH / "release" / name for name in PROGRAMS)]:
+        stale.unlink(missing_ok=True)
+    for name, parts in archives.items():
+        (LIBRARIES / f"lib{name}.a").write_text(f"GROUP({' '.join(map(system_archive, parts))} AS_NEEDED(-ltinfo))\n")
+    shutil.copy(isal(), LIBRARIES / "libisal.a")
+    # Swift hides the symbols of archives, but glibc must find our malloc: so jemalloc is an object file, and its archive is empty.
+    run("ld", "--relocatable", "--whole-archive", system_archive("jemalloc_pic"), "-o", LIBRARIES / "jemalloc.o")
+    run("ar", "rc", LIBRARIES / "libjemalloc.a")
+    # The system's .pc files would put its shared libraries first.
+    for name in re.findall(r'pkgConfig: "(.+?)"', (ROOT / "Package.swift").read_text()):
+        (LIBRARIES / f"{name}.pc").write_text(f"Name: {name}\nLibs: -L{LIBRARIES}\n")
+    run("swift", "build", "-c", "release", "--scratch-path", SCRATCH, "--pkg-config-path", LIBRARIES, "--static-swift-stdlib",
+        "-debug-info-format", "none", "--disable-local-rpath", "-Xcc", f"-ffile-prefix-map={ROOT}=.",
+        "-Xlinker", LIBRARIES / "jemalloc.o", "-Xlinker", "-z", "-Xlinker", "now", "-Xlinker", "-z", "-Xlinker", "noexecstack",
+        SWIFT_DETERMINISTIC_HASHING="1")
+    return SCRATCH / "release"
+
+
+def isal():
+    """Debian has no archive of ISA-L. Builds one from the source of the installed package, and leaves apt's own lists alone."""
+    source = output("dpkg-query", "--show", "--showformat", "${source:Package}=${source:Version}", "libisal-dev")
+    archive = SCRATCH / f"{source}.a"
+    if archive.exists():
+        return archive
+    mirror, suite, component = re.search(r"\| (\S+) (\S+)/(\S+) \S+ Packages", output("apt-cache", "madison", "libisal-dev")).groups()
+    with tempfile.TemporaryDirectory() as name:
+        work = pathlib.Path(name)
+        work.chmod(0o755)
+        (work / "lists/partial").mkdir(parents=True)
+        (work / "sources.list").write_text(f"deb-src {mirror} {suite} {component}\n")
+        apt = ["apt-get", "-qq", f"-oDir::Etc::SourceList={work}/sources.list", "-oDir::Etc::SourceParts=-",
+               f"-oDir::State::Lists={work}/lists", f"-oDir::Cache={work}"]
+        run(*apt, "update")
+        run(*apt, "source", source, cwd=work)
+        tree = next(work.glob("*/Makefile.unx")).parent
+        output("make", "-f", "Makefile.unx", "lib", "units=crc igzip", "DEBUG=", "have_threads=n", cwd=tree)
+        shutil.copy(tree / "bin/isa-l.a", archive)
+    return archive
+
+
+def notices():
+    """Versions and licences of everything that the build may have linked in."""
+    parts = {SWIFT["compilerVersion"]: [TOOLCHAIN / "share/swift/LICENSE.txt"]}
+    for pin in json.loads((ROOT / "Package.resolved").read_text())["pins"]:
+        checkout = SCRATCH / "checkouts" / pin["location"].split("/")[-1].removesuffix(".git")
+        parts[f"{pin['identity']} {pin['state']['version']}"] = sorted([*checkout.glob("LICENSE*"), *checkout.glob("NOTICE*")])
+    for package in LINKED_PACKAGES:
+        title = output("dpkg-query", "--show", "--showformat", "${source:Package} ${source:Version}", package)
+        parts[title] = [pathlib.Path(f"/usr/share/doc/{package}/copyright")]
+    return b"\n".join(f"==== {title} ====\n\n".encode() + b"\n".join(map(pathlib.Path.read_bytes, files)) for title, files in parts.items())
