@@ -35,7 +35,7 @@ HTTP = "localhost:7401"
 
 
 def blocks(document):
-    return re.findall(r"^```\n(.*?)^```", document, re.M | re.S)
+    return [text for language, text in re.findall(r"^```(\w*)\n(.*?)^```", document, re.M | re.S) if not language]
 
 
 def without_revisions(text):
@@ -50,7 +50,7 @@ def later(command, revisions):
 
 def session(document):
     """The document's prompt session: [(command, what it prints)]."""
-    block = next(block for block in blocks(document) if block.startswith("$ .build/release/swiftwater\n"))
+    block = next(block for block in blocks(document) if re.match(r"\$ \S*swiftwater\n", block))
     prompt = re.search(r"^(\S+> )", block, re.M)[1]
     steps = block.split(prompt)[1:]
     return prompt, [(step.split("\n", 1)[0], step.split("\n", 1)[1].rstrip("\n")) for step in steps]
@@ -171,8 +171,7 @@ def revisions_seen(own):
 def check_shell(own, document):
     """Each command of the document, and what it prints first: some go on."""
     environment = {**os.environ, "PATH": f"{own.binaries}:{os.environ['PATH']}", "SWIFTWATER_ENDPOINTS": ",".join(own.endpoints)}
-    shell = re.sub(r"^```[a-z]+\n.*?^```\n", "", document, flags=re.M | re.S)
-    steps = [step.split("\n", 1) for block in blocks(shell) for step in re.split(r"^\$ ", block, flags=re.M)[1:]]
+    steps = [step.split("\n", 1) for block in blocks(document) for step in re.split(r"^\$ ", block, flags=re.M)[1:]]
     for command, wanted in steps:
         words = ["bash", "-c", command.replace(HTTP, own.http[0])]
         with subprocess.Popen(words, env=environment, stdout=subprocess.PIPE, text=True) as process:
