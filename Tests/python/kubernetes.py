@@ -22,6 +22,7 @@ import threading
 import time
 
 import grpc
+import yaml
 
 from cluster import ROOT, free_ports
 from etcd_stores import Etcd, etcd_stubs, wait_until_ready
@@ -113,6 +114,13 @@ class ControlPlane:
             process.terminate()
         for process in self.processes:
             process.wait()
+
+
+def check_manifests(plane):
+    api = plane.api()
+    for manifest in yaml.safe_load_all((ROOT / "packaging/kubernetes/swiftwater.yaml").read_text()):
+        group = "api/v1" if manifest["apiVersion"] == "v1" else f"apis/{manifest['apiVersion']}"
+        api("POST", f"/{group}/namespaces/default/{manifest['kind'].lower()}s?dryRun=All&fieldValidation=Strict", manifest)
 
 
 def check_controllers(plane):
@@ -322,6 +330,7 @@ def main():
         plane = ControlPlane(cluster)
         try:
             runner.check("a deployment becomes pods, and takes them with it", check_controllers, plane)
+            runner.check("Kubernetes accepts our own manifests", check_manifests, plane)
             runner.check("a namespace takes with it what is in it", check_namespaces, plane)
             runner.check("the pages of a list belong together", check_pages, plane)
             runner.check("events end with their time to live", check_events_end, plane)

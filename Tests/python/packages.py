@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+"""Packs the given programs with scripts/package, and uses what is in the packages. scripts/install-test installs a release.
+
+    packages.py .build/release
+"""
+
+import os
+import pathlib
+import pty
+import re
+import select
+import subprocess
+import sys
+import tempfile
+
+import yaml
+
+from cluster import ROOT, Cluster, free_ports
+from expect import equal, eventually, true
+from runner import Runner, checks_of
+
+BINARIES = pathlib.Path(sys.argv[1]).resolve()
+# What is typed, and what Tab makes of its last word.
+COMPLETIONS = [("swiftwater repl", "replace-server"), ("swiftwater --timeout 2s get --ra", "--raw"), ("swiftwater lab par", "partition"),
+               ("swiftwater --user lab user pas", "passwd"), ("swiftwater lease kee", "keep-alive"), ("swiftwater --output j", "json"),
+               ("swiftwater up --http-b", "--http-base-port"), ("swiftwaterd --initial", "--initial-cluster")]
+
+
+def run(*words, code=0, **environment):
+    """Standard output and standard error together."""
+    done = subprocess.run(words, env=os.environ | environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8", timeout=240)
+    true(done.returncode == code, f"{words} ended with {done.returncode}: {done.stdout}")
+    return done.stdout
+
+
+def check_packing_twice_gives_the_same_bytes():
+    for out in ["first", "second"]:
+        run(ROOT / "scripts/package", "--programs", BINARIES, "--version", "1.0", "--out", out)
+    run("sh", "-c", "dpkg-deb --extract first/*.deb deb")
+    equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 3)
+
+
+def check_man_pages_render_cleanly_and_name_every_option():
+    pages = sorted(pathlib.Path("deb/usr/share/man").glob("*/*"))
+    true(len(pages) > 40, f"only {len(pages)} pages")
+    for page in pages:
+        equal(run("sh", "-c", f"zcat {page} | groff -Kutf8 -man -Tutf8 -ww -z"), "")
+    for command, page in [("swiftwaterd", "man8/swiftwaterd.8"), ("swiftwater", "man1/swiftwater.1"), ("swiftwater up", "man1/swiftwater-up.1")]:
+        options = re.findall(r"^  (--[\w-]+)", run("sh", "-c", f"deb/usr/bin/{command} --help"), re.M)
+        terms = re.findall(r"^\.TP\nfB&(--[\w-]+?)(?: |fR)", run("zcat", f"deb/usr/share/man/{page}.gz").replace("\\", ""), re.M)
+        equal(terms, options)
+
+
+def check_bash_completes():
+    for line, wanted in COMPLETIONS:
+        name, *rest = line.split()
+        script = f". deb/usr/share/bash-completion/completions/{name}; COMP_WORDS=({line}); COMP_CWORD={len(rest)}; _{name}"
+        equal(run("bash", "-c", script + '; echo "${COMPREPLY[@]}"'), wanted + "\n")
+
+
+def check_fish_completes():
+    for line, wanted in COMPLETIONS:
+        script = f"source deb/usr/share/fish/vendor_completions.d/{line.split()[0]}.fish; complete -C '{line}'"
+        equal(run("fish", "--no-config", "-c", script, HOME=os.getcwd()).split("\n")[0].split("\t")[0], wanted)
+
+
+def check_zsh_completes():
+    pathlib.Path(".zshrc").write_text("""fpath+=(~/deb/usr/share/zsh/vendor-completions); autoload compinit; compinit -u
+        swiftwater swiftwaterd() { echo "<$argv[-1]>" }; PS1='ready '""")
+    screen, terminal = pty.openpty()
+    seen = bytearray()
+
+    def shows(pattern):
+        if select.select([screen], [], [], 0.1)[0]:
+            seen.extend(os.read(screen, 65536))
+        return re.search(pattern.encode(), seen, re.S)
+
+    environment = {"HOME": os.getcwd(), "PATH": os.environ["PATH"], "TERM": "xterm"}
+    with subprocess.Popen(["zsh", "-di"], stdin=terminal, stdout=terminal, stderr=terminal, env=environment, start_new_session=True) as shell:
+        try:
+            eventually(lambda: shows("ready "), "a prompt", 60)
+            for line, wanted in COMPLETIONS:
+                os.write(screen, f"{line}\t\n".encode())
+                eventually(lambda: shows(f"<{wanted}>.*ready "), f"{line} becomes {wanted}", 30)
+        finally:
+            shell.kill()
+
+
+def check_the_packaged_configuration_is_valid_with_and_without_its_examples():
+    run(BINARIES / "swiftwater", "certs", "ca")
+    run(BINARIES / "swiftwater", "certs", "member", "n1", "n1.example.net")
+    text = pathlib.Path("deb/etc/swiftwater/swiftwater.yaml").read_text()
+    text = text.replace("/etc/swiftwater", "certs").replace("/var/lib/swiftwater", os.getcwd())
+    for variant in [text, re.sub(r"^#(?=\w)", "", text, flags=re.M)]:
+        pathlib.Path("member.yaml").write_text(variant)
+        run("deb/usr/bin/swiftwaterd", "--config", "member.yaml", "--check-config")
+
+
+def check_the_image_unpacks_and_accepts_the_settings_of_the_stateful_set():
+    run("sh", "-c", "mkdir layout && tar -C layout -xf first/*.oci.tar && umoci unpack --rootless --image layout:1.0 bundle")
+    for request in ["ca", "member swiftwater-0 swiftwater-0.swiftwater-members"]:
+        run(BINARIES / "swiftwater", "certs", *request.split(), "--dir", "bundle/rootfs/etc/swiftwater")
+    *_, members = yaml.safe_load_all((ROOT / "packaging/kubernetes/swiftwater.yaml").read_text())
+    settings = {each["name"]: each.get("value", "swiftwater-0").replace("$(SWIFTWATER_NAME)", "swiftwater-0")
+                for each in members["spec"]["template"]["spec"]["containers"][0]["env"]}
+    # This root has no /proc, so the program must see its arguments without it.
+    user = ["--map-root-user"] if os.getuid() else []
+    run("unshare", *user, "--root", "bundle/rootfs", "/usr/bin/swiftwaterd", "--check-config", **settings)
+
+
+def check_the_nightly_backup_deletes_older_ones_only_after_its_proof():
+    os.mkdir("backups")
+    older = ["swiftwater-2001.backup", "swiftwater-2002.backup"]
+    for name in older:
+        pathlib.Path("backups", name).touch()
+    with Cluster(BINARIES, members=1) as own:
+        settings = {"PATH": f"{BINARIES}:{os.environ['PATH']}", "SWIFTWATER_ENDPOINTS": own.endpoints[0], "KEEP": "2"}
+        run("swiftwater", "--timeout", "1m", "transaction", "set a 1; set b 2", **settings)
+        run("deb/usr/libexec/swiftwater/backup", "backups", code=64, PROOF_PORT="none", **settings)
+        equal(sorted(os.listdir("backups")), older)
+        said = run("deb/usr/libexec/swiftwater/backup", "backups", PROOF_PORT=str(free_ports(1)[0]), **settings)
+    true("serves 2 keys" in said, said)
+    equal(sorted(os.listdir("backups"))[:-1], older[1:])
+
+
+def main():
+    runner = Runner()
+    with tempfile.TemporaryDirectory(prefix="swiftwater-packages-") as directory:
+        os.chdir(directory)
+        for title, check in checks_of(sys.modules[__name__]):
+            runner.check(title, check)
+    return runner.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
