@@ -97,6 +97,8 @@ struct JSONNotice: Encodable {
         case .installed(let index, let term): fact("installed", term, index: index)
         case .transferStarted(let peer): fact("transfer_started", peer: peer)
         case .ignored(let from, _, _): fact("ignored", peer: from)
+        case .probing(let peer, _), .replicating(let peer, _): fact("progress", peer: peer)
+        case .readRoundStarted, .readRoundConfirmed: fact("read_round")
         default: fact("other")
         }
     }
