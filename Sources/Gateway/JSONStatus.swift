@@ -7,6 +7,9 @@ import Wire
 
 /// `/v1/cluster/status`: the gRPC service's Status, and what the page draws beside it.
 struct JSONStatus: Encodable {
+    /// Tells this run of the process from every other.
+    static let runID = UInt64.random(in: .min ... .max)
+
     var report: MemberReport
 
     func encode(to encoder: any Encoder) throws {
@@ -17,6 +20,7 @@ struct JSONStatus: Encodable {
         try put("name", status.name)
         try put("member_id", JSONIdentity(status.memberID.rawValue))
         try put("cluster_id", JSONIdentity(status.clusterID.rawValue))
+        try put("run_id", JSONIdentity(Self.runID))
         try put("address", status.address)
         try container.encodeIfPresent(report.httpAddress, forKey: "http_address")
         try put("leader", status.leader)

@@ -1,3 +1,4 @@
+import Base
 import FoundationEssentials
 import Logging
 
@@ -30,14 +31,23 @@ struct Laboratory: Sendable {
         self.directory = token.isEmpty ? nil : directory
     }
 
-    /// The directory, for a request that may give orders there.
-    func enter(_ asked: Asked) throws -> String {
+    /// The directory, for a request that may give orders there. `address` is the HTTP address that this member announces.
+    func enter(_ asked: Asked, at address: String?) throws -> String {
         guard let directory else {
             throw OwnService.Unimplemented(
                 message: "this member takes no such orders over HTTP: only members that `swiftwater up --enable-faults` started do")
         }
-        guard let given = asked.token, Self.isEqual(given, token) else { throw Locked() }
+        let accepted = [token, address.map(ticket)].compactMap(\.self)
+        guard let given = asked.token, accepted.contains(where: { Self.isEqual(given, $0) }) else { throw Locked() }
         return directory
+    }
+
+    /// The page sends this instead of the token. It is valid for one run of one member, so a stranger who listens at the port of a
+    /// stopped member gains nothing.
+    private func ticket(for address: String) -> String {
+        var digest = SHA256()
+        digest.add(Bytes(utf8: "\(address)\n\(JSONStatus.runID)\n\(token)"))
+        return Data(digest.finish().array).base64EncodedString()
     }
 
     /// Takes as long wherever they differ.

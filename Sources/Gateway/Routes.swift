@@ -146,7 +146,7 @@ struct Routes: Sendable {
         _ method: String, _ name: String, _ handler: @escaping @Sendable (Asked, Member, _ directory: String) async throws -> Reply
     ) {
         add(method, "/v1/\(name)", for: method == "GET" ? .user : .administer) { [laboratory] asked, member in
-            try await handler(asked, member, try laboratory.enter(asked))
+            try await handler(asked, member, laboratory.enter(asked, at: member.report().httpAddress))
         }
     }
 
