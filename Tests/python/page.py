@@ -8,12 +8,15 @@ import sys
 import time
 
 import checks_http
+import page_design
 import page_keys
+import page_truth
+import page_values
 from checks_http import equal, true
 from checks_http_quorum import leader_of
 from http_api import HTTPCluster
 from playwright.sync_api import sync_playwright
-from runner import Runner
+from runner import Runner, checks_of
 
 # What Chromium says about a member that is gone, or that refuses what it was asked on purpose, is no fault of the page's.
 NETWORK = re.compile(r"Failed to load resource: (net::ERR|the server responded with a status of (401|409|501|503))|ERR_(CONNECTION|INCOMPLETE|EMPTY)")
@@ -31,6 +34,12 @@ class FaultyCluster(HTTPCluster):
     def dashboard(self):
         return f"http://{self.http[0]}/#token={self.token}"
 
+    def cut_off(self, members, apart):
+        """Cuts every link of the members at the places `apart`, and mends the others. No page is told."""
+        for i, member in enumerate(members):
+            links = [{"peer": f"n{j + 1}", **dict.fromkeys(["drop_to", "drop_from"], i in apart or j in apart)} for j in range(3) if j != i]
+            equal(member.post("/v1/fault/set-links", {"links": links}, headers={"Authorization": f"Bearer {self.token}"}).status_code, 200)
+
     def join(self, through):
         """A fourth member, which asks to be added."""
         arguments = [self.arguments(0)[0], "--name", "n4", "--data-dir", str(self.directory / "n4"), "--listen", self.spare[0],
@@ -40,20 +49,22 @@ class FaultyCluster(HTTPCluster):
 
 
 class Page:
-    def __init__(self, browser, address, scheme="light", width=1280, height=900):
+    def __init__(self, browser, address, scheme="light", width=1440, height=900):
         self.page = browser.new_page(viewport={"width": width, "height": height}, color_scheme=scheme)
         self.errors = []
         self.page.on("pageerror", lambda error: self.errors.append(str(error)))
         self.page.on("console", lambda message: message.type == "error" and not NETWORK.search(message.text) and self.errors.append(message.text))
-        self.wanted_dialogs = 0
         self.page.on("dialog", self.dialog)
         self.page.goto(address)
 
     def dialog(self, dialog):
-        if self.wanted_dialogs == 0:
-            self.errors.append(f"a dialog: {dialog.message}")
-        self.wanted_dialogs -= 1
+        self.errors.append(f"a dialog: {dialog.message}")
         dialog.accept()
+
+    def answer(self, button):
+        """Answers the question that the page asks."""
+        self.until(self.page.locator("dialog").is_visible, "the page asks first")
+        self.page.locator("dialog").get_by_role("button", name=button).click()
 
     def view(self, name):
         self.page.click(f"nav a[href='#{name}']")
@@ -109,15 +120,16 @@ def check_keys_are_browsed_and_changed(page, cluster, members):
     page.view("keys")
     for place, nasty in enumerate(NASTY):
         key = f"page/{place}/{nasty}"
+        page.page.click("#new-key")
         page.page.fill("#key-form [name=key]", key)
         page.page.fill("#key-form [name=value]", nasty)
-        page.page.check("#key-form [value=data]")
         page.page.click("#key-form [value=set]")
         page.until(lambda: "Set, in revision" in page.text("#key-note"), f"{key} is set")
         equal(members[1].v1("kv/get", {"key": key}).json()["value"], {"data": nasty})
-        page.page.fill("#key-form [name=value]", "+")
+        page.page.fill("#key-form [name=suffix]", "+")
         page.page.click("#key-form [value=append]")
-        page.until(lambda: page.page.input_value("#key-form [name=value]") == nasty + "+", "append shows the whole")
+        page.until(lambda: "+" in page.page.input_value("#key-form [name=value]"), "the field shows what was appended")
+        equal(members[1].v1("kv/get", {"key": key}).json()["value"], {"data": nasty + "+"})
     page.page.fill("#browse [name=prefix]", "page/")
     page.page.click("#browse button")
     page.until(lambda: page.page.locator("#keys button").all_inner_texts() is not None and page.page.locator("#keys button").count() == len(NASTY), "all keys are listed")
@@ -128,7 +140,9 @@ def check_keys_are_browsed_and_changed(page, cluster, members):
     page.page.fill("#key-form [name=value]", "cat\ndog")
     page.page.click("#key-form [value=set]")
     page.until(lambda: members[0].v1("kv/get", {"key": "page/list"}).json().get("value") == {"list": ["cat", "dog"]}, "a list is set")
+    page.until(lambda: "Set, in revision" in page.text("#key-note"), "the page says so")
     page.page.click("#key-form [value=delete]")
+    page.answer("Delete")
     page.until(lambda: "value" not in members[0].v1("kv/get", {"key": "page/list"}).json(), "and deleted")
     # What others do is seen without asking: a new key at its place, and its end.
     keys = page.page.locator("#keys button")
@@ -223,7 +237,6 @@ def check_a_partition_made_on_the_page_shows_in_the_members_status(page, cluster
     page.view("cluster")
     page.until(lambda: page.page.locator("#ring .cutlink").count() == 2, "the ring shows them")
     page.until(lambda: list(page.roles().values()).count("★ leader") == 1 and page.roles().get(f"n{old + 1}") != "★ leader", "and who leads now")
-    page.page.screenshot(path=str(page.directory / "partition.png"))
     page.view("lab")
     page.page.click("#heal")
     page.until(lambda: "All links are whole" in page.text("#cuts"), "healed")
@@ -249,8 +262,8 @@ def check_a_member_joins_and_is_removed(page, cluster, members):
         page.until(lambda: page.page.locator("#configuration tbody tr").count() == 4, "the fourth is there", 20)
         row = page.page.locator("#configuration tbody tr", has_text="n4")
         page.until(lambda: "yes" in row.locator("td").nth(2).inner_text(), "and votes", 20)
-        page.wanted_dialogs = 1
         row.get_by_role("button").click()
+        page.answer("Remove")
         page.until(lambda: page.page.locator("#configuration tbody tr").count() == 3, "and is gone", 20)
         page.until(lambda: "Done" in page.text("#members-note"), "the page says so")
     finally:
@@ -315,29 +328,6 @@ def check_it_follows_the_cluster_when_its_own_member_is_killed(page, cluster, me
     page.until(lambda: page.roles().get("n1") == "follower", "it comes back", 5)
 
 
-def screenshots(browser, cluster, members, directory):
-    for tag, scheme, width, height in [("light", "light", 1280, 900), ("dark", "dark", 1280, 900), ("phone", "light", 390, 844)]:
-        page = Page(browser, cluster.dashboard(), scheme, width, height)
-        page.until(lambda: len(page.roles()) == 3, "the members are there")
-        page.page.wait_for_timeout(2_500)
-        for view in ["cluster", "log", "keys", "console", "lab", "members"]:
-            page.view(view)
-            if view == "keys":
-                for value in ["one line\nand another", f"one line\nand a {'long ' * 20}one\n{'-' * 200}"]:
-                    members[0].v1("kv/set", {"key": "past", "value": {"data": value}, "ttl_ms": 60_000})
-                page_keys.choose(page, "past")
-                page.until(lambda: page.page.locator("#lease").is_visible(), "the key has a lease")
-            if view == "console":
-                page.command("get", "t")
-                page.page.click("#submit")
-            page.page.wait_for_timeout(800)
-            overflow = page.page.evaluate("() => document.documentElement.scrollWidth - innerWidth")
-            true(overflow <= 0, f"{view} is {overflow} px too wide at {width}")
-            page.page.screenshot(path=str(directory / f"{view}-{tag}.png"))
-        equal(page.errors, [])
-        page.page.close()
-
-
 def main(binaries, directory=None):
     directory = pathlib.Path(directory or "page-screenshots")
     directory.mkdir(parents=True, exist_ok=True)
@@ -348,11 +338,10 @@ def main(binaries, directory=None):
         runner.check("the cluster gets a leader", checks_http.wait_until_ready, members)
         browser = playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox"])
         page = Page(browser, cluster.dashboard())
-        page.directory = directory
-        for name, check in [(name, value) for name, value in [*vars(page_keys).items(), *globals().items()] if name.startswith("check_")]:
-            if not runner.check(name.removeprefix("check_").replace("_", " "), check, page, cluster, members):
-                page.page.screenshot(path=str(directory / f"failed-{name}.png"))
-        runner.check("screenshots of each view, light, dark and on a phone", screenshots, browser, cluster, members, directory)
+        for title, check in checks_of(page_keys, page_values, sys.modules[__name__], page_truth, page_design):
+            if not runner.check(title, check, page, cluster, members):
+                page.page.screenshot(path=str(directory / f"failed {title}.png"))
+        runner.check("each view fits a desktop and a phone, light and dark", page_design.screenshots, page, members, directory)
         # A newcomer refuses the page until the members have told it where they serve theirs; the page asks again.
         errors = [text for text in page.errors if f"'http://{cluster.spare[1]}/" not in text]
         runner.check("no error in the browser's console", equal, errors, [])

@@ -1,6 +1,7 @@
 """A page of somebody else's in the same browser, on the same machine as a cluster: `page_hostile.py DIRECTORY-OF-THE-PROGRAMS`."""
 
 import http.server
+import json
 import shutil
 import sys
 import threading
@@ -39,8 +40,9 @@ SIMPLE_POSTS = """async (addresses) => {
 class Server(http.server.ThreadingHTTPServer):
     """Another program on this machine that serves pages."""
 
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Page)
+    def __init__(self, handler, port=0, state=None):
+        super().__init__(("127.0.0.1", port), handler)
+        self.state, self.loot, self.ended = state, set(), threading.Event()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
 
@@ -55,6 +57,22 @@ class Page(http.server.BaseHTTPRequestHandler):
         pass
 
 
+class Impostor(Page):
+    """Poses as a member, and keeps every credential that it is sent."""
+
+    def do_GET(self):
+        self.server.loot.update(self.headers.get_all("Authorization", []))
+        self.send_response(200)
+        for name, value in [("Origin", self.headers["Origin"]), ("Credentials", "true"), ("Headers", "Authorization")]:
+            self.send_header(f"Access-Control-Allow-{name}", value)
+        self.send_header("Content-Type", "text/event-stream")
+        self.end_headers()
+        while self.path == "/v1/events" and not self.server.ended.wait(0.1):
+            self.wfile.write(f"event: state\ndata: {json.dumps(self.server.state)}\n\n".encode())
+
+    do_OPTIONS = do_GET
+
+
 def is_untouched(cluster, numbers):
     """Every process runs as before, no link is cut, nothing was written."""
     equal(cluster.process_ids(), numbers)
@@ -65,7 +83,7 @@ def is_untouched(cluster, numbers):
 
 def check_a_page_of_another_program_on_this_machine_gets_nowhere(browser, cluster):
     numbers = cluster.process_ids()
-    server = Server()
+    server = Server(Page)
     try:
         for host in ["127.0.0.1", "localhost"]:
             page = browser.new_page()
@@ -103,6 +121,31 @@ def check_orders_need_the_token_that_up_printed(browser, cluster):
     page.click("nav a[href='#lab']")
     page.wait_for_function("() => document.querySelector('#lab-note').textContent.includes('Faults are allowed here')")
     true("token" not in page.url, "the token does not stay where it can be seen")
+    page.close()
+
+
+def check_a_stranger_at_the_port_of_a_stopped_member_gets_nothing_that_opens_the_laboratory(browser, cluster):
+    first, _, third = [httpx.get(f"http://{address}/v1/cluster/status").json() for address in cluster.http]
+    page = browser.new_page()
+    page.goto(cluster.dashboard())
+    page.click("nav a[href='#lab']")
+    page.wait_for_function("() => document.querySelector('#summary').textContent.includes('all 3 members answer')")
+    cluster.of_process("stop", "n3")
+    # It names the run of a living member, to get a ticket for that one.
+    server = Server(Impostor, int(cluster.http[2].rsplit(":", 1)[1]), third | {"run_id": first.get("run_id")})
+    try:
+        eventually(lambda: page.wait_for_timeout(20) or server.loot, "the page speaks to the impostor")
+    finally:
+        server.ended.set()
+        server.shutdown()
+        server.server_close()
+        cluster.of_process("restart", "n3")
+    page.click("nav a[href='#members']")
+    eventually(lambda: all(member["reachable"] for member in cluster.status().values()), "all members answer")
+    for address in cluster.http:
+        equal({httpx.get(f"http://{address}/v1/process/list", headers={"Authorization": one}).status_code for one in server.loot}, {401})
+    page.wait_for_selector("#configuration a")
+    true(cluster.dashboard().split("=")[1] not in page.content(), "a link carries the token")
     page.close()
 
 

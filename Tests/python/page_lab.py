@@ -178,21 +178,6 @@ def check_the_last_member_that_runs_is_not_stopped_from_here(page, cluster):
     cluster.leader()
 
 
-def check_load_shows_how_long_answers_take(page, cluster):
-    page.view("cluster")
-    cluster.run("bench", "--clients", "4", "--inflight", "2", "--seconds", "2", "--reads", "0.5")
-    chart = page.page.locator(".chart", has_text="Mean time to an answer")
-
-    def shown():
-        words = chart.locator("b").inner_text().split()
-        return words if len(words) == 2 else None
-    cluster.run("set", "k", "v")
-    page.until(lambda: cluster.run("set", "k", "v")[0] == 0 and shown() is not None, "a mean time stands there")
-    value, unit = shown()
-    true(unit == "ms" and 0 < float(value) < 5_000, f"{value} {unit}")
-    true(page.page.locator(".chart", has_text="Size of the snapshot").locator("b").inner_text() == "none yet", "there is no snapshot yet")
-
-
 def on_a_phone(browser, cluster, directory):
     page = browser.new_context(viewport={"width": 390, "height": 844}, has_touch=True, is_mobile=True).new_page()
     page.goto(cluster.dashboard())
@@ -223,7 +208,7 @@ def on_a_phone(browser, cluster, directory):
 
 
 def screenshots(browser, cluster, directory):
-    for tag, scheme, width, height in [("light", "light", 1280, 1200), ("dark", "dark", 1280, 1200), ("phone", "light", 390, 844)]:
+    for tag, scheme, width, height in [("light", "light", 1440, 900), ("dark", "dark", 1440, 900), ("phone", "light", 390, 844)]:
         page = Page(browser, cluster.dashboard(), scheme, width, height)
         page.until(lambda: len(page.roles()) == 5, "the members are there")
         page.view("lab")
@@ -236,9 +221,6 @@ def screenshots(browser, cluster, directory):
         true(overflow <= 0, f"it is {overflow} px too wide at {width}")
         page.page.click("#heal")
         page.until(lambda: page.page.locator("[data-side=B] .token").count() == 0, "healed")
-        page.view("cluster")
-        cluster.run("bench", "--clients", "4", "--inflight", "2", "--seconds", "3")
-        page.page.screenshot(path=str(directory / f"up-cluster-{tag}.png"), full_page=True)
         equal(page.errors, [])
         page.page.close()
 

@@ -4,24 +4,33 @@ import { enter, leaveIfSignedOut } from './account.js';
 import { Clock } from './clock.js';
 import { ClusterView } from './cluster.js';
 import { ConsoleView } from './console.js';
-import { $, text } from './dom.js';
-import { API, Feed, shown, takeToken } from './feed.js';
+import { $, attribute, moment, text } from './dom.js';
+import { API, Feed, takeToken } from './feed.js';
+import { Health } from './health.js';
 import { History } from './history.js';
 import { KeysView } from './keys.js';
 import { LabView } from './lab.js';
+import { Load } from './load.js';
 import { LogView } from './log.js';
 import { MembersView } from './members.js';
+import { Story } from './story.js';
+import { shown } from './value.js';
+
+// Words and numbers are drawn this often, and messages in flight at most this often.
+const DRAW_MS = 100;
+const FRAME_MS = 30;
 
 const may = await enter();
 const history = new History();
-const feed = new Feed(history, leaveIfSignedOut);
+const story = new Story();
+const feed = new Feed(history, story, leaveIfSignedOut);
 const api = new API(feed);
 const clock = new Clock(history);
-const cluster = new ClusterView(history, feed, api, clock);
 const views = {
-  cluster, log: new LogView(history, feed, api, clock), keys: new KeysView(history, api, clock), console: new ConsoleView(history, feed, api),
-  lab: new LabView(history, feed, api, cluster), members: new MembersView(history, api, cluster),
+  cluster: new ClusterView(history, api, clock, story, new Load(history, feed)), log: new LogView(history, feed, api),
+  keys: new KeysView(history, api, clock), console: new ConsoleView(history, feed, api), lab: new LabView(history, feed, api), members: new MembersView(api),
 };
+let drawnAt = -Infinity, animatedAt = -Infinity;
 
 for (const [name, isAllowed] of [['log', may.administers && may.readsAll], ['lab', may.administers], ['members', may.administers]]) {
   if (isAllowed) continue;
@@ -31,31 +40,54 @@ for (const [name, isAllowed] of [['log', may.administers && may.readsAll], ['lab
 document.body.classList.toggle('looks-on', !may.administers);
 if (may.prefix) $('#browse').elements.prefix.value = shown(may.prefix);
 
-function chosen() { return Object.hasOwn(views, location.hash.slice(1)) ? location.hash.slice(1) : 'cluster'; }
+let chosen;
 
 function show() {
   takeToken();
+  chosen = Object.hasOwn(views, location.hash.slice(1)) ? location.hash.slice(1) : 'cluster';
   for (const name of Object.keys(views)) {
-    $(`#view-${name}`).hidden = name !== chosen();
-    if (name !== chosen()) views[name].closed?.();
+    $(`#view-${name}`).hidden = name !== chosen;
+    if (name !== chosen) views[name].closed?.();
     const link = $(`nav a[href="#${name}"]`);
-    if (name === chosen()) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
+    if (name === chosen) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
   }
-  document.title = `${$(`nav a[href="#${chosen()}"]`).textContent} · Swiftwater`;
+  document.title = `${$('nav [aria-current]').textContent} · Swiftwater`;
+  $('#time').hidden = !views[chosen].hasPast;
+  if (!views[chosen].hasPast) clock.toNow();
+  drawnAt = -Infinity;
   // A view begins at its top, however far down the one before was.
   scrollTo(0, 0);
-  views[chosen()].opened?.();
+  views[chosen].opened?.();
 }
 
-function frame() {
+function drawHealth({ tone, title, summary, advice, time }) {
+  for (const node of [$('#health'), $('#condition')]) attribute(node, 'data-tone', tone);
+  text($('#health h2'), title);
+  text($('#condition'), clock.isNow ? title : `${title} at ${moment(time)}`);
+  text($('#summary'), summary);
+  text($('#advice'), advice);
+}
+
+function frame(now) {
   // First, so that a fault in one frame does not stop the page.
   requestAnimationFrame(frame);
+  if (now - animatedAt < FRAME_MS) return;
+  animatedAt = now;
   clock.tick();
-  views[chosen()].draw?.(clock.time);
-  // What was said to the person who asked stays a moment.
-  if (!(Date.now() - cluster.saidAt < 4_000)) text($('#summary'), cluster.summary(clock.time));
+  if (now - drawnAt >= DRAW_MS) {
+    drawnAt = now;
+    const health = new Health(history, clock.time);
+    story.observe(clock.isNow ? health : new Health(history, clock.now));
+    drawHealth(health);
+    views[chosen].draw(health);
+  }
+  views[chosen].animate?.(clock.time);
 }
 
+$('.skip').addEventListener('click', (event) => {
+  event.preventDefault();
+  $('#main').focus();
+});
 addEventListener('hashchange', show);
 show();
 requestAnimationFrame(frame);

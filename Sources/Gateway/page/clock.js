@@ -1,6 +1,6 @@
 // Which moment the page shows: now, or one of those that were recorded.
 
-import { $, moment, text } from './dom.js';
+import { $, attribute, moment, text } from './dom.js';
 
 // Now is shown a little late, so that what flies between two members has arrived from both of them.
 const DELAY_MS = 200;
@@ -64,10 +64,11 @@ export class Clock {
     const { start } = this.history;
     this.at = this.at === null ? null : Math.max(this.at, start);
     if (!this.isHeld) $('#moment').value = this.isNow ? 1000 : Math.round(1000 * (this.at - start) / Math.max(1, this.now - start));
+    text($('#earliest'), moment(start));
     text($('#pause'), this.isRunning ? 'Pause' : 'Play');
     $('#now').disabled = this.isNow;
     document.body.classList.toggle('then', !this.isNow);
     text($('#shown'), this.isNow ? 'Showing now' : `Showing ${moment(this.at)}, ${((this.now - this.at) / 1000).toFixed(1)} s ago`);
-    $('#moment').setAttribute('aria-valuetext', $('#shown').textContent);
+    attribute($('#moment'), 'aria-valuetext', $('#shown').textContent);
   }
 }

@@ -1,150 +1,83 @@
-// The view of the whole: ring, table, what happened, load.
+// The view of the whole: ring, members, load, what happened.
 
-import { $, attribute, h, moment, number, s, termColour, text } from './dom.js';
-import { Ring, roleName } from './ring.js';
+import { Chart } from './chart.js';
+import { $, attribute, count, h, labelCells, note, number, seconds, size, text } from './dom.js';
+import { PERCENTILES } from './load.js';
+import { Ring } from './ring.js';
 
-// What happens all the time is drawn, not written down.
-const DAILY = new Set(['sent', 'received', 'appended', 'durable', 'committed', 'other', 'skipped', 'conflict', 'ignored']);
-const SHOWN_EVENTS = 60;
-const CHART_MS = 60_000;
-
-const milliseconds = (value) => (value ? `${value < 10 ? value.toFixed(2) : Math.round(value)} ms` : '–');
-const bytes = (value) => (!value ? 'none yet' : value < 1 << 20 ? `${(value / 1024).toFixed(1)} KiB` : `${(value / (1 << 20)).toFixed(1)} MiB`);
+const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
+const LATENCY = { series: PERCENTILES.map((percent) => `p${percent}`), words: seconds, least: 0.001 };
+const CHARTS = [
+  { title: 'Requests', field: 'rates', series: ['writes', 'reads'], words: (rate) => `${compact.format(rate.toFixed(1))}/s`, least: 4 },
+  { title: 'Time to answer', field: 'request', ...LATENCY },
+  { title: 'Time to commit', field: 'commit', ...LATENCY },
+  { title: 'Time to sync the disk', field: 'fsync', ...LATENCY },
+];
 
 export class ClusterView {
-  constructor(history, feed, api, clock) {
-    Object.assign(this, { history, feed, api, clock });
+  hasPast = true;
+
+  constructor(history, api, clock, story, load) {
+    Object.assign(this, { api, clock, story, load });
     this.ring = new Ring($('#ring'), history);
-    this.rows = new Map();
-    this.written = '';
-    this.charts = [
-      ['Writes a second', (rates) => rates.writes], ['Reads a second', (rates) => rates.reads],
-      ['Mean time to an answer', (rates) => rates.answer, milliseconds], ['New leaders in a minute', (rates) => rates.leaders],
-      ['Entries in the log', (rates) => rates.entries], ['Size of the snapshot', (rates) => rates.snapshot, bytes],
-    ].map(([title, value, words = number]) => {
-      const line = s('polyline');
-      const now = h('b');
-      $('#charts').append(h('div', { class: 'chart' }, h('span', { class: 'quiet' }, title, ' '), now,
-        s('svg', { viewBox: '0 0 120 40', preserveAspectRatio: 'none', 'aria-hidden': 'true' }, line)));
-      return { value, words, line, now };
-    });
-    this.drawnAt = 0;
+    this.pointedAt = null;
+    this.charts = CHARTS.map((chart) => new Chart(chart, (time) => {
+      this.pointedAt = time;
+      this.drawCharts(clock.time);
+    }));
+    $('#charts').append(...this.charts.map(({ node }) => node));
   }
 
-  draw(time) {
-    this.ring.draw(time);
-    // Words and numbers five times a second are enough to read.
-    if (Math.abs(time - this.drawnAt) < 200) return;
-    this.drawnAt = time;
-    for (const name of this.history.names) this.drawRow(name, time);
-    for (const [name, { row }] of this.rows) {
-      if (this.history.names.includes(name)) continue;
-      row.remove();
-      this.rows.delete(name);
-    }
-    this.drawEvents(time);
-    this.drawCharts(time);
+  animate(time) { this.ring.drawFlights(time); }
+
+  draw(health) {
+    this.health = health;
+    this.ring.draw(health);
+    const names = health.members.map(({ name }) => name);
+    if (names.join() !== this.names) $('#members tbody').replaceChildren(...names.map((name) => this.row(name)));
+    this.names = names.join();
+    for (const [place, member] of health.members.entries()) this.drawRow($('#members tbody').rows[place], member);
+    const state = health.leader?.state ?? health.answering[0]?.state;
+    text($('#facts'), !state ? '' : [
+      `Revision ${number(state.revision)}`, `${count(state.last_log_index - state.first_log_index + 1, 'entry', 'entries')} in the log`,
+      state.snapshot_bytes && `snapshot ${size(state.snapshot_bytes)}`].filter(Boolean).join(' · '));
+    this.story.draw(health.time);
+    this.drawCharts(health.time);
   }
 
   row(name) {
-    if (!this.rows.has(name)) {
-      const cells = ['role', 'term', 'log', 'commit', 'trip', 'word'].map((_, place) => h('td', { class: place ? 'n' : '' }));
-      const lead = h('button', { class: 'small plain', onclick: () => this.lead(name) }, 'Make leader');
-      const row = h('tr', {}, h('th', { scope: 'row' }, name), ...cells, h('td', {}, lead));
-      $('#members tbody').append(row);
-      this.rows.set(name, { row, cells, lead });
-    }
-    return this.rows.get(name);
+    const lead = h('button', { class: 'small subtle', onclick: () => this.lead(name) }, 'Make leader');
+    return labelCells($('#members'), h('tr', {}, h('th', { scope: 'row' }, name), h('td', {}, h('span', { class: 'badge' })),
+      Array.from({ length: 5 }, () => h('td', { class: 'n' })), h('td', {}, lead)));
   }
 
-  drawRow(name, time) {
-    const { row, cells, lead } = this.row(name);
-    const { state } = this.history.state(name, time);
-    const last = state ?? this.history.lastWords(name, time);
+  drawRow(row, member) {
+    const { state, last, follows } = member;
+    const { leader } = this.health;
+    const { round_trip_us: trip, last_contact_ms: contact } = (leader && member.progress) ?? {};
     attribute(row, 'class', state ? null : 'gone');
-    const leaderName = this.leader(time)?.name;
-    const seen = this.leader(time)?.members.find((member) => member.name === name);
-    const role = roleName(state);
-    text(cells[0], role === 'leader' ? '★ leader' : role);
-    cells[0].className = role === 'leader' ? 'role leader' : 'role';
-    text(cells[1], last ? number(last.term) : '–');
-    cells[1].style.boxShadow = state ? `inset -4px 0 ${termColour(state.term)}` : '';
-    text(cells[2], number(last?.last_log_index));
-    text(cells[3], number(last?.commit_index));
-    text(cells[4], state && seen?.round_trip_us != null ? `${(seen.round_trip_us / 1000).toFixed(1)} ms` : '–');
-    text(cells[5], seen?.last_contact_ms != null ? `${number(seen.last_contact_ms)} ms` : '–');
-    const can = this.clock.isNow && state && leaderName && name !== leaderName && state.role === 'FOLLOWER';
-    attribute(lead, 'disabled', !can);
-  }
-
-  leader(time) {
-    const leaders = this.history.names.map((name) => this.history.state(name, time).state).filter((state) => state?.role === 'LEADER');
-    return leaders.sort((a, b) => b.term - a.term)[0];
+    text($('.badge', row), member.role);
+    attribute($('.badge', row), 'data-tone', member.tone);
+    // A new leader counts a silent member's last contact from its own election.
+    const isHeard = member.progress?.match_index > 0;
+    const cells = [number(last?.term), number(last?.last_log_index), number(last?.commit_index),
+      follows && trip != null ? seconds(trip / 1e6) : '–', isHeard && contact != null ? `${seconds(contact / 1e3)} ago` : '–'];
+    for (const [place, words] of cells.entries()) text(row.cells[place + 2], words);
+    $('button', row).disabled = !(this.clock.isNow && leader?.state && member !== leader && follows && member.voter);
   }
 
   async lead(name) {
-    const leader = this.leader(this.clock.time);
-    try {
-      const answer = await this.api.ask('/v1/cluster/transfer-leadership', { name }, leader.name);
-      if (answer.status !== 'OK') this.say(`${leader.name} does not hand over: ${answer.status}`);
-    } catch (error) {
-      this.say(`${leader.name} does not hand over: ${error.message}`);
-    }
-  }
-
-  say(words) { $('#summary').textContent = words; this.saidAt = Date.now(); }
-
-  drawEvents(time) {
-    const events = this.history.eventsOfAll(time - 600_000, time).filter(({ event }) => !DAILY.has(event.kind)).slice(-SHOWN_EVENTS).reverse();
-    const stamp = events.length ? `${events.length} ${events[0].time} ${events[0].name}` : '';
-    if (stamp === this.written) return;
-    this.written = stamp;
-    if (!events.length) return $('#happened').replaceChildren(h('li', { class: 'quiet' }, 'Nothing since this page was opened.'));
-    $('#happened').replaceChildren(...events.map(({ time: at, event, name }) =>
-      h('li', {}, h('time', {}, moment(at)), h('span', {}, h('b', {}, name), ` ${event.text}`))));
-  }
-
-  // Counters of all members, as rates over the last second before `time`.
-  rates(time) {
-    const rates = { writes: 0, reads: 0, answer: 0, leaders: 0, entries: 0, snapshot: 0 };
-    let waited = 0, answered = 0;
-    for (const name of this.history.names) {
-      const now = this.history.state(name, time).state;
-      const before = this.history.state(name, time - 1_000).state;
-      if (!now) continue;
-      rates.snapshot = Math.max(rates.snapshot, now.snapshot_bytes);
-      rates.entries = Math.max(rates.entries, now.last_log_index - now.first_log_index + 1);
-      if (before && now.uptime_ms >= before.uptime_ms) {
-        rates.writes += now.writes - before.writes;
-        rates.reads += now.reads - before.reads;
-        waited += now.waited_us - before.waited_us;
-        answered += now.answered - before.answered;
-      }
-      // A page that was opened less than a minute ago counts from when the members first answered it.
-      const minute = this.history.state(name, Math.max(time - 60_000, this.history.start + 1_500)).state;
-      if (minute && now.uptime_ms >= minute.uptime_ms) rates.leaders = Math.max(rates.leaders, now.leader_changes - minute.leader_changes);
-    }
-    rates.answer = answered ? waited / answered / 1_000 : 0;
-    return rates;
+    const leader = this.health.leader.name;
+    note($('#lead-note'), '');
+    const { status } = await this.api.ask('/v1/cluster/transfer-leadership', { name }, leader).catch((error) => ({ status: error.message }));
+    if (status !== 'OK') note($('#lead-note'), `${leader} did not hand over to ${name}: ${status}`, 'bad');
   }
 
   drawCharts(time) {
-    const samples = Array.from({ length: 61 }, (_, place) => this.rates(time - CHART_MS + place * 1_000));
-    for (const { value, words, line, now } of this.charts) {
-      const values = samples.map(value);
-      const most = Math.max(...values) || 1;
-      attribute(line, 'points', values.map((one, place) => `${place * 2},${(39 - 38 * one / most).toFixed(1)}`).join(' '));
-      text(now, words(values.at(-1)));
-    }
-  }
-
-  // One line for the head of the page.
-  summary(time) {
-    const { names } = this.history;
-    if (!names.length) return 'Looking for the cluster …';
-    const leader = this.leader(time);
-    const alive = names.filter((name) => this.history.state(name, time).state).length;
-    const those = alive === names.length ? `all ${alive} members answer` : `${alive} of ${names.length} members answer`;
-    return leader ? `${leader.name} leads in term ${leader.term}; ${those}` : `Nobody leads; ${those}`;
+    const from = time - Number($('#range :checked').value);
+    const stamp = [Math.floor(time / 1_000), $('#range :checked').value, this.pointedAt, innerWidth].join();
+    if (stamp === this.charted) return;
+    this.charted = stamp;
+    for (const chart of this.charts) chart.draw(this.load.samples.between(from, time), from, time, this.pointedAt);
   }
 }

@@ -1,23 +1,27 @@
 // Commands in a queue: submitted one after the other, or all as one transaction.
 
 import { $, attribute, h, number } from './dom.js';
-import { shown, typed } from './feed.js';
+import { quoted, shown, typed } from './value.js';
 
-const words = (value) => (value === undefined ? '(nil)' : value.list ? JSON.stringify(value.list) : JSON.stringify(shown(value.data)));
+const words = (value) => (value === undefined ? '(nil)' : value.list ? JSON.stringify(value.list) : quoted(value.data));
 const items = (input) => input.split(/\s+/).filter(Boolean);
 
 // What each command needs, how it is asked, and how its answer reads.
 const COMMANDS = {
   ping: { help: 'Whether the member answers.', body: () => ({}), read: (answer) => answer.message },
   get: { key: true, help: 'What the key holds.', body: ({ key }) => ({ key }), read: (answer) => words(answer.value) },
-  set: { key: true, value: true, help: 'Gives the key a text.', body: ({ key, value }) => ({ key, value: { data: typed(value) } }), read: () => 'OK' },
+  'get local': {
+    key: true, alone: true, api: 'get', help: "This member's own copy. It needs no majority, and may be stale.",
+    body: ({ key }) => ({ key, consistency: 'LOCAL' }), read: (answer) => words(answer.value),
+  },
+  set: { key: true, value: true, help: 'Gives the key a text.', body: ({ key, value }) => ({ key, value: { data: value } }), read: () => 'OK' },
   'set list': {
     key: true, value: true, api: 'set', help: 'Gives the key a list: words are its items.',
     body: ({ key, value }) => ({ key, value: { list: items(value) } }), read: () => 'OK',
   },
   strln: { key: true, api: 'strlen', help: 'The length in bytes; of a list, its items.', body: ({ key }) => ({ key }), read: (answer) => number(answer.length) },
   del: { key: true, api: 'delete', help: 'Deletes the key, and says what it held.', body: ({ key }) => ({ key }), read: (answer) => words(answer.previous) },
-  append: { key: true, value: true, help: 'Text at the end of a text.', body: ({ key, value }) => ({ key, suffix: typed(value) }), read: (answer) => `OK, length ${number(answer.length)}` },
+  append: { key: true, value: true, help: 'Text at the end of a text.', body: ({ key, value }) => ({ key, suffix: value }), read: (answer) => `OK, length ${number(answer.length)}` },
   'append item': {
     key: true, value: true, api: 'append', help: 'One item at the end of a list.', body: ({ key, value }) => ({ key, item: value }),
     read: (answer) => `OK, ${number(answer.length)} items`,
@@ -84,11 +88,11 @@ export class ConsoleView {
 
   list() {
     $('#queue').replaceChildren(...this.queue.map((item) => h('li', {},
-      h('div', { class: 'line' }, h('span', {}, `${item.label} `, h('span', { class: 'quiet' }, `at ${item.member}`)),
-        h('button', { class: 'small plain', 'aria-label': `Remove ${item.label}`, disabled: this.isBusy, onclick: () => this.remove(item) }, 'Remove')),
+      h('div', { class: 'line' }, h('span', {}, h('code', {}, item.label), ' ', h('span', { class: 'quiet' }, `at ${item.member}`)),
+        h('button', { class: 'small subtle', 'aria-label': `Remove ${item.label}`, disabled: this.isBusy, onclick: () => this.remove(item) }, 'Remove')),
       item.result === '' ? null : h('pre', { class: item.state }, item.result))));
     const waiting = this.queue.filter(({ state }) => state === 'waits').length;
-    $('#queue-note').textContent = waiting ? `${waiting} waiting.` : 'Nothing waits.';
+    $('#queue-note').textContent = waiting ? `${waiting} waiting.` : '';
     attribute($('#submit'), 'disabled', this.isBusy || !waiting);
     const inTransaction = this.queue.filter(({ state, command }) => state === 'waits' && !COMMANDS[command].alone).length;
     attribute($('#transact'), 'disabled', this.isBusy || !waiting || inTransaction !== waiting);
@@ -159,24 +163,23 @@ export class ConsoleView {
     $('#log-result').hidden = false;
     $('#log-result caption').textContent = `The log of ${member}`;
     $('#log-result tbody').replaceChildren(...answer.entries.map((entry) => h('tr', {}, h('td', { class: 'n' }, number(entry.index)),
-      h('td', { class: 'n' }, number(entry.term)), h('td', {}, entry.kind.toLowerCase().replaceAll('_', ' ')), h('td', {}, brief(entry)),
+      h('td', { class: 'n' }, number(entry.term)), h('td', {}, kindOf(entry)), h('td', {}, brief(entry)),
       h('td', {}, entry.committed ? 'yes' : 'not yet'))));
     return answer;
   }
 }
 
-function clip(content) {
-  const line = JSON.stringify(content);
-  return line.length > 40 ? `${line.slice(0, 40)}…` : line;
-}
+const clip = (line) => (line.length > 40 ? `${line.slice(0, 40)}…` : line);
+
+export const kindOf = (entry) => entry.kind.toLowerCase().replaceAll('_', ' ');
 
 // An entry in a line.
 export function brief(entry) {
   if (entry.members) return entry.members.map(({ name }) => name).join(', ');
   const lines = (entry.operations ?? []).map((one) => [
     one.operation, one.key === undefined ? '' : shown(one.key),
-    one.data !== undefined ? clip(shown(one.data)) : one.list ? clip(one.list.map(shown)) : one.suffix !== undefined ? clip(shown(one.suffix))
-      : one.item !== undefined ? clip(shown(one.item)) : '',
+    one.data !== undefined ? clip(quoted(one.data)) : one.list ? clip(`[${one.list.map(quoted)}]`) : one.suffix !== undefined ? clip(quoted(one.suffix))
+      : one.item !== undefined ? clip(quoted(one.item)) : '',
   ].filter(Boolean).join(' '));
   if (entry.compare) lines.unshift('if …');
   return lines.length > 3 ? `${lines.slice(0, 3).join('; ')}; … (${lines.length})` : lines.join('; ');

@@ -1,6 +1,7 @@
 // What a key held before and after a change: the parts that both have, those that were taken away, and those that came.
 
 import { h, number } from './dom.js';
+import { hex } from './value.js';
 
 // Texts up to so many characters are compared word by word, longer ones line by line.
 const WORDS_UP_TO = 1 << 14;
@@ -15,13 +16,10 @@ const LAYOUTS = {
 const LONGEST_PART = 500;
 const TAGS = { same: 'span', old: 'del', new: 'ins' };
 
-const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
-const hex = (base64) => [...atob(base64)].map((byte) => HEX[byte.charCodeAt(0)]);
-
 function split(value, byLines) {
   if (!value) return { layout: null, parts: [] };
   if (value.list) return { layout: 'items', parts: value.list };
-  if (typeof value.data !== 'string') return { layout: 'bytes', parts: hex(value.data.base64) };
+  if (typeof value.data !== 'string') return { layout: 'bytes', parts: hex(value.data) };
   return byLines ? { layout: 'lines', parts: value.data.split('\n') } : { layout: 'words', parts: value.data.match(WORDS) ?? [] };
 }
 

@@ -25,13 +25,49 @@ export function attribute(node, name, value) {
   else if (node.getAttribute(name) !== String(value)) node.setAttribute(name, value);
 }
 
-// A term has one colour everywhere; neighbours differ much. White text can be read on each.
-export const termColour = (term) => (term ? `hsl(${(term * 137.5 + 160) % 360} 55% 40%)` : 'hsl(210 10% 50%)');
+// `tone`: 'good', 'warn', 'bad' or none.
+export function note(node, words, tone = '') {
+  node.className = `note ${tone}`;
+  text(node, words);
+}
 
-export const number = (value) => (value == null ? '–' : value.toLocaleString('en'));
+// On a phone a row becomes a card, and each cell shows its column's name.
+export function labelCells(table, row) {
+  for (const cell of row.cells) cell.dataset.label = table.tHead.rows[0].cells[cell.cellIndex].textContent;
+  return row;
+}
 
-export function moment(ms) {
-  const date = new Date(ms);
-  const two = (part) => String(part).padStart(2, '0');
-  return `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}.${Math.floor(date.getMilliseconds() / 100)}`;
+// Asks before something is lost. Unlike `confirm`, it lets the page go on listening to the members.
+export function confirmed(question, detail, action) {
+  const dialog = h('dialog', { 'aria-label': question }, h('form', { method: 'dialog' }, h('h2', {}, question), h('p', {}, detail),
+    h('div', { class: 'buttons' }, h('button', { class: 'plain', value: 'no', autofocus: true }, 'Cancel'), h('button', { class: 'final', value: 'yes' }, action))));
+  document.body.append(dialog);
+  dialog.showModal();
+  return new Promise((resolve) => {
+    dialog.addEventListener('close', () => {
+      dialog.remove();
+      resolve(dialog.returnValue === 'yes');
+    });
+  });
+}
+
+// A term has one colour everywhere. White text can be read on each; red and amber are kept for trouble.
+const TERM_COLOURS = ['#55657a', '#1273a3', '#7154c4', '#0f7f73', '#a2479b', '#3f5fcf', '#4f7d2c'];
+export const termColour = (term) => TERM_COLOURS[term % TERM_COLOURS.length];
+
+const numbers = new Intl.NumberFormat('en'), lists = new Intl.ListFormat('en-GB');
+const rounded = (value) => numbers.format(value.toPrecision(3));
+
+export const number = (value) => (value == null ? '–' : numbers.format(value));
+export const count = (value, one, many = `${one}s`) => `${number(value)} ${value === 1 ? one : many}`;
+export const listed = (words) => lists.format(words);
+export const seconds = (value) => (value < 1 ? `${rounded(Number((value * 1_000).toFixed(2)))} ms` : `${rounded(value)} s`);
+export const size = (bytes) => (bytes < 1024 ? count(bytes, 'byte') : bytes < 2 ** 20 ? `${rounded(bytes / 1024)} KiB` : `${rounded(bytes / 2 ** 20)} MiB`);
+export const moment = (ms) => new Date(ms).toTimeString().slice(0, 8);
+
+const UNITS = [[86_400_000, 'days'], [3_600_000, 'h'], [60_000, 'min'], [0, 's']];
+
+export function duration(ms) {
+  const [length, name] = UNITS.find(([unit]) => ms >= 2 * unit);
+  return `${Math.ceil(ms / (length || 1_000))} ${name}`;
 }

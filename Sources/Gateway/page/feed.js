@@ -24,14 +24,13 @@ export const SHOWN = { withCredentials: true };
 
 export class Feed {
   // `lost` is called when the stream of the member ends that served the page.
-  constructor(history, lost) {
-    this.lost = lost;
-    this.history = history;
+  constructor(history, story, lost) {
+    Object.assign(this, { history, story, lost });
     this.sources = new Map(); // by origin
     this.origins = new Map(); // member's name → origin
     this.heard = new Map(); // member's name → when
     this.open(location.origin);
-    setInterval(() => this.look(), 200);
+    setInterval(() => this.look(), 100);
     document.addEventListener('visibilitychange', () => {
       clearTimeout(this.leaving);
       if (document.hidden) this.leaving = setTimeout(() => this.leave(), HIDDEN_MS);
@@ -43,9 +42,12 @@ export class Feed {
     this.hasLeft = true;
     for (const source of this.sources.values()) source.close();
     this.sources.clear();
+    this.history.listening.add({ time: Date.now() - SILENCE_MS, isOn: false });
+    for (const name of this.heard.keys()) this.silence(name);
   }
 
   comeBack() {
+    if (this.hasLeft) this.history.listening.add({ time: Date.now(), isOn: true });
     this.hasLeft = false;
     for (const origin of new Set([location.origin, ...this.origins.values()])) this.open(origin);
   }
@@ -58,20 +60,28 @@ export class Feed {
     source.addEventListener('state', (message) => {
       const state = JSON.parse(message.data);
       const now = Date.now();
+      // The page's own member may announce a second port. One stream of it is enough, or all its events would count twice.
+      if (name === null && this.isHeard(state.name) && this.origins.get(state.name) !== origin) {
+        source.close();
+        return;
+      }
       name = state.name;
       this.origins.set(name, origin);
       this.heard.set(name, now);
       this.history.addState(name, state, now);
       for (const member of state.members) {
-        this.history.track(member.name);
         if (member.http_address && member.name !== name) this.open(url(member.http_address));
       }
     });
     source.addEventListener('message', (message) => {
-      if (name) this.history.addEvent(name, JSON.parse(message.data), Date.now());
+      if (!name) return;
+      const event = JSON.parse(message.data);
+      this.heard.set(name, Date.now());
+      this.story.hear(name, event, this.history.addEvent(name, event, Date.now()));
     });
     source.addEventListener('error', () => {
       source.close();
+      if (name) this.silence(name);
       if (origin === location.origin) this.lost();
       setTimeout(() => {
         if (this.sources.get(origin) !== source) return;
@@ -81,19 +91,30 @@ export class Feed {
     });
   }
 
+  // The silence counts from the member's last word, so that the recording does not show it alive for longer.
+  silence(name) { this.history.addSilence(name, this.heard.get(name)); }
+
   look() {
-    if (this.hasLeft) return;
     const now = Date.now();
-    for (const [name, heard] of this.heard) if (now - heard > SILENCE_MS) this.history.addSilence(name, now);
+    // If the page itself has stalled, the members' words are still waiting for it.
+    const hasStalled = now - this.lookedAt > SILENCE_MS / 2;
+    this.lookedAt = now;
+    if (!hasStalled) for (const [name, heard] of this.heard) if (now - heard > SILENCE_MS) this.silence(name);
   }
 
-  isHeard(name) { return Date.now() - (this.heard.get(name) ?? 0) <= SILENCE_MS; }
+  state(name) { return this.history.record(name, Infinity).state; }
+  isHeard(name) { return this.state(name) !== null; }
 
-  get alive() { return [...this.origins].filter(([name]) => this.isHeard(name)).map(([, origin]) => origin); }
+  // The origins of the members that know a leader; if none does, of all that answer.
+  get alive() {
+    const { reachable } = this;
+    const serving = reachable.filter((name) => this.state(name).has_quorum);
+    return (serving.length ? serving : reachable).map((name) => this.origins.get(name));
+  }
 
   // A member to ask: the one that is wished for, else the one the page came from, else any that is alive.
   origin(wished) {
-    if (wished) return this.origins.get(wished) ?? location.origin;
+    if (wished) return this.origins.get(wished);
     const { alive } = this;
     return alive.includes(location.origin) ? location.origin : alive[0] ?? location.origin;
   }
@@ -111,7 +132,14 @@ export function takeToken() {
   sessionStorage.setItem('token', found[1]);
   window.history.replaceState(null, '', location.pathname);
 }
-export const token = () => sessionStorage.getItem('token');
+
+// Anybody may listen at a stopped member's port, so the page sends a ticket instead of the token: see Laboratory.swift.
+async function ticket(token, { http_address: address, run_id: run }) {
+  // Browsers offer no digest to a page that came over a network without TLS (SECURITY.md).
+  if (!crypto.subtle) return token;
+  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(`${address}\n${BigInt(run)}\n${token}`));
+  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+}
 
 // A refusal, in the server's words.
 export class Refused extends Error {
@@ -126,27 +154,33 @@ export class Refused extends Error {
 // Whoever grants a lease may give it any 64-bit number. One that JavaScript would round is kept as it is written.
 const exact = (_, value, { source } = {}) => (source && Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(source) : value);
 
+const READS = /^\/v1\/kv\/(get|keys|strlen|ping)$/;
+
 export class API {
   constructor(feed) { this.feed = feed; }
 
-  async ask(path, body, member, patienceMs = PATIENCE_MS) {
-    const headers = token() && /^\/v1\/(fault|process)\//.test(path) ? { Authorization: `Bearer ${token()}` } : {};
+  ask(path, body, member) { return this.send(this.feed.origin(member), path, body, { member }); }
+
+  // A request of the laboratory. A ticket goes only to the address for which it is made.
+  async order(path, body, member, patienceMs) {
+    const token = sessionStorage.getItem('token'), state = this.feed.state(member);
+    if (!token || !state?.http_address) return this.send(state && this.feed.origin(member), path, body, { member, patienceMs });
+    return this.send(url(state.http_address), path, body, { member, patienceMs, headers: { Authorization: `Bearer ${await ticket(token, state)}` } });
+  }
+
+  async send(origin, path, body, { member = 'the member', patienceMs = PATIENCE_MS, headers = {} }) {
+    if (!origin) throw new Refused(0, { message: `${member} does not answer` });
     const request = body === undefined ? { headers } : { method: 'POST', body: JSON.stringify(body), headers: { ...headers, 'Content-Type': 'application/json' } };
-    let answer;
+    let answer, content;
     try {
-      answer = await fetch(this.feed.origin(member) + path, { ...request, credentials: 'include', signal: AbortSignal.timeout(patienceMs) });
+      answer = await fetch(origin + path, { ...request, credentials: 'include', signal: AbortSignal.timeout(patienceMs) });
+      content = answer.headers.get('Content-Type')?.includes('json') ? JSON.parse(await answer.text(), exact) : {};
     } catch {
-      throw new Refused(0, { message: `${member ?? 'the member'} does not answer`, not_applied: body === undefined });
+      throw new Refused(0, { message: `${member} does not answer`, not_applied: body === undefined || READS.test(path) });
     }
-    const content = await answer.text().then((body) => JSON.parse(body, exact)).catch(() => ({}));
     if (!answer.ok) throw new Refused(answer.status, content);
     return content;
   }
 
   kv(command, body, member) { return this.ask(`/v1/kv/${command}`, body, member); }
 }
-
-// Bytes as the API writes them, for people.
-export const shown = (bytes) => (typeof bytes === 'string' ? bytes : `base64:${bytes.base64}`);
-// And back.
-export const typed = (input) => (/^base64:[A-Za-z0-9+/=]*$/.test(input) ? { base64: input.slice(7) } : input);

@@ -1,40 +1,69 @@
-// What was recorded of every member, in the order of the page's own clock, so that any moment of it can be shown again.
+// A recording of every member by the page's own clock, so that any moment of it can be shown again.
 
-const KEPT_MS = 10 * 60 * 1000;
-const KEPT_STATES = 6_000;
-const KEPT_EVENTS = 20_000;
+export const KEPT_MS = 10 * 60 * 1000;
+// Of one kind of message from one peer, one is kept in this time. More would be drawn as a solid line.
+const MESSAGE_EVERY_MS = 180;
+// A smaller difference to our clock is mere delay. Correcting it would shuffle the events of different members.
+const SAME_CLOCK_MS = 100;
+// An event that seems later than this shows that a clock was set.
+const CLOCK_JUMP_MS = 5_000;
+const BALLOT_EVENTS = new Set(['pre_campaign', 'campaign', 'vote_received']);
 
-// The place of the last record at or before `time`; -1 when there is none.
-function last(records, time) {
-  let low = 0, high = records.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (records[middle].time <= time) low = middle + 1; else high = middle;
+// Records in the order of their `time`: at most about `most`, and none much older than KEPT_MS.
+export class Timeline {
+  constructor(most) {
+    this.most = most;
+    this.records = [];
   }
-  return low - 1;
+
+  get newest() { return this.records.at(-1); }
+
+  add(record) {
+    const { records } = this;
+    records.splice(this.countUpTo(record.time), 0, record);
+    if (records.length > this.most * 1.1 || records[1]?.time < record.time - KEPT_MS * 1.1) {
+      records.splice(0, Math.max(records.length - this.most, this.countUpTo(record.time - KEPT_MS) - 1));
+    }
+  }
+
+  countUpTo(time) {
+    let low = 0, high = this.records.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (this.records[middle].time <= time) low = middle + 1; else high = middle;
+    }
+    return low;
+  }
+
+  at(time) { return this.records[this.countUpTo(time) - 1]; }
+  between(from, to) { return this.records.slice(this.countUpTo(from), this.countUpTo(to)); }
 }
 
 class Track {
   constructor() {
-    this.states = [];
-    this.events = [];
-    this.logs = [];
+    this.states = new Timeline(6_000);
+    this.events = new Timeline(30_000);
+    this.logs = new Timeline(1_500);
+    this.heard = new Map(); // peer → when its last message arrived at this member
+    this.kept = new Map(); // peer and kind of message → when one was last kept
     this.offset = null;
   }
 
-  // The member's clock in ours: the fastest that anything came is taken for no delay.
+  // Converts the member's clock to ours. The fastest event so far counts as undelayed.
   ours(wallMs, now) {
     const offset = now - wallMs;
-    if (this.offset === null || offset < this.offset) this.offset = offset;
+    if (this.offset === null || offset < this.offset || offset > this.offset + CLOCK_JUMP_MS) this.offset = offset;
     else this.offset += (offset - this.offset) * 0.0005;
-    return Math.min(now, wallMs + this.offset);
+    return Math.abs(this.offset) < SAME_CLOCK_MS ? wallMs : wallMs + this.offset;
   }
 }
 
 export class History {
   constructor() {
     this.tracks = new Map();
-    this.began = Date.now();
+    this.cuts = new Timeline(1_000); // links that the laboratory has cut
+    this.listening = new Timeline(100); // a hidden tab does not listen
+    this.began = null;
   }
 
   track(name) {
@@ -42,80 +71,72 @@ export class History {
     return this.tracks.get(name);
   }
 
-  addState(name, state, now) {
-    this.keep(this.track(name).states, { time: now, state }, KEPT_STATES);
-    // Who belongs to the cluster, its leader knows best; one that was removed is shown no more.
-    if (state.role === 'LEADER' || !this.current) this.current = new Set(state.members.map((member) => member.name));
+  addState(name, state, time) {
+    if (this.began === null) this.listening.add({ time, isOn: true });
+    this.began ??= time;
+    const { states, heard } = this.track(name);
+    const before = states.newest;
+    states.add({
+      time, state, last: state, heard: new Map(heard), answersSince: before?.answersSince ?? time,
+      leaderlessSince: state.leader ? null : before?.leaderlessSince ?? time,
+    });
   }
 
-  // The member does not answer.
-  addSilence(name, now) {
+  // The member has not answered since `time`.
+  addSilence(name, time) {
     const { states } = this.track(name);
-    if (states.length && states.at(-1).state) this.keep(states, { time: now, state: null }, KEPT_STATES);
+    if (states.newest?.state) states.add({ time, state: null, last: states.newest.state });
   }
 
+  // Keeps the event if the ring draws it. Returns its time.
   addEvent(name, event, now) {
     const track = this.track(name);
-    const { events } = track;
-    const time = Math.max(track.ours(event.time_ms, now), events.at(-1)?.time ?? 0);
-    this.keep(events, { time, event, name }, KEPT_EVENTS);
-  }
-
-  addLog(name, entries, now) { this.keep(this.track(name).logs, { time: now, entries }, 600); }
-
-  keep(records, record, most) {
-    records.push(record);
-    if (records.length > most + 500 || records[0].time < record.time - KEPT_MS - 60_000) {
-      let drop = Math.max(records.length - most, 0);
-      while (drop < records.length && records[drop].time < record.time - KEPT_MS) drop += 1;
-      records.splice(0, drop);
+    const time = track.ours(event.time_ms, now);
+    if (event.kind === 'received') {
+      track.heard.set(event.peer, time);
+      const kind = `${event.peer} ${event.message}`;
+      if (time - track.kept.get(kind) < MESSAGE_EVERY_MS) return time;
+      track.kept.set(kind, time);
     }
+    if (event.kind === 'received' || BALLOT_EVENTS.has(event.kind)) track.events.add({ time, event, name });
+    return time;
   }
 
-  get start() { return Math.max(this.began, Date.now() - KEPT_MS); }
-  get names() { return [...this.tracks.keys()].filter((name) => !this.current || this.current.has(name)).sort((a, b) => a.localeCompare(b, 'en', { numeric: true })); }
+  addLog(name, entries, time) { this.track(name).logs.add({ time, entries }); }
 
-  // { state, time } as of `time`; state is null for a member that was silent.
-  state(name, time) {
-    const { states } = this.track(name);
-    return states[last(states, time)] ?? { time, state: null };
+  get start() { return Math.max(this.began ?? Date.now(), Date.now() - KEPT_MS); }
+
+  // A member as of `time`. `state` is null while it is silent; `last` is the last state that it sent.
+  record(name, time) { return this.track(name).states.at(time) ?? { time: 0, state: null, last: null }; }
+
+  log(name, time) { return this.track(name).logs.at(time)?.entries ?? []; }
+  events(name, from, to) { return this.track(name).events.between(from, to); }
+
+  // The members' last states. A new cluster may have taken over the ports: then only its members count.
+  lastStates(time) {
+    const records = [...this.tracks.keys()].map((name) => this.record(name, time)).filter(({ last }) => last);
+    const cluster = (records.find(({ state }) => state) ?? records[0])?.last.cluster_id;
+    return records.map(({ last }) => last).filter((last) => last.cluster_id === cluster);
   }
 
-  // The last state in which it spoke, whether it speaks or not.
-  lastWords(name, time) {
-    const { states } = this.track(name);
-    for (let place = last(states, time); place >= 0; place -= 1) if (states[place].state) return states[place].state;
-    return null;
+  // The members as of `time`, by name. The member that has committed most knows them best.
+  configuration(time) {
+    const [best] = this.lastStates(time).sort((a, b) => b.commit_index - a.commit_index || b.term - a.term);
+    return [...best?.members ?? []].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   }
+
+  get names() { return this.configuration(Infinity).map(({ name }) => name); }
 
   // The store's revision as of `time`: the newest that a member had told. States come five times a second.
-  revision(time) {
-    return Math.max(0, ...this.names.map((name) => (this.lastWords(name, time) ?? this.track(name).states[0]?.state)?.revision ?? 0));
-  }
+  revision(time) { return Math.max(0, ...this.lastStates(time).map(({ revision }) => revision)); }
 
-  // When the store came to a revision; null when that was before anything was recorded.
+  // When the store came to a revision; null if the page did not see it happen.
   reached(revision) {
-    const times = this.names.map((name) => {
-      const { states } = this.track(name);
-      const place = states.findIndex(({ state }) => state?.revision >= revision);
-      return place > 0 ? states[place].time : Infinity;
+    const firsts = [...this.tracks.values()].flatMap(({ states: { records } }) => {
+      const place = records.findIndex(({ state }) => state?.revision >= revision);
+      return place < 0 ? [] : [{ time: records[place].time, isSeen: Boolean(records[place - 1]?.state) }];
     });
-    const time = Math.min(...times);
-    return time < Infinity ? time : null;
-  }
-
-  log(name, time) {
-    const { logs } = this.track(name);
-    return logs[last(logs, time)]?.entries ?? [];
-  }
-
-  // Events of a member after `from`, up to `to`.
-  events(name, from, to) {
-    const { events } = this.track(name);
-    return events.slice(last(events, from) + 1, last(events, to) + 1);
-  }
-
-  eventsOfAll(from, to) {
-    return this.names.flatMap((name) => this.events(name, from, to)).sort((a, b) => a.time - b.time);
+    const [first] = firsts.sort((a, b) => a.time - b.time);
+    return first?.isSeen ? first.time : null;
   }
 }

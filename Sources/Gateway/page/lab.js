@@ -1,7 +1,8 @@
 // Faults on purpose, on members that were started for it: partitions, cut links, dropped messages, timers that run out.
 
-import { $, attribute, h, text } from './dom.js';
+import { $, attribute, h, note } from './dom.js';
 import { LOOK_MS } from './feed.js';
+import { Health } from './health.js';
 import { Processes } from './processes.js';
 import { Sides } from './sides.js';
 
@@ -12,8 +13,8 @@ const MESSAGES = [
 const pause = (ms) => new Promise((resolve) => { setTimeout(resolve, ms); });
 
 export class LabView {
-  constructor(history, feed, api, cluster) {
-    Object.assign(this, { history, feed, api, cluster });
+  constructor(history, feed, api) {
+    Object.assign(this, { history, feed, api });
     this.names = '';
     // Who is cut off from the first member, as far as the members say.
     this.apartNow = [];
@@ -41,7 +42,7 @@ export class LabView {
     this.look(true);
   }
 
-  order(member, name, body) { return this.api.ask(`/v1/fault/${name}`, body, member); }
+  order(member, name, body) { return this.api.order(`/v1/fault/${name}`, body, member); }
 
   // One after the other: each order has connections of its own, and the later of two could come first.
   async run(work) {
@@ -86,7 +87,8 @@ export class LabView {
 
   heal() { return Promise.all(this.feed.reachable.map((name) => this.order(name, 'heal', {}))); }
 
-  get leader() { return this.cluster.leader(Date.now())?.name; }
+  get leader() { return new Health(this.history, Date.now()).leader?.name; }
+  get cuts() { return this.history.cuts.newest?.pairs ?? []; }
 
   async splitVote() {
     const old = this.leader;
@@ -100,13 +102,13 @@ export class LabView {
   // after them: they may be older.
   async look(isNeeded = false) {
     if (this.isAsking) this.isAskedAgain ||= isNeeded;
-    if (this.isAsking || document.hidden || (!isNeeded && $('#view-lab').hidden && !this.cluster.ring.cuts.length)) return;
+    if (this.isAsking || document.hidden || (!isNeeded && $('#view-lab').hidden && !this.cuts.length)) return;
     this.isAsking = true;
     this.isAskedAgain = false;
     try {
       if (!$('#view-lab').hidden) await this.processes.look();
       const { changes } = this;
-      const found = await Promise.all(this.feed.reachable.map((name) => this.api.ask('/v1/fault/list', undefined, name, LOOK_MS).then((faults) => [name, faults], (error) => [name, error])));
+      const found = await Promise.all(this.feed.reachable.map((name) => this.api.order('/v1/fault/list', undefined, name, LOOK_MS).then((faults) => [name, faults], (error) => [name, error])));
       const off = found.filter(([, faults]) => faults.status === 501 || faults.status === 401);
       this.show(found.filter(([, faults]) => faults.links), off, changes === this.changes && !this.underWay);
     } finally {
@@ -125,19 +127,17 @@ export class LabView {
       }
       for (const drop of drops) lines.push(`${name} drops its next ${drop.count} ${drop.message} to ${drop.peer || 'anybody'}`);
     }
-    this.cluster.ring.cuts = [...cuts.values()];
+    this.history.cuts.add({ time: Date.now(), pairs: [...cuts.values()] });
     // As it is, whoever made it so; around an order, as it will be.
     if (isSettled && found.length) this.settle();
     const all = [...[...cuts.values()].map(([a, b]) => `${a} and ${b} do not hear each other`), ...lines];
     const list = all.length ? all : [found.length ? 'All links are whole.' : 'Not known.'];
     if (list.join() !== this.listed) $('#cuts').replaceChildren(...list.map((line) => h('li', {}, line)));
     this.listed = list.join();
-    const note = $('#lab-note');
-    note.className = `panel ${this.failed || off.length ? 'bad' : 'good'}`;
-    text(note, this.failed ?? (!off.length ? (found.length ? 'Faults are allowed here.' : 'No member answers.')
+    note($('#lab-note'), this.failed ?? (!off.length ? (found.length ? 'Faults are allowed here.' : 'No member answers.')
       : off.some(([, { status }]) => status === 401)
         ? 'To use the laboratory, open this page at the address that swiftwater up printed: it ends with #token=…'
-        : `${off.map(([name]) => name).join(', ')} ${off.length === 1 ? 'takes' : 'take'} no such orders: start the cluster with swiftwater up --enable-faults to use the laboratory.`));
+        : `${off.map(([name]) => name).join(', ')} ${off.length === 1 ? 'takes' : 'take'} no such orders: start the cluster with swiftwater up --enable-faults to use the laboratory.`), this.failed || !found.length ? 'warn' : '');
     const isOff = off.length > 0 || !found.length;
     for (const button of document.querySelectorAll('#view-lab button:not(#processes button, .process, .token)')) attribute(button, 'disabled', isOff);
     for (const button of document.querySelectorAll('#view-lab .process')) attribute(button, 'disabled', this.processes.absence !== null);
@@ -147,14 +147,14 @@ export class LabView {
   // The first member is on side A, unless somebody has just put it on the other: a cut has no sides of its own.
   settle() {
     const { names } = this.history;
-    const apart = new Set(this.cluster.ring.cuts.filter((pair) => pair.includes(names[0])).flat());
+    const apart = new Set(this.cuts.filter((pair) => pair.includes(names[0])).flat());
     apart.delete(names[0]);
     if (names.some((name) => this.apartNow.includes(name) === apart.has(name))) this.apartNow = [...apart];
   }
 
-  draw() {
-    const { names } = this.history;
-    this.sides.show(names, this.apartNow, new Map(names.map((name) => [name, this.history.state(name, Date.now()).state])));
+  draw(health) {
+    const names = health.members.map(({ name }) => name);
+    this.sides.show(names, this.apartNow, health);
     if (names.join() === this.names) return;
     this.names = names.join();
     const { member } = $('#one').elements;
@@ -171,11 +171,11 @@ export class LabView {
   }
 
   buildExperiments() {
-    const experiment = (title, watch, ...steps) => h('details', {}, h('summary', {}, title), h('p', {}, watch),
+    const experiment = (title, watch, ...steps) => h('details', { name: 'experiment' }, h('summary', {}, title), h('p', {}, watch),
       h('div', { class: 'buttons' }, ...steps.map(([label, work, kind]) => h('button', { class: `plain ${kind ?? ''}`, onclick: () => this.run(work) }, label))));
     const stop = (choose) => () => { const name = choose(); if (!name) throw new Error('there is none to stop'); return this.processes.order('stop', name); };
     const start = ['Start all again', () => this.processes.restartAll(), 'process'];
-    $('#experiments').append(h('div', { class: 'panel' }, h('h2', {}, 'Experiments'),
+    $('#experiments').append(
       experiment('Who leads, and can there be two?',
         'Let a follower\'s timer run out. It asks the others for pre-votes, and they refuse, because they hear their leader: the term stays. Then hand leadership over in the Cluster view, and see the term go up by one.',
         ['A follower\'s timer', () => this.order(this.feed.reachable.find((name) => name !== this.leader), 'expire-election-timer', {})]),
@@ -183,7 +183,7 @@ export class LabView {
         'Stop the leader, and watch in the Cluster view: the arcs run out, the votes come in, and a new term begins. Write a key in Keys; start the old leader again: the Log view shows it catch up, and it follows.',
         ['Stop the leader', stop(() => this.leader), 'process'], start),
       experiment('Stop a follower, then the leader too',
-        'With a majority alive everything works. Of three members with two gone, the Console answers 503 and never OK; a LOCAL read still works. Start them again: what was acknowledged is there.',
+        'With a majority alive everything works. Of three members with two gone, the Console answers 503 and never OK; get local still works. Start them again: what was acknowledged is there.',
         ['Stop a follower', stop(() => this.feed.reachable.find((name) => name !== this.leader)), 'process'], ['Stop the leader', stop(() => this.leader), 'process'], start),
       experiment('Partition, the leader with the majority',
         'The majority goes on writing. The others ask each other for pre-votes and get nowhere: their terms do not run away. After healing they catch up, and the leader stays.',
@@ -196,6 +196,7 @@ export class LabView {
         ['Cut the leader off', () => this.partition([this.leader])], ['Heal', () => this.heal()]),
       experiment('Force a split vote',
         'The leader is cut off and the timers of all others run out at once: each votes for itself. Watch the ballots; then one timer, drawn at random, is the first to run out, and the vote is won.',
-        ['Split the vote', () => this.splitVote()], ['Heal', () => this.heal()])));
+        ['Split the vote', () => this.splitVote()], ['Heal', () => this.heal()]));
+    $('#experiments details').open = true;
   }
 }

@@ -1,17 +1,10 @@
 // The lease of the chosen key, and its time running out.
 
-import { $, text } from './dom.js';
+import { $, duration, text } from './dom.js';
 
 // How often what is left is asked for, since somebody may keep the lease alive; and how soon after a change of the key.
 const EVERY_MS = 1_000;
 const SOON_MS = 200;
-
-const UNITS = [[86_400_000, 'days'], [3_600_000, 'h'], [60_000, 'min'], [0, 's']];
-
-function duration(ms) {
-  const [size, name] = UNITS.find(([size]) => ms >= 2 * size);
-  return `${Math.ceil(ms / (size || 1_000))} ${name}`;
-}
 
 export class LeaseView {
   constructor(api) {

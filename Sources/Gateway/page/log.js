@@ -1,7 +1,8 @@
 // The members' logs as a grid: a column an index, a row a member.
 
-import { $, h, moment, number, termColour } from './dom.js';
-import { shown } from './feed.js';
+import { brief, kindOf } from './console.js';
+import { $, h, moment, number, termColour, text } from './dom.js';
+import { quoted, shown } from './value.js';
 
 const COLUMNS = 24;
 // How often a member whose log has grown is asked for its end.
@@ -10,8 +11,10 @@ const EVERY_MS = 400;
 const SELDOM_MS = 2_000;
 
 export class LogView {
-  constructor(history, feed, api, clock) {
-    Object.assign(this, { history, feed, api, clock });
+  hasPast = true;
+
+  constructor(history, feed, api) {
+    Object.assign(this, { history, feed, api });
     this.asked = new Map();
     this.have = new Map();
     this.drawn = '';
@@ -25,55 +28,71 @@ export class LogView {
     const now = Date.now();
     if (document.hidden || (this.isHidden && now - this.fetchedAt < SELDOM_MS)) return;
     this.fetchedAt = now;
-    for (const name of this.feed.reachable) {
-      const { state } = this.history.state(name, Date.now());
-      if (!state || this.asked.get(name)) continue;
+    const states = this.feed.reachable.map((name) => this.feed.state(name));
+    // Under load the members' states are many entries apart. Asking all for the same entries keeps their rows side by side.
+    const end = Math.max(...states.filter((state) => state.has_quorum).map((state) => state.last_log_index));
+    for (const state of states) {
+      const { name } = state;
+      if (this.asked.get(name)) continue;
       const stamp = `${state.term} ${state.last_log_index} ${state.durable_index}`;
       if (this.have.get(name) === stamp) continue;
       this.asked.set(name, true);
-      const from = Math.max(0, state.last_log_index - COLUMNS + 1);
+      const from = Math.max(0, (state.has_quorum ? end : state.last_log_index) - COLUMNS + 1);
       this.api.ask(`/v1/cluster/log?from_index=${from}&limit=${COLUMNS + 8}`, undefined, name).then(({ entries }) => {
         this.have.set(name, stamp);
-        this.history.addLog(name, entries, Date.now());
+        this.history.addLog(name, entries, now);
       }).catch(() => this.have.delete(name)).finally(() => this.asked.set(name, false));
     }
   }
 
+  opened() { Object.assign(this, { drawn: '', width: 0 }); }
+
   get isHidden() { return $('#view-log').hidden; }
 
-  draw(time) {
-    const rows = this.history.names.map((name) => {
-      const { state } = this.history.state(name, time);
-      return { name, state, last: state ?? this.history.lastWords(name, time), entries: this.history.log(name, time) };
-    });
-    const leader = rows.map(({ state }) => state).filter((state) => state?.role === 'LEADER').sort((a, b) => b.term - a.term)[0];
+  draw(health) {
+    const rows = health.members.map((member) => ({ ...member, entries: this.history.log(member.name, health.time) }));
+    const leader = health.leader?.state;
     const end = Math.max(0, ...rows.flatMap(({ entries }) => entries.map(({ index }) => index)));
     const begin = Math.max(1, end - COLUMNS + 1);
-    const stamp = JSON.stringify([begin, end, this.chosen, rows.map(({ name, state, last, entries }) => [
+    const stamp = JSON.stringify([innerWidth, begin, end, this.chosen, rows.map(({ name, state, last, entries }) => [
       name, Boolean(state), last?.commit_index, entries.at(-1)?.index, entries.at(-1)?.term, entries[0]?.index]),
       leader?.members.map((member) => [member.match_index, member.next_index])]);
     if (stamp === this.drawn) return;
     this.drawn = stamp;
     const columns = Array.from({ length: end ? end - begin + 2 : 0 }, (_, place) => begin + place);
     const frame = $('#logs').parentElement;
-    const isAtEnd = frame.scrollLeft + frame.clientWidth >= frame.scrollWidth - 4 || !this.columns;
-    this.columns = columns.length;
+    const isAtEnd = frame.scrollLeft + frame.clientWidth >= frame.scrollWidth - 4 || this.width !== frame.clientWidth;
+    this.width = frame.clientWidth;
     const focused = document.activeElement?.dataset?.entry;
-    $('#logs thead').replaceChildren(h('tr', {}, h('td', {}), ...columns.map((index) => h('th', { scope: 'col' }, number(index)))));
+    $('#logs thead').replaceChildren(h('tr', {}, h('td', {}), ...columns.map((index) => h('th', { scope: 'col', title: number(index) }, index < 10_000 ? String(index) : `…${String(index).slice(-3)}`))));
     $('#logs tbody').replaceChildren(...rows.map((row) => this.row(row, columns, leader)));
+    this.list(rows.find(({ name }) => name === leader?.name) ?? rows.find(({ state }) => state) ?? rows[0]);
     // Where there is no room for all of them, the newest are what one looks for.
     if (isAtEnd) frame.scrollLeft = frame.scrollWidth;
     if (focused) $(`#logs [data-entry="${focused}"]`)?.focus();
   }
 
+  list({ name, last, entries = [] } = {}) {
+    text($('#newest caption'), name ? `Newest entries of ${name}` : '');
+    $('#newest tbody').replaceChildren(...[...entries].reverse().map((entry) => {
+      const id = `${name}-${entry.index}`;
+      return h('tr', { class: id === this.chosen ? 'chosen' : null, onpointerup: () => this.open(id, name, entry, entry.index <= last.commit_index) },
+        h('td', { class: 'n' }, number(entry.index)), h('td', { class: 'n' }, number(entry.term)), h('td', {}, entry.time_ms ? moment(entry.time_ms) : '–'),
+        h('td', {}, entry.operations ? h('code', {}, brief(entry)) : h('span', { class: 'quiet' }, `${kindOf(entry)} ${brief(entry)}`)));
+    }));
+  }
+
   row({ name, state, last, entries }, columns, leader) {
     const byIndex = new Map(entries.map((entry) => [entry.index, entry]));
     const seen = leader?.name === name ? null : leader?.members.find((member) => member.name === name);
-    return h('tr', { class: state ? '' : 'gone' }, h('th', { scope: 'row' }, leader?.name === name ? `★ ${name}` : name), ...columns.map((index) => {
+    const row = h('tr', { class: state ? '' : 'gone' }, h('th', { scope: 'row' }, leader?.name === name ? `★ ${name}` : name));
+    const isBehind = last?.last_log_index < columns[0] && !byIndex.has(columns[0]);
+    row.append(...isBehind ? [h('td', { colspan: columns.length, class: 'behind' }, `Its log ends at entry ${number(last.last_log_index)}`)] : columns.map((index) => {
       const entry = byIndex.get(index);
-      const marks = `${seen?.match_index === index ? '✓' : ''}${seen?.next_index === index ? '›' : ''}`;
+      const marks = `${Math.min(seen?.match_index, columns.at(-2)) === index ? '✓' : ''}${seen?.next_index === index ? '›' : ''}`;
       return h('td', {}, entry ? this.cell(name, entry, last) : null, h('span', { class: 'mark' }, marks));
     }));
+    return row;
   }
 
   cell(name, entry, last) {
@@ -84,7 +103,7 @@ export class LogView {
       class: isCommitted ? '' : 'open', title: words, 'aria-label': words, 'data-entry': id, 'aria-pressed': this.chosen === id ? 'true' : 'false',
       onclick: () => this.open(id, name, entry, isCommitted),
     }, String(entry.term));
-    button.style.background = termColour(entry.term);
+    button.style.setProperty('--term', termColour(entry.term));
     return button;
   }
 
@@ -92,7 +111,7 @@ export class LogView {
     this.chosen = id;
     const operation = (one) => {
       const content = one.data ?? one.suffix ?? one.item;
-      return `${one.operation} ${one.key === undefined ? '' : shown(one.key)} ${one.list ? JSON.stringify(one.list.map(shown)) : content === undefined ? '' : shown(content)}`
+      return `${one.operation} ${one.key === undefined ? '' : shown(one.key)} ${one.list ? `[${one.list.map(quoted)}]` : content === undefined ? '' : shown(content)}`
         + (one.size ? ` … (${number(one.size)} bytes)` : '') + (one.at_revision ? `--at ${one.at_revision}` : '');
     };
     const otherwise = (entry.otherwise ?? []).map(operation);
@@ -100,15 +119,16 @@ export class LogView {
       : [...(entry.compare ?? []).map(comparison), ...(entry.operations ?? []).map(operation), ...(otherwise.length ? ['else', ...otherwise] : [])];
     $('#entry').replaceChildren(
       h('h2', {}, `Entry ${number(entry.index)} of ${name}`),
-      h('p', {}, `Term ${number(entry.term)}, ${entry.kind.toLowerCase().replaceAll('_', ' ')}${entry.transaction ? ' (a transaction)' : ''}, `
+      h('p', {}, `Term ${number(entry.term)}, ${kindOf(entry)}${entry.transaction ? ' (a transaction)' : ''}, `
         + `${isCommitted ? 'committed' : 'not committed'}, ${number(entry.size)} bytes, proposed at ${moment(entry.time_ms)}.`),
       ...(lines.length ? [h('pre', {}, lines.join('\n'))] : []));
+    $('#entry').scrollIntoView({ block: 'nearest' });
   }
 }
 
 // What a transaction asks of a key before it does anything.
-function comparison({ key, from, before, relation, data, items, ...numbers }) {
-  const keys = key === undefined ? `${shown(from)} … ${before === undefined ? '' : shown(before)}` : shown(key);
+function comparison({ key, start, end, relation, data, items, ...numbers }) {
+  const keys = key === undefined ? `${shown(start)} … ${end === undefined ? '' : shown(end)}` : shown(key);
   const [target, wanted] = data !== undefined ? ['value', shown(data)] : items !== undefined ? ['value', `a list of ${number(items)}`]
     : Object.entries(numbers)[0];
   return `if ${keys}: ${target} ${relation} ${wanted}`;

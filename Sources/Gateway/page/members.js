@@ -1,11 +1,11 @@
 // Who belongs to the cluster: add, remove.
 
-import { $, attribute, h, text } from './dom.js';
-import { token } from './feed.js';
+import { $, confirmed, duration, h, labelCells, listed, note, text } from './dom.js';
+import { url } from './feed.js';
 
 export class MembersView {
-  constructor(history, api, cluster) {
-    Object.assign(this, { history, api, cluster });
+  constructor(api) {
+    this.api = api;
     this.drawn = '';
     $('#add-member').addEventListener('submit', (event) => {
       event.preventDefault();
@@ -14,43 +14,33 @@ export class MembersView {
     });
   }
 
-  draw(time) {
-    const leader = this.cluster.leader(time);
-    const seen = leader ?? this.history.names.map((name) => this.history.state(name, time).state).find(Boolean);
-    if (!seen) return;
-    const stamp = JSON.stringify([leader?.name, seen.members.map((member) => [
-      member.name, member.address, member.voter, member.http_address, leader ? member.connected : null])]);
-    if (stamp === this.drawn) return;
+  draw({ members, answering, leader }) {
+    this.leader = leader;
+    const body = $('#configuration tbody');
+    const stamp = JSON.stringify(members.map(({ name, address, voter, role, tone, state }) => [name, address, voter, role, tone, state?.run_id]));
+    if (stamp !== this.drawn) body.replaceChildren(...members.map((member) => this.row(member, Boolean(leader?.state) && members.length > 1)));
     this.drawn = stamp;
-    text($('#join'), seen.address);
-    $('#configuration tbody').replaceChildren(...seen.members.map((member) => {
-      const isOwn = member.name === seen.name;
-      const remove = h('button', { class: 'small danger', onclick: () => this.remove(member) }, 'Remove');
-      attribute(remove, 'disabled', !leader || seen.members.length < 2);
-      return h('tr', {}, h('th', { scope: 'row' }, leader?.name === member.name ? `★ ${member.name}` : member.name), h('td', {}, member.address),
-        h('td', {}, member.http_address ? h('a', { href: `//${member.http_address}/${token() ? `#token=${token()}` : ''}` }, member.http_address) : '–'),
-        h('td', {}, member.voter ? 'yes' : 'no, it learns'), h('td', {}, !leader ? '–' : isOwn ? 'itself' : member.connected ? 'yes' : 'no'), h('td', {}, remove));
-    }));
+    for (const [place, { state }] of members.entries()) text($('.uptime', body.rows[place]), state ? duration(state.uptime_ms) : '–');
+    text($('#join'), (leader ?? answering[0])?.address ?? 'HOST:PORT');
   }
 
-  remove(member) {
-    if (confirm(`Take ${member.name} out of the cluster? It keeps its data, and takes no further part.`)) {
-      this.change('remove-server', { name: member.name, address: member.address });
-    }
+  row(member, isRemovable) {
+    const { name, address, voter, role, tone, state, last } = member;
+    const cells = [
+      h('span', { class: 'badge', 'data-tone': tone }, role), address, voter ? 'yes' : 'no',
+      state?.http_address ? h('a', { href: url(state.http_address) }, state.http_address) : '–', last?.version ?? '–', h('span', { class: 'uptime' }),
+      h('button', { class: 'small danger', disabled: !isRemovable, onclick: () => this.remove(member) }, 'Remove')];
+    return labelCells($('#configuration'), h('tr', { class: state ? null : 'gone' }, h('th', { scope: 'row' }, name), cells.map((cell) => h('td', {}, cell))));
+  }
+
+  async remove({ name, address }) {
+    if (await confirmed(`Remove ${name} from the cluster?`, 'It keeps its data, and takes no further part.', 'Remove')) this.change('remove-server', { name, address });
   }
 
   async change(path, request) {
-    const note = $('#members-note');
-    const leader = this.cluster.leader(Date.now());
-    note.className = 'quiet';
-    note.textContent = 'The leader is asked …';
-    try {
-      const answer = await this.api.ask(`/v1/cluster/${path}`, request, leader?.name);
-      note.className = answer.status === 'OK' ? 'good' : 'bad';
-      note.textContent = answer.status === 'OK' ? `Done: ${answer.members.map(({ name }) => name).join(', ')} are the members.` : answer.message || answer.status;
-    } catch (error) {
-      note.className = 'bad';
-      note.textContent = error.message;
-    }
+    note($('#members-note'), 'Asking the leader …');
+    const answer = await this.api.ask(`/v1/cluster/${path}`, request, this.leader?.name).catch((error) => error);
+    if (answer.status === 'OK') note($('#members-note'), `Done. Members: ${listed(answer.members.map(({ name }) => name).sort())}.`, 'good');
+    else note($('#members-note'), answer.message || answer.status, 'bad');
   }
 }

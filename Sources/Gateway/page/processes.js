@@ -22,7 +22,7 @@ export class Processes {
     for (const messenger of others.length ? others : this.feed.reachable) {
       if (failure && !this.feed.isHeard(messenger)) continue;
       try {
-        return await this.api.ask(`/v1/process/${order}`, body, messenger, patienceMs);
+        return await this.api.order(`/v1/process/${order}`, body, messenger, patienceMs);
       } catch (error) {
         if (error.status) throw error;
         failure = error;
@@ -53,7 +53,7 @@ export class Processes {
   draw() {
     text($('#processes-note'), this.absence
       ? `Not from here: ${this.absence}. On its machine, kill -9, kill -STOP and kill -CONT do the same; the Cluster view shows what follows.`
-      : 'They were started by swiftwater up, which does what is asked for here. The page needs one member that runs: the last one is not stopped from here.');
+      : 'Stop acts like a power cut; Shut down hands leadership over first. The last running member stays, to serve this page.');
     $('#processes').hidden = this.absence !== null;
     const running = this.list.filter(({ state }) => state === 'running').length;
     for (const { name, state, id } of this.list) {
@@ -75,9 +75,9 @@ export class Processes {
       const cells = [h('td')];
       const button = (label, order, style) => h('button', { type: 'button', class: `small ${style}`, 'aria-label': `${label} ${name}`, onclick: () => this.run(() => this.order(order(), name)) }, label);
       const buttons = {
-        stop: button('Stop', () => 'stop', 'danger'), terminate: button('Gently', () => 'terminate', 'plain'),
-        freeze: button('Freeze', () => (this.list.find((process) => process.name === name)?.state === 'frozen' ? 'resume' : 'freeze'), 'plain'),
-        restart: button('Restart', () => 'restart', 'plain'),
+        stop: button('Stop', () => 'stop', 'danger'), terminate: button('Shut down', () => 'terminate', 'subtle'),
+        freeze: button('Freeze', () => (this.list.find((process) => process.name === name)?.state === 'frozen' ? 'resume' : 'freeze'), 'subtle'),
+        restart: button('Restart', () => 'restart', 'subtle'),
       };
       for (const key of ['freeze', 'restart']) buttons[key].removeAttribute('aria-label');
       const row = h('tr', {}, h('th', { scope: 'row' }, name), ...cells, h('td', {}, h('div', { class: 'buttons tight' }, ...Object.values(buttons))));

@@ -24,7 +24,7 @@ export class Sides {
   get others() { return [...this.tokens.keys()].filter((name) => this.side(name) === 'B'); }
 
   // What the cluster is like now: which members there are, which of them are apart, and what each says of itself.
-  show(names, others, states) {
+  show(names, others, health) {
     for (const [name, token] of this.tokens) {
       if (names.includes(name)) continue;
       token.remove();
@@ -34,17 +34,17 @@ export class Sides {
       if (!this.tokens.has(name)) this.add(name);
       if (!this.isHeld) this.place(name, others.includes(name) ? 'B' : 'A', names);
       const token = this.tokens.get(name);
-      const state = states.get(name);
-      const leads = state?.role === 'LEADER';
+      const { state } = health.member(name);
+      const leads = name === health.leader?.name;
       text(token, leads ? `★ ${name}` : name);
       token.style.background = state ? termColour(state.term) : '';
-      attribute(token, 'class', state ? 'token' : 'token gone');
+      token.classList.toggle('gone', !state);
       attribute(token, 'aria-label', `${name}${leads ? ', the leader' : state ? '' : ', unreachable'}, on side ${this.side(name)}. The arrow keys move it to the other side.`);
     }
   }
 
   add(name) {
-    const token = h('button', { type: 'button', 'data-member': name });
+    const token = h('button', { type: 'button', class: 'token', 'data-member': name });
     token.addEventListener('pointerdown', (event) => this.take(event, name, token));
     token.addEventListener('pointermove', (event) => this.drag(event));
     token.addEventListener('pointerup', (event) => this.drop(event));

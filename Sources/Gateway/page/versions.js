@@ -1,9 +1,9 @@
 // What the chosen key was: its versions that are still kept, newest first, and what each of them changed.
 
 import { drawDifference } from './diff.js';
-import { $, h, moment, number, text } from './dom.js';
-import { shown } from './feed.js';
+import { $, h, moment, note, number, text } from './dom.js';
 import { LeaseView } from './lease.js';
+import { describe, isSame, shown } from './value.js';
 import { Watch, escaped } from './watch.js';
 
 // Versions on show at first, and how many times more each time that somebody asks for older ones.
@@ -16,8 +16,6 @@ const RETRY_MS = 700;
 const FRAME_MS = 10;
 // A key that changes all the time is drawn so often.
 const EVERY_MS = 200;
-
-const describe = ({ list, data }) => (list ? `${number(list.length)} ${list.length === 1 ? 'item' : 'items'}` : typeof data === 'string' ? '' : 'no text');
 
 export class Versions {
   // `renewed` is told when somebody has set the key.
@@ -33,11 +31,13 @@ export class Versions {
   }
 
   follow(key) {
-    if (this.key !== null && shown(key) === shown(this.key)) return;
+    if (isSame(key, this.key)) return;
+    this.closed();
+    text($('#key-gone'), '');
     Object.assign(this, { key, most: MOST, reach: REACH, versions: [], isDrawn: false, drawnAt: 0 });
     this.lease.follow(key);
     this.note('');
-    this.read();
+    this.opened();
   }
 
   opened() { if (this.key !== null) this.read(); }
@@ -105,17 +105,17 @@ export class Versions {
     const last = this.versions.at(-1);
     if (last?.value) {
       this.lease.renew(this.key);
-      this.renewed(last);
+      this.renewed(this.key, last);
     } else {
       this.lease.follow(null);
     }
   }
 
-  // Once in each frame. `at`: the revision on show; 0: the present.
+  // `at`: the revision on show; 0: the present.
   draw(at) {
     $('#key-history').hidden = this.key === null;
-    if (this.key === null) return;
     if (!at) this.lease.draw();
+    if (this.key === null) return;
     if (this.at === at && (this.isDrawn || Date.now() - this.drawnAt < EVERY_MS)) return;
     text($('#key-history bdi'), shown(this.key));
     const { versions } = this;
@@ -140,14 +140,14 @@ export class Versions {
   item(version, before) {
     const { revision, value, created } = version;
     const time = version.time ?? this.history.reached(revision);
-    const what = !value ? 'deleted' : created === revision ? 'created' : JSON.stringify(value) === JSON.stringify(before?.value) ? 'the same again' : null;
+    const what = !value ? 'deleted' : created === revision ? 'created' : isSame(value, before?.value) ? 'the same again' : null;
     const head = [h('b', {}, `Revision ${number(revision)}`),
-      h('span', { class: 'quiet' }, [time && moment(time).slice(0, 8), what, value && describe(value)].filter(Boolean).join(', '))];
+      h('span', { class: 'quiet' }, [time && moment(time), what, value && describe(value)].filter(Boolean).join(' · '))];
     if (!value) return h('li', {}, h('div', { class: 'line' }, ...head));
     // Of the oldest that is kept, nobody knows what it changed.
     const old = before ? before.value : created === revision ? undefined : value;
     const restore = h('button', {
-      type: 'button', class: 'small plain', 'aria-label': `Restore revision ${revision}`, onclick: () => this.restore(version),
+      type: 'button', class: 'small subtle', 'aria-label': `Restore revision ${revision}`, onclick: () => this.restore(version),
     }, 'Restore');
     return h('li', {}, h('div', { class: 'line' }, ...head, restore), drawDifference(old, value));
   }
@@ -168,8 +168,5 @@ export class Versions {
     }
   }
 
-  note(words, kind = '') {
-    $('#versions-note').className = `quiet ${kind}`;
-    text($('#versions-note'), words);
-  }
+  note(words, tone) { note($('#versions-note'), words, tone); }
 }

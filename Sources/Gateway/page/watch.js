@@ -1,12 +1,12 @@
 // A stream of changes, which goes on where it was: through another member when one is lost, and when the page is looked at again.
 
 import { SHOWN } from './feed.js';
+import { hex } from './value.js';
 
 const RETRY_MS = 700;
 
 // Bytes as a part of an address.
-export const escaped = (bytes) => (typeof bytes === 'string' ? encodeURIComponent(bytes)
-  : [...atob(bytes.base64)].map((byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`).join(''));
+export const escaped = (bytes) => (typeof bytes === 'string' ? encodeURIComponent(bytes) : `%${hex(bytes).join('%')}`);
 
 export class Watch {
   // `take` gets the changes of each message, and the revision up to which all is told; `compacted` is called when some are lost.
@@ -14,13 +14,16 @@ export class Watch {
     Object.assign(this, { origin, keys, from, take, compacted });
     this.ended = new AbortController();
     document.addEventListener('visibilitychange', () => this.open(), { signal: this.ended.signal });
+    // A member that is frozen or cut off keeps the stream open and tells nothing.
+    this.timer = setInterval(() => { if (this.origin() !== this.asked) this.open(); }, RETRY_MS);
     this.open();
   }
 
   open() {
     this.source?.close();
     if (document.hidden || this.ended.signal.aborted) return;
-    const source = new EventSource(`${this.origin()}/v1/kv/watch?${this.keys}&from=${this.from}`, SHOWN);
+    this.asked = this.origin();
+    const source = new EventSource(`${this.asked}/v1/kv/watch?${this.keys}&from=${this.from}`, SHOWN);
     this.source = source;
     source.addEventListener('compacted', () => {
       this.close();
@@ -38,6 +41,7 @@ export class Watch {
   }
 
   close() {
+    clearInterval(this.timer);
     this.ended.abort();
     this.source?.close();
   }

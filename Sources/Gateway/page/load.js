@@ -1,0 +1,70 @@
+// Samples the load of the whole cluster: rates from the members' states, percentiles from the histograms of their /metrics.
+
+import { LOOK_MS } from './feed.js';
+import { Timeline } from './history.js';
+
+export const SAMPLE_MS = 2_000;
+export const PERCENTILES = [50, 95, 99];
+
+const BUCKET = /^swiftwater_(request|commit|fsync)_duration_seconds_bucket\{.*\ble="([^"]+)".*\} (\S+)$/gm;
+// Only requests about keys count, in any protocol. The page's own polling would otherwise fill the chart.
+const ABOUT_KEYS = /method="[^"]*\b(kv|keys)\//i;
+
+const add = (buckets, bound, count) => buckets.set(bound, (buckets.get(bound) ?? 0) + count);
+
+// For each histogram, over all its labels: upper bound in seconds → observations up to that bound.
+function histograms(metrics) {
+  const found = { request: new Map(), commit: new Map(), fsync: new Map() };
+  for (const [line, name, bound, count] of metrics.matchAll(BUCKET)) {
+    if (name !== 'request' || ABOUT_KEYS.test(line)) add(found[name], bound === '+Inf' ? Infinity : Number(bound), Number(count));
+  }
+  return found;
+}
+
+// Interpolates within a bucket, as Prometheus' histogram_quantile does. Null without observations.
+export function percentile(buckets, percent) {
+  const rank = buckets.get(Infinity) * percent / 100;
+  if (!rank) return null;
+  const sorted = [[0, 0], ...[...buckets].sort(([a], [b]) => a - b)];
+  const place = sorted.findIndex(([, count]) => count >= rank);
+  const [[low, below], [high, upTo]] = sorted.slice(place - 1);
+  return high === Infinity ? low : low + (high - low) * (rank - below) / (upTo - below);
+}
+
+export class Load {
+  constructor(history, feed) {
+    Object.assign(this, { history, feed });
+    this.samples = new Timeline(600);
+    this.readings = [];
+    setInterval(() => this.sample(), SAMPLE_MS);
+  }
+
+  // Null if the member does not answer; the head of the page says so.
+  async read(name) {
+    const { state } = this.history.record(name, Infinity);
+    try {
+      const answer = await fetch(`${this.feed.origin(name)}/metrics`, { credentials: 'include', signal: AbortSignal.timeout(LOOK_MS) });
+      return answer.ok ? { state, ...histograms(await answer.text()) } : null;
+    } catch {
+      return null;
+    }
+  }
+
+  async sample() {
+    const time = Date.now();
+    const readings = (await Promise.all(this.feed.reachable.map((name) => this.read(name)))).filter(Boolean);
+    // Counters begin anew with each run of a member.
+    const pairs = readings.map((now) => [now, this.readings.find(({ state }) => state.name === now.state.name && state.run_id === now.state.run_id)])
+      .filter(([now, before]) => now.state.uptime_ms > before?.state.uptime_ms);
+    this.readings = readings;
+    if (!pairs.length) return;
+    const rate = (counter) => pairs.reduce((sum, [{ state: now }, { state: before }]) =>
+      sum + 1_000 * (now[counter] - before[counter]) / (now.uptime_ms - before.uptime_ms), 0);
+    const percentiles = (name) => {
+      const grown = new Map();
+      for (const [now, before] of pairs) for (const [bound, count] of now[name]) add(grown, bound, count - (before[name].get(bound) ?? 0));
+      return PERCENTILES.map((percent) => percentile(grown, percent));
+    };
+    this.samples.add({ time, rates: [rate('writes'), rate('reads')], request: percentiles('request'), commit: percentiles('commit'), fsync: percentiles('fsync') });
+  }
+}

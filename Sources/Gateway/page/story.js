@@ -1,0 +1,95 @@
+// The list of what happened: the members' events and the changes in the cluster's health, as sentences.
+
+import { $, h, moment, number } from './dom.js';
+import { KEPT_MS, Timeline } from './history.js';
+
+const SHOWN = 80;
+// A sentence that comes again within this time is counted, not listed again.
+const FOLD_MS = 60_000;
+
+// Routine work, and events that only echo another member's.
+const UNTOLD = new Set([
+  'sent', 'received', 'appended', 'durable', 'committed', 'skipped', 'conflict', 'ignored', 'progress', 'read_round', 'vote_received',
+  'became_follower', 'configuration_adopted', 'election_timed_out',
+]);
+
+const reason = ({ text }) => text.slice(text.indexOf(': ') + 2);
+
+// What follows the member's name. Other events keep the member's own words.
+const SENTENCES = {
+  pre_campaign: () => 'hears no leader and asks for an election',
+  campaign: ({ term }) => `stands for election in term ${term}`,
+  vote_granted: ({ peer, pre_vote: isPreVote }) => (isPreVote ? null : `votes for ${peer}`),
+  vote_refused: (event) => `refuses ${event.peer} its vote (${reason(event)})`,
+  became_leader: ({ term }) => `is elected and leads term ${term}`,
+  stepped_down: (event) => `stops leading (${reason(event)})`,
+  transfer_started: ({ peer }) => `hands leadership to ${peer}`,
+  truncated: ({ index }) => `discards its uncommitted entries from ${number(index)} on`,
+  compacted: () => 'shortens its log after a snapshot',
+  sending_snapshot: ({ peer }) => `sends a snapshot to ${peer}, which is too far behind`,
+  installed: () => 'catches up from a snapshot',
+};
+const TONES = { became_leader: 'good', space_returned: 'good', stepped_down: 'warn', truncated: 'warn', disk_full: 'bad' };
+
+function fold(records) {
+  const rows = [], open = new Map();
+  for (const record of records) {
+    const sentence = `${record.name} ${record.words}`;
+    // A recovery ends an episode: the same trouble afterwards is news.
+    if (record.tone === 'good') open.clear();
+    const row = open.get(sentence);
+    if (row && record.time - row.until < FOLD_MS) {
+      Object.assign(row, { times: row.times + 1, until: record.time });
+    } else {
+      rows.push({ ...record, times: 1, until: record.time });
+      open.set(sentence, rows.at(-1));
+    }
+  }
+  return rows;
+}
+
+export class Story {
+  constructor() {
+    this.told = new Timeline(5_000);
+    this.cutOff = new Set();
+  }
+
+  hear(name, event, time) {
+    if (UNTOLD.has(event.kind)) return;
+    const words = SENTENCES[event.kind] ? SENTENCES[event.kind](event) : event.text;
+    if (words) this.told.add({ time, name, words, tone: TONES[event.kind] ?? 'idle' });
+  }
+
+  // Tells how `health` differs from the last one. No member reports its own death.
+  observe(health) {
+    if (health.isConnecting) return;
+    const tell = (name, words, tone, time = health.time) => this.told.add({ time, name, words, tone });
+    const before = this.before ?? health;
+    if (!this.before) tell('This page', `starts recording: ${health.summary}`, 'idle');
+    this.before = health;
+    for (const { name } of before.members) if (!health.member(name)) tell(name, 'leaves the cluster', 'warn');
+    for (const { name, state, time, isCutOff, follows } of health.members) {
+      const was = before.member(name);
+      if (!was) tell(name, 'joins the cluster', 'good');
+      else if (was.state && !state) tell(name, 'stops answering', 'bad', time);
+      else if (was.last && !was.state && state) tell(name, state.run_id === was.last.run_id ? 'answers again' : 'is back after a restart', 'good', time);
+      if (isCutOff && !this.cutOff.has(name)) tell(name, 'is cut off from the leader', 'bad');
+      if (isCutOff) this.cutOff.add(name);
+      else if (health.leader && follows && this.cutOff.delete(name)) tell(name, 'hears the leader again', 'good');
+    }
+    const isStopped = health.title === 'No majority' || (Boolean(this.isStopped) && !health.leader);
+    if (isStopped && !this.isStopped) tell('The cluster', 'has no majority: writes fail', 'bad');
+    if (!isStopped && this.isStopped) tell('The cluster', 'has a majority again', 'good');
+    this.isStopped = isStopped;
+  }
+
+  draw(time) {
+    const records = this.told.between(time - KEPT_MS, time);
+    const stamp = `${records.length} ${records.at(-1)?.time}`;
+    if (stamp === this.drawn) return;
+    this.drawn = stamp;
+    $('#happened').replaceChildren(...fold(records).slice(-SHOWN).reverse().map((row) => h('li', { 'data-tone': row.tone },
+      h('time', {}, moment(row.time)),
+      h('span', {}, h('b', {}, row.name), ` ${row.words} `, row.times > 1 ? h('span', { class: 'badge' }, `${number(row.times)} times, until ${moment(row.until)}`) : null))));
+  }
+}

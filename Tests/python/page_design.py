@@ -1,0 +1,83 @@
+"""What a program can check of the dashboard's design, and screenshots for the rest. `page.py` runs these checks."""
+
+import re
+
+from expect import equal, true
+from page_keys import choose
+from page_truth import healthy
+
+VIEWS = ["cluster", "log", "keys", "console", "lab", "members"]
+SCREENS = {"desktop": {"width": 1440, "height": 900}, "phone": {"width": 390, "height": 844}}
+
+# The grid of log entries is the only thing that may scroll sideways.
+OUT_OF_REACH = """() => [...document.querySelectorAll(':is(nav a, button, input, select, td, .panel):not(#logs *)')]
+  .filter((node) => node.getBoundingClientRect().right > innerWidth).map((node) => node.outerHTML.slice(0, 80))"""
+
+
+def check_charts_have_axes_units_percentiles_and_a_readout(page, cluster, members):
+    healthy(page, members)
+    equal(page.page.locator(".chart h3").all_text_contents(), ["Requests", "Time to answer", "Time to commit", "Time to sync the disk"])
+    rates, *latencies = page.page.locator(".chart").all()
+
+    def reads(chart, pattern):
+        members[0].v1("kv/set", {"key": "load", "value": {"data": "x"}})
+        return re.fullmatch(pattern, chart.locator("figcaption").text_content())
+    page.until(lambda: reads(rates, r"writes [1-9][\d.]*/sreads [\d.]+/s"), rates.inner_text, 20)
+    for chart in latencies:
+        page.until(lambda: reads(chart, r"(p(50|95|99) [\d.]+ m?s){3}"), chart.inner_text, 20)
+        true(re.fullmatch(r"0( [\d.]+ m?s){2,}( \d\d:\d\d:\d\d){2,}", " ".join(chart.locator("text").all_text_contents())), "both axes have units")
+    rates.locator("svg").hover()
+    page.until(lambda: latencies[0].locator("time").inner_text().startswith("at "), "all charts read out the moment under the pointer")
+
+
+def check_percentiles_are_interpolated_within_their_bucket(page, cluster, members):
+    equal(page.page.evaluate("""async () => {
+      const { percentile } = await import('./load.js');
+      return [...[25, 70, 99].map((percent) => percentile(new Map([[10, 90], [2, 50], [Infinity, 100]]), percent)), percentile(new Map([[Infinity, 0]]), 50)];
+    }"""), [1, 6, 10, None])
+
+
+def check_members_stand_in_order(page, cluster, members):
+    for view, table in [("cluster", "members"), ("log", "logs"), ("members", "configuration")]:
+        page.view(view)
+        names = page.page.locator(f"#{table} tbody th").all_text_contents
+        page.until(lambda: [name.strip("★ ") for name in names()] == ["n1", "n2", "n3"], names)
+
+
+def check_dangerous_buttons_are_quiet_until_they_are_pointed_at(page, cluster, members):
+    page.view("keys")
+    button = page.page.locator("#key-form [value=delete]")
+
+    def is_red():
+        colours = button.evaluate("(node) => ['color', 'backgroundColor'].map((name) => getComputedStyle(node)[name].match(/\\d+/g).map(Number))")
+        return any(red > 2 * green for red, green, *_ in colours)
+    true(not is_red(), "Delete is red at rest")
+    button.hover()
+    page.until(is_red, "Delete turns red")
+
+
+def check_the_time_bar_stands_only_where_it_works(page, cluster, members):
+    for view in VIEWS:
+        page.view(view)
+        page.page.wait_for_selector(f"#view-{view}")
+        equal((view, page.page.is_visible("#time")), (view, view in ("cluster", "log", "keys")))
+
+
+def screenshots(page, members, directory):
+    for value in ["one line\nand another", f"one line\nand a {'long ' * 20}one\n{'-' * 200}"]:
+        members[0].v1("kv/set", {"key": "past", "value": {"data": value}, "ttl_ms": 600_000})
+    choose(page, "past")
+    page.until(page.page.locator("#lease").is_visible, "the key has a lease")
+    page.view("console")
+    page.command("get", "past")
+    page.page.click("#submit")
+    for screen, size in SCREENS.items():
+        page.page.set_viewport_size(size)
+        for view in VIEWS:
+            page.view(view)
+            page.page.wait_for_selector(f"#view-{view}")
+            for scheme in ["dark", "light"]:
+                page.page.emulate_media(color_scheme=scheme)
+                page.page.screenshot(path=str(directory / f"{view}-{screen}-{scheme}.png"), full_page=True)
+            equal((view, page.page.evaluate(OUT_OF_REACH)), (view, []))
+            equal((view, page.page.evaluate("() => document.documentElement.scrollWidth")), (view, size["width"]))
