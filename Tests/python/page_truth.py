@@ -120,6 +120,10 @@ def check_a_lost_majority_is_unmistakable(page, cluster, members):
     healthy(page, members)
     with cut_off(cluster, members, [0, 1]):
         shows(page, "bad", "No majority")
+        page.page.click("#pause")
+        page.view("keys")
+        page.until(lambda: "as of revision" in page.text("#keys-note"), "the past can be read without a majority")
+        page.page.click("#now")
 
 
 def check_repeated_events_are_folded(page, cluster, members):

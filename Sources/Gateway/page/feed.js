@@ -107,8 +107,7 @@ export class Feed {
 
   // The origins of the members that know a leader; if none does, of all that answer.
   get alive() {
-    const { reachable } = this;
-    const serving = reachable.filter((name) => this.state(name).has_quorum);
+    const { reachable, serving } = this;
     return (serving.length ? serving : reachable).map((name) => this.origins.get(name));
   }
 
@@ -123,6 +122,7 @@ export class Feed {
   second() { return this.alive.find((origin) => origin !== this.origin()) ?? this.origin(); }
 
   get reachable() { return this.history.names.filter((name) => this.isHeard(name)); }
+  get serving() { return this.reachable.filter((name) => this.state(name).has_quorum); }
 }
 
 // What opens the laboratory: `swiftwater up` prints it behind the page's address. It is kept as long as the tab, and not shown.
@@ -182,5 +182,9 @@ export class API {
     return content;
   }
 
-  kv(command, body, member) { return this.ask(`/v1/kv/${command}`, body, member); }
+  kv(command, body, member) {
+    // A past revision never changes, so one member can tell it while the cluster has no majority.
+    const isLocal = body.at_revision && !this.feed.serving.length;
+    return this.ask(`/v1/kv/${command}`, isLocal ? { ...body, consistency: 'LOCAL' } : body, member);
+  }
 }

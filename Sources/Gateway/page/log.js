@@ -28,11 +28,10 @@ export class LogView {
     const now = Date.now();
     if (document.hidden || (this.isHidden && now - this.fetchedAt < SELDOM_MS)) return;
     this.fetchedAt = now;
-    const states = this.feed.reachable.map((name) => this.feed.state(name));
     // Under load the members' states are many entries apart. Asking all for the same entries keeps their rows side by side.
-    const end = Math.max(...states.filter((state) => state.has_quorum).map((state) => state.last_log_index));
-    for (const state of states) {
-      const { name } = state;
+    const end = Math.max(...this.feed.serving.map((name) => this.feed.state(name).last_log_index));
+    for (const name of this.feed.reachable) {
+      const state = this.feed.state(name);
       if (this.asked.get(name)) continue;
       const stamp = `${state.term} ${state.last_log_index} ${state.durable_index}`;
       if (this.have.get(name) === stamp) continue;
