@@ -71,9 +71,13 @@ def screenshots(page, members, directory):
     page.view("console")
     page.command("get", "past")
     page.page.click("#submit")
+    photograph(page, VIEWS, directory)
+
+
+def photograph(page, views, directory):
     for screen, size in SCREENS.items():
         page.page.set_viewport_size(size)
-        for view in VIEWS:
+        for view in views:
             page.view(view)
             page.page.wait_for_selector(f"#view-{view}")
             for scheme in ["dark", "light"]:

@@ -9,6 +9,7 @@ import sys
 
 from expect import equal, true
 from page import Page
+from page_design import photograph
 from playwright.sync_api import sync_playwright
 from runner import Runner
 from up import UpCluster
@@ -20,6 +21,20 @@ WATCH_N5 = """() => {
   window.sidesOfN5 = [look()];
   new MutationObserver(() => { if (look() !== window.sidesOfN5.at(-1)) window.sidesOfN5.push(look()); })
     .observe(document.querySelector('#field'), { childList: true, subtree: true });
+}"""
+
+# Keeps answers about faults from the page until `release()`. They have arrived whole, so the page's timeout cannot end them.
+HOLD_ANSWERS = """() => {
+  const real = window.fetch;
+  const released = new Promise((resolve) => { window.release = () => { window.fetch = real; resolve(); }; });
+  window.fetch = async (url, request) => {
+    const answer = await real(url, request);
+    if (!url.endsWith('/fault/list')) return answer;
+    const body = await answer.text();
+    window.isHolding = true;
+    await released;
+    return new Response(body, answer);
+  };
 }"""
 
 
@@ -94,19 +109,15 @@ def check_the_keyboard_brings_them_together_again(page, cluster):
 
 def check_a_token_stays_where_it_was_put_whatever_older_answers_say(page, cluster):
     # A look at the members that is under way while a token is moved: its answers are held back until the order is done.
-    held = []
-    is_holding = True
-    page.page.route("**/v1/fault/list", lambda route: held.append((route, route.fetch())) if is_holding else route.continue_())
-    page.until(lambda: len(held) >= len(cluster.names), "a look is under way")
-    page.page.focus("[data-member=n5]")
-    page.page.keyboard.press("ArrowRight")
-    page.until(lambda: cut_off_from(cluster, "n5") == others(cluster, "n5"), "n5 is alone")
-    is_holding = False
-    page.page.evaluate(WATCH_N5)
-    for route, answer in held:
-        route.fulfill(response=answer)
+    page.page.evaluate(HOLD_ANSWERS)
+    try:
+        page.page.wait_for_function("() => window.isHolding")
+        page.page.press("[data-member=n5]", "ArrowRight")
+        page.until(lambda: cut_off_from(cluster, "n5") == others(cluster, "n5"), "n5 is alone")
+        page.page.evaluate(WATCH_N5)
+    finally:
+        page.page.evaluate("() => window.release()")
     page.page.wait_for_timeout(1_500)
-    page.page.unroute("**/v1/fault/list")
     equal(page.page.evaluate("() => window.sidesOfN5"), ["B"])
     # The first member, too, and side B may hold all: a cut has no sides of its own.
     for name, sides in [("n1", ["B", "A", "A", "A", "B"]), ("n5", ["B", "A", "A", "A", "A"])]:
@@ -207,22 +218,11 @@ def on_a_phone(browser, cluster, directory):
     page.close()
 
 
-def screenshots(browser, cluster, directory):
-    for tag, scheme, width, height in [("light", "light", 1440, 900), ("dark", "dark", 1440, 900), ("phone", "light", 390, 844)]:
-        page = Page(browser, cluster.dashboard(), scheme, width, height)
-        page.until(lambda: len(page.roles()) == 5, "the members are there")
-        page.view("lab")
-        page.until(lambda: page.page.locator("#processes tbody tr").count() == 5, "five processes")
-        page.page.click("[data-member=n5]")
-        page.until(lambda: page.page.locator("#cuts li").count() == 4, "n5 is apart")
-        page.page.wait_for_timeout(800)
-        page.page.screenshot(path=str(directory / f"up-lab-{tag}.png"), full_page=True)
-        overflow = page.page.evaluate("() => document.documentElement.scrollWidth - innerWidth")
-        true(overflow <= 0, f"it is {overflow} px too wide at {width}")
-        page.page.click("#heal")
-        page.until(lambda: page.page.locator("[data-side=B] .token").count() == 0, "healed")
-        equal(page.errors, [])
-        page.page.close()
+def screenshots(page, cluster, directory):
+    cluster.lab("partition", "n1,n2,n3", "/", "n4,n5")
+    page.view("lab")
+    page.until(lambda: page.page.locator("#cuts li").count() == 6 and "n4 and n5 are cut off" in page.text("#summary"), lambda: page.text("#summary"), 20)
+    photograph(page, ["lab", "cluster"], directory / "partitioned")
 
 
 def main(binaries, directory=None):
@@ -237,7 +237,7 @@ def main(binaries, directory=None):
             if not runner.check(name.removeprefix("check_").replace("_", " "), check, page, cluster):
                 page.page.screenshot(path=str(directory / f"failed-{name}.png"))
         runner.check("a finger drags and taps", on_a_phone, browser, cluster, directory)
-        runner.check("screenshots, light, dark and on a phone", screenshots, browser, cluster, directory)
+        runner.check("screenshots, light, dark and on a phone", screenshots, page, cluster, directory)
         runner.check("no error in the browser's console", equal, page.errors, [])
         browser.close()
     return runner.finish()
