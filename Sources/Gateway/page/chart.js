@@ -1,13 +1,13 @@
 // A chart of a few series over time. Its legend reads out the newest sample, or the one under the pointer.
 
 import { h, moment, s, text } from './dom.js';
-import { SAMPLE_MS } from './load.js';
+import { PATIENCE_MS, SAMPLE_MS } from './load.js';
 
 const MARGIN = { left: 54, right: 6, top: 10, bottom: 20 };
 const TIME_STEPS = [10_000, 15_000, 20_000, 30_000, 60_000, 120_000, 300_000];
 const TIME_LABEL_PX = 80;
 // Samples further apart are not joined: the page knows nothing of the time between.
-const GAP_MS = 2 * SAMPLE_MS;
+const GAP_MS = PATIENCE_MS + SAMPLE_MS;
 
 // At most four round steps from zero that reach `most`.
 function ticks(most) {
@@ -79,7 +79,7 @@ export class Chart {
       runs.at(-1).push([this.x(time).toFixed(1), this.y(values[place]).toFixed(1)]);
     }
     return s('g', { class: `series-${place}` }, runs.flatMap((run) => (run.length === 1 ? [s('circle', { cx: run[0][0], cy: run[0][1], r: 2 })] : [
-      s('path', { class: 'area', d: `M${run.join(' ')}V${this.bottom}H${run[0][0]}Z` }), s('polyline', { points: run.join(' ') })])));
+      place > 0 ? null : s('path', { class: 'area', d: `M${run.join(' ')}V${this.bottom}H${run[0][0]}Z` }), s('polyline', { points: run.join(' ') })])));
   }
 
   cursor({ time, [this.field]: values }) {

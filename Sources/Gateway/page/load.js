@@ -1,9 +1,10 @@
 // Samples the load of the whole cluster: rates from the members' states, percentiles from the histograms of their /metrics.
 
-import { LOOK_MS } from './feed.js';
 import { Timeline } from './history.js';
 
 export const SAMPLE_MS = 2_000;
+// An overloaded member answers late, and its figures matter most.
+export const PATIENCE_MS = 6_000;
 export const PERCENTILES = [50, 95, 99];
 
 const BUCKET = /^swiftwater_(request|commit|fsync)_duration_seconds_bucket\{.*\ble="([^"]+)".*\} (\S+)$/gm;
@@ -36,14 +37,14 @@ export class Load {
     Object.assign(this, { history, feed });
     this.samples = new Timeline(600);
     this.readings = [];
-    setInterval(() => this.sample(), SAMPLE_MS);
+    setInterval(() => { this.sampling ??= this.sample().finally(() => { this.sampling = null; }); }, SAMPLE_MS);
   }
 
   // Null if the member does not answer; the head of the page says so.
   async read(name) {
     const { state } = this.history.record(name, Infinity);
     try {
-      const answer = await fetch(`${this.feed.origin(name)}/metrics`, { credentials: 'include', signal: AbortSignal.timeout(LOOK_MS) });
+      const answer = await fetch(`${this.feed.origin(name)}/metrics`, { credentials: 'include', signal: AbortSignal.timeout(PATIENCE_MS) });
       return answer.ok ? { state, ...histograms(await answer.text()) } : null;
     } catch {
       return null;

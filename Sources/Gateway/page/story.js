@@ -65,7 +65,7 @@ export class Story {
     if (health.isConnecting) return;
     const tell = (name, words, tone, time = health.time) => this.told.add({ time, name, words, tone });
     const before = this.before ?? health;
-    if (!this.before) tell('This page', `starts recording: ${health.summary}`, 'idle');
+    if (!this.before) tell('This page', 'starts recording', 'idle');
     this.before = health;
     for (const { name } of before.members) if (!health.member(name)) tell(name, 'leaves the cluster', 'warn');
     for (const { name, state, time, isCutOff, follows } of health.members) {
