@@ -99,7 +99,8 @@ let package = Package(
         room(
             "Tools",
             [
-                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Simulation", "EventLoop", "TLS", "GRPC", "Wire",
+                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
+                "Wire",
                 "Server", "Client", "CEdit", histogram, argumentParser,
             ]),
         .executableTarget(

@@ -66,6 +66,13 @@ public struct Entry: Sendable, Equatable {
         bytes.count >= callerBytes && bytes[0] == callerTag && bytes[1] == Caller.size
     }
 
+    /// Whether these bytes begin as a packed entry does: with its caller or its term.
+    public static func mayBegin(_ packed: Bytes) -> Bool { !packed.isEmpty && (packed[0] == callerTag || packed[0] == 1 << 3) }
+
+    /// A no-op of this version asks every member for a snapshot at its index. Members of earlier versions see only a no-op.
+    @inlinable public static var snapshotMarkVersion: UInt64 { 2 }
+    @inlinable public var isSnapshotMark: Bool { version == Self.snapshotMarkVersion && kind == .noOperation }
+
     /// The room that packing needs in front of `data`: give it as headroom to the writer that encodes a command.
     public static let headroom = 8 * 11
 

@@ -42,7 +42,7 @@ extension Sabotage {
         case .forwardRetried, .forwardsNotSplit: 39
         case .campaignsDoNotWait: 42
         case .changeWithoutQuorum: 43
-        case .lossIgnored: 44
+        case .lossIgnored, .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: 44
         case .levelRaisedUnasked: 46
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
@@ -102,6 +102,10 @@ extension Sabotage {
         case .singleNotDurable: "a cluster of one acknowledges before its disk has the entry"
         case .lateCompletion: "a write that ends late makes durable what was cut off meanwhile"
         case .backUpTooFew: "after a conflict a leader goes back one entry too few"
+        case .repairTrustsOwnEnd: "a member that lost the end of its log votes and counts with what is left"
+        case .repairIgnoresTerm: "a repair takes an entry of the right index and another term"
+        case .repairDropsCommitted: "a repair cuts the log at an entry that it cannot get, below the commit hint"
+        case .lostVoteIgnored: "a member that lost both copies of its vote goes on without one"
         case .lossIgnored: "a leader does not notice that a follower lost what it had acknowledged"
         case .readBeforeNoop: "a new leader gives out its commit index before its own term's first entry is committed"
         case .readWithoutRound: "a leader answers reads without asking whether it still leads"
@@ -198,6 +202,7 @@ extension Sabotage {
         case .acknowledgeUnverified: "dissertation figure 3.1"
         case .logNotSynced: "dissertation 3.8"
         case .backUpTooFew: "dissertation 3.5"
+        case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: "Alagappan et al., FAST'18"
         case .lossIgnored: "Swiftwater itself; dissertation 3.8"
         case .fullDiskDecidesApply: "dissertation 3.5: state machines are deterministic"
         case .forwardRetried: "dissertation 6.3"

@@ -69,6 +69,12 @@
     case hungDiskLeads = "hung-disk-leads"
     case fullDiskLeads = "full-disk-leads"
 
+    // Repair
+    case repairTrustsOwnEnd = "repair-trusts-own-end"
+    case repairIgnoresTerm = "repair-ignores-term"
+    case repairDropsCommitted = "repair-drops-committed"
+    case lostVoteIgnored = "lost-vote-ignored"
+
     // Snapshots
     case snapshotDropsLog = "snapshot-drops-log"
     case olderSnapshotInstalled = "older-snapshot-installed"

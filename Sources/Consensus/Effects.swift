@@ -45,6 +45,8 @@ public struct Effects: Sendable {
     /// Whether another leader than before, or none, or the same in a later term is known: `Raft.leader`.
     public var leaderChanged = false
 
+    /// A leader's entries were ignored, as they would replace committed ones.
+    public var isContradicted = false
     /// A leadership transfer that this member was asked for has ended.
     public var transfer: TransferOutcome?
 
@@ -67,6 +69,7 @@ public struct Effects: Sendable {
         compacted = nil
         roleChanged = nil
         leaderChanged = false
+        isContradicted = false
         transfer = nil
         events.clear()
     }

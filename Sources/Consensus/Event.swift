@@ -25,6 +25,9 @@ public enum Event: Sendable, Equatable {
     /// This member's disk has no room for more of the log.
     case diskFull
     case spaceReturned
+    /// This member's disk gave back other bytes than were written, at this place.
+    case damageFound(String)
+    case damageMended
     case committed(through: Index)
     /// This follower's log disagrees with the leader's at `index`.
     case conflict(at: Index, term: Term)
@@ -35,6 +38,8 @@ public enum Event: Sendable, Equatable {
     /// than it has.
     case lostEntries(MemberID, through: Index)
     case regainedEntries(MemberID, through: Index)
+    /// This member is that follower.
+    case toldOfLoss(through: Index)
     case readRoundStarted(UInt64, readIndex: Index)
     case readRoundConfirmed(UInt64, readIndex: Index)
     case configurationAdopted(index: Index)

@@ -70,7 +70,7 @@ extension Raft {
     }
 
     /// Whether its election timer counts.
-    var mayCampaign: Bool { electorate.mayCampaign && belonging != .removed || sabotage == .removedCampaigns }
+    var mayCampaign: Bool { electorate.mayCampaign && belonging != .removed && !hasLostEntries || sabotage == .removedCampaigns }
 
     /// A step that comes more than a heartbeat after its deadline shows that this process slept; what the others
     /// said meanwhile may still be in its buffers. One more heartbeat's time is granted, once until the next word.
@@ -253,7 +253,8 @@ extension Raft {
     private func isUpToDate(_ request: RequestVote) -> Bool {
         if sabotage == .voteForShorterLog { return true }
         if sabotage == .voteByLength { return request.lastLogIndex >= log.lastIndex }
-        return (request.lastLogTerm, request.lastLogIndex) >= (log.lastTerm, log.lastIndex)
+        let own = max(LogPosition(index: log.lastIndex, term: log.lastTerm), acknowledgedOnce)
+        return LogPosition(index: request.lastLogIndex, term: request.lastLogTerm) >= own
     }
 
     /// Whether a leader may be there that must not be disturbed (4.2.3), or was promised silence (6.4.1). Not only one that is

@@ -15,6 +15,7 @@ extension Raft {
         guard !contradictsCommitted(request) else {
             // In a simulator nobody forges messages: there it shows that a law was broken before.
             if parameters.keepsBrokenLaws { broke(BrokenLaw(law: "a committed entry would be lost: the cluster's log forked")) }
+            effects.isContradicted = true
             ignore(message, .contradictsCommitted, into: &effects)
             return
         }
@@ -25,6 +26,7 @@ extension Raft {
         mayWin = false
         awaitsElection = false
         vainCampaigns = 0
+        if request.lostThrough > 0 { learnLoss(through: request.lostThrough, into: &effects) }
         promiseSilence(asked: request.silence)
         resetElectionTimer()
         if let result = conflict(with: request) {

@@ -25,6 +25,16 @@ extension Raft {
         return true
     }
 
+    /// Whether this member knows that its log ends before what it acknowledged. It does not campaign then, and it votes as if it still
+    /// had those entries.
+    public var hasLostEntries: Bool { LogPosition(index: log.lastIndex, term: log.lastTerm) < acknowledgedOnce }
+
+    mutating func learnLoss(through index: Index, into effects: inout Effects) {
+        let knew = hasLostEntries
+        acknowledgedOnce = max(acknowledgedOnce, LogPosition(index: index, term: term))
+        if hasLostEntries, !knew { effects.note(.toldOfLoss(through: index)) }
+    }
+
     /// Whether what a follower acknowledges is what it has now. Settles doubts, and ends the loss when nothing is missing.
     mutating func counts(_ place: Int, through match: Index, round: UInt64, into effects: inout Effects) -> Bool {
         if let doubt = peers[place].doubt, round >= doubt.round, match >= doubt.match { peers[place].doubt = nil }

@@ -136,12 +136,11 @@ extension Raft {
             previousTerm = 0
         }
         peers[place].owesHeartbeat = false
-        send(
-            .appendEntries(
-                AppendEntries(
-                    prevLogIndex: previous, prevLogTerm: previousTerm ?? 0, entries: entries, leaderCommit: commitIndex,
-                    round: leading.round, silence: silenceAsked)),
-            to: peers[place].id, into: &effects)
+        var request = AppendEntries(
+            prevLogIndex: previous, prevLogTerm: previousTerm ?? 0, entries: entries, leaderCommit: commitIndex,
+            round: leading.round, silence: silenceAsked)
+        if let loss = peers[place].loss, !loss.isMended { request.lostThrough = min(loss.through, durability.durableIndex) }
+        send(.appendEntries(request), to: peers[place].id, into: &effects)
     }
 
     // MARK: Older entries

@@ -89,7 +89,7 @@ extension Raft {
     /// "The target server starts a new election as if its election timer had elapsed" (3.10): without a pre-vote,
     /// which the others would refuse while they hear their leader, and with leave to disrupt it (4.2.3).
     mutating func receiveTimeoutNow(_ message: Message, into effects: inout Effects) {
-        guard electorate.mayCampaign, role != .leader, leader == nil || leader == message.from else {
+        guard electorate.mayCampaign, !hasLostEntries, role != .leader, leader == nil || leader == message.from else {
             ignore(message, .notExpected, into: &effects)
             return
         }

@@ -22,6 +22,8 @@ public struct Raft: ~Copyable {
     var hardState: HardState
     var log: LogShape
     var tail: EntryTail
+    /// The first entries of the newest terms that compaction has taken from the log since the start.
+    var compactedStarts: [LogPosition] = []
     /// Invariant: never empty; ascending by index; the last one is in force (4.1).
     var configurations: [PlacedConfiguration] {
         didSet {
@@ -59,6 +61,8 @@ public struct Raft: ~Copyable {
     public private(set) var snapshotIndex: Index
 
     var following = Following()
+    /// A leader has said that this member once acknowledged so much.
+    var acknowledgedOnce = LogPosition.start
     /// The answers to its newest question whether it would be elected.
     var preVotes = Ballot()
     /// The votes of this term, while it may win by them.

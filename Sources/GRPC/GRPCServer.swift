@@ -75,7 +75,13 @@ public final class GRPCServer: @unchecked Sendable {
             ServerMethod(path: path, policy: core.options.policy(path), maxMessageBytes: maxMessageBytes, handler: .stream(handler)))
     }
 
-    /// Forgets a method: a call to it is answered UNIMPLEMENTED until it is registered anew. Calls that it has go on.
+    /// The answer to a call of a method that is not registered.
+    public var unknownMethod: Status {
+        get { core.unknownMethod }
+        set { core.unknownMethod = newValue }
+    }
+
+    /// Forgets a method: it is unknown until it is registered anew. Calls that it has go on.
     public func withdraw(_ path: MethodPath) { core.withdraw(path) }
 
     /// The registered paths, in byte order.

@@ -153,10 +153,12 @@ extension ServerCall {
         guard request.listBytes <= limit else {
             return end(Status(.resourceExhausted, "the headers' \(request.listBytes) bytes are over the limit of \(limit)"))
         }
+        // A server that is not ready says so to everybody: their tokens may be good at another one.
+        if serverMethod == nil, session.core.unknownMethod.code == .unavailable { return end(session.core.unknownMethod) }
         // Strangers do not even learn which methods there are.
         let isForGate = serverMethod?.policy.access == .client && session.core.gate != nil
         guard isForGate || session.access >= policy.access else { return end(.refused(session.access)) }
-        guard serverMethod != nil else { return end(Status(.unimplemented, "there is no such method")) }
+        guard serverMethod != nil else { return end(session.core.unknownMethod) }
         guard !request.hasBadTimeout else { return end(Status(.internal, "grpc-timeout is malformed")) }
         if let timeout = request.timeout {
             let deadline = session.core.now + timeout

@@ -30,6 +30,7 @@ final class ServerCore {
     let options: ServerOptions
     let flushList: FlushList
     @exclusivity(unchecked) private(set) var methods: [Bytes: ServerMethod] = [:]
+    var unknownMethod = Status.noSuchMethod
     /// See `GRPCServer.onWebRequest`.
     @exclusivity(unchecked) var onWebRequest: ((ServerCall, WebRequest) -> Void)?
     /// See `GRPCServer.gate`, `onCallEnd` and `onCallMeasured`.

@@ -118,3 +118,7 @@ enum PercentEncoding {
         }
     }
 }
+
+extension Status {
+    public static let noSuchMethod = Status(.unimplemented, "there is no such method")
+}

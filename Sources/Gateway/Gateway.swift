@@ -41,6 +41,9 @@ public final class Gateway: Sendable {
         close(visitor.socket)
     }
 
+    /// Until `serve`, answers say that the member repairs its disk.
+    public func noteRepair() { served.isRepairing.store(true, ordering: .relaxed) }
+
     public func serve(_ member: Member) { served.member = member }
 
     /// Answers what is under way, for at most `GatewayLimits.grace`, and closes.

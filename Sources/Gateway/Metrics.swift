@@ -30,6 +30,15 @@ struct Metrics {
         }
     }
 
+    private static let repairingHelp = "1 until damaged or lost data is replaced."
+
+    /// The whole page while a start repairs the data directory.
+    static var whileRepairing: String {
+        var page = MetricsPage(prefix: "swiftwater_")
+        page.add("disk_repairing", .gauge, repairingHelp, 1)
+        return page.text
+    }
+
     private mutating func addConsensus() {
         let status = report.status
         page.add("info", .gauge, "The member and its version.", each: [(["name": status.name, "version": status.version], 1)])
@@ -109,6 +118,10 @@ struct Metrics {
             "disk_operations_in_flight", .gauge, "Operations that run or wait, by disk thread.",
             each: measured.diskQueues.map { (["lane": $0.lane], $0.count) })
         page.add("disk_full", .gauge, "1 while the disk has no room for writes.", report.isDiskFull ? 1 : 0)
+        page.add("disk_repairing", .gauge, Self.repairingHelp, report.isRepairing ? 1 : 0)
+        page.add("disk_damage_found_total", .counter, "How often the disk gave back other data than was written.", report.counters.damages)
+        page.add("scrubs_total", .counter, "Complete readings of the log and the snapshot.", report.scrubs)
+        page.add("scrubbed_bytes_total", .counter, "Bytes that those readings have checked.", report.scrubbedBytes)
         let (data, space) = member.diskUsage()
         page.add("data_bytes", .gauge, "The member's files in its data directory.", data)
         page.add("disk_free_bytes", .gauge, "Free space in the file system of the data directory.", space?.free)

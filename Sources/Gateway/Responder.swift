@@ -59,7 +59,7 @@ struct Responder {
     private func guarded(_ asked: inout Asked, of visitor: HTTPVisitor, _ incoming: inout IncomingBody, declared: Int?) async -> Reply {
         let clearance = routes.clearance(of: asked.path)
         guard clearance != .probe else { return await answer(&asked, &incoming) }
-        guard let member = served.member else { return .refusal(.notServing) }
+        guard let member = served.member else { return served.excuse(for: asked.path) }
         if clearance == .signIn, visitor.isStranger, asked.method == "POST", declared ?? .max > Member.maxAuthMessageBytes {
             return .invalid("a request to sign in has a Content-Length of at most \(Member.maxAuthMessageBytes)")
         }
@@ -100,7 +100,7 @@ struct Responder {
             return reply
         case .handler(let handler, let takesBody):
             guard let member = served.member else {
-                return asked.path == Routes.livez ? Routes.alive : .refusal(.notServing)
+                return asked.path == Routes.livez ? Routes.alive : served.excuse(for: asked.path)
             }
             var held = 0
             defer { traffic.release(held) }
@@ -134,10 +134,18 @@ struct Responder {
 /// Who answers: nobody until the member has met the others.
 final class Served: Sendable {
     private let state = Mutex<Member?>(nil)
+    let isRepairing = Atomic(false)
 
     var member: Member? {
         get { state.withLock { $0 } }
         set { state.withLock { $0 = newValue } }
+    }
+
+    /// The answer while there is no member. Its users are not known then: the one metric tells no more than `/readyz` does.
+    func excuse(for path: Substring) -> Reply {
+        guard isRepairing.load(ordering: .relaxed) else { return .refusal(.notServing) }
+        guard path == "/metrics" else { return .refusal(Failure(.unavailable, "this member repairs its damaged disk")) }
+        return Reply(200, contentType: Metrics.contentType, body: Data(Metrics.whileRepairing.utf8))
     }
 }
 

@@ -182,7 +182,7 @@ struct Routes: Sendable {
     private mutating func addOperation() {
         add("GET", Self.livez, for: .probe) { _, _ in Self.alive }
         add("GET", "/readyz", for: .probe) { _, member in
-            await member.isReady ? .text(200, "ready\n") : Reply.text(503, "no leader is known\n").retriable
+            await member.whyNotReady.map { Reply.text(503, $0 + "\n").retriable } ?? .text(200, "ready\n")
         }
         add("GET", "/metrics", for: .user) { [traffic] _, member in
             Reply(200, contentType: Metrics.contentType, body: Data(try await Metrics.text(of: member, traffic).utf8))

@@ -30,7 +30,8 @@ public struct SnapshotEncoder: Sendable {
     private var answer: Int?
     /// A record that fills a chunk alone, as far as it is not yet written.
     private var large: Bytes?
-    private var checksum: UInt32 = 0
+    /// Of all chunks so far.
+    public private(set) var checksum: UInt32 = 0
 
     public init(
         _ frozen: FrozenKeyspace, term: Term, configurationIndex: Index, configuration: Bytes,

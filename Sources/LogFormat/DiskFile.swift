@@ -3,7 +3,9 @@ public enum DiskFile: Hashable, Sendable {
     /// Who the member is. Replaced whole, through its draft.
     case identity
     case identityDraft
-    /// Term and vote, in two slots that are overwritten in turn.
+    /// The same bytes once more.
+    case identityCopy
+    /// Term and vote, twice.
     case state
     case stateDraft
     /// A part of the log. Numbers have no gaps; they start at 1, or later where a snapshot covers what stood before.
@@ -27,7 +29,7 @@ public enum DiskFile: Hashable, Sendable {
     private var isOfOneGroup: Bool {
         switch self {
         case .state, .stateDraft, .snapshot, .snapshotDraft: true
-        case .identity, .identityDraft, .segment, .segmentDraft, .group: false
+        case .identity, .identityDraft, .identityCopy, .segment, .segmentDraft, .group: false
         }
     }
 
@@ -35,6 +37,7 @@ public enum DiskFile: Hashable, Sendable {
         switch self {
         case .identity: "identity"
         case .identityDraft: "identity.new"
+        case .identityCopy: "identity.copy"
         case .state: "state"
         case .stateDraft: "state.new"
         case .segment(let number): "segment-\(Self.digits(number)).log"
@@ -49,7 +52,7 @@ public enum DiskFile: Hashable, Sendable {
     public var isDraft: Bool {
         switch self {
         case .identityDraft, .stateDraft, .segmentDraft, .snapshotDraft: true
-        case .identity, .state, .segment, .snapshot: false
+        case .identity, .identityCopy, .state, .segment, .snapshot: false
         case .group(_, let file): file.isDraft
         }
     }
@@ -59,6 +62,7 @@ public enum DiskFile: Hashable, Sendable {
         switch name {
         case "identity": self = .identity
         case "identity.new": self = .identityDraft
+        case "identity.copy": self = .identityCopy
         case "state": self = .state
         case "state.new": self = .stateDraft
         default:

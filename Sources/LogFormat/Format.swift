@@ -2,8 +2,6 @@ import Base
 
 /// The numbers that every file of a data directory shares. docs/DISK-FORMAT.md draws them.
 public enum Format {
-    /// The newest format that this program writes, and the newest that it reads.
-    public static let version: UInt16 = 1
     /// What a disk writes whole or not at all. Frames begin and end on sectors, so that no write ever touches a
     /// sector that holds something acknowledged.
     public static let sectorBytes = 512
@@ -22,6 +20,17 @@ public enum Format {
 
     /// A block of zeros, to be shared.
     public static let zeroBlock = zeros(blockBytes)
+
+    /// A block that begins with these records, each in a sector of its own.
+    public static func block(of records: [Bytes]) -> Bytes {
+        var block = ByteWriter(capacity: blockBytes)
+        for record in records {
+            block.write(record)
+            block.writeZeros(sectorBytes - record.count)
+        }
+        block.writeZeros(blockBytes - block.count)
+        return block.finish()
+    }
 
     public static func zeros(_ count: Int) -> Bytes {
         Bytes(capacity: count) { buffer in
@@ -67,6 +76,8 @@ struct Envelope {
     let magic: StaticString
     /// Bytes of the record, checksum included.
     let size: Int
+    /// The format that this program writes, and the newest that it reads.
+    var version: UInt16 = 1
 
     private func matchesMagic(_ bytes: UnsafeRawBufferPointer) -> Bool {
         magic.withUTF8Buffer { letters in
@@ -77,7 +88,7 @@ struct Envelope {
     /// Completes a record whose fields from byte 8 on are written.
     func seal(_ bytes: UnsafeMutableRawBufferPointer, member: MemberID) {
         magic.withUTF8Buffer { bytes.copyBytes(from: $0) }
-        bytes.storeBytes(of: Format.version.littleEndian, toByteOffset: 4, as: UInt16.self)
+        bytes.storeBytes(of: version.littleEndian, toByteOffset: 4, as: UInt16.self)
         bytes.storeBytes(of: 0, toByteOffset: 6, as: UInt16.self)
         let crc = Format.checksum(UnsafeRawBufferPointer(rebasing: bytes[..<(size - 4)]), of: member)
         bytes.storeBytes(of: crc.littleEndian, toByteOffset: size - 4, as: UInt32.self)
@@ -95,7 +106,7 @@ struct Envelope {
             throw .unreadable("the checksum does not match")
         }
         let version = UInt16(littleEndian: record.loadUnaligned(fromByteOffset: 4, as: UInt16.self))
-        guard version <= Format.version else { throw .newerFormat(Int(version)) }
+        guard version <= self.version else { throw .newerFormat(Int(version)) }
         guard version > 0 else { throw .invalid("there is no format 0") }
     }
 }

@@ -26,8 +26,11 @@ public struct FrameHeader: Sendable, Equatable {
     public var group: UInt64 = 0
     /// Several groups wrote at once: the payload is a frame of each, and `count` tells how many.
     public var isShared = false
+    /// The commit hint: the group's log was known to be committed up to here. At most `lastIndex`; 0 in format 1.
+    public var committed: Index = 0
+    public private(set) var format = Self.envelope.version
 
-    static let envelope = Envelope(magic: "SWfr", size: Format.frameHeaderBytes)
+    static let envelope = Envelope(magic: "SWfr", size: Format.frameHeaderBytes, version: 2)
 
     /// Bytes from the start of this frame to the start of the next.
     public var extent: Int { Self.extent(payloadBytes: payloadBytes) }
@@ -48,7 +51,8 @@ public struct FrameHeader: Sendable, Equatable {
 
     init(decoding bytes: UnsafeRawBufferPointer, member: MemberID) throws(RecordFault) {
         try Self.envelope.open(bytes, member: member)
-        segment = bytes.number(8)
+        format = bytes.number(4)
+        segment = UInt64(bytes.number(8, UInt32.self))
         sequence = bytes.number(16)
         firstIndex = Index(bytes.number(24, UInt64.self))
         lastTerm = Term(bytes.number(32, UInt64.self))
@@ -63,6 +67,8 @@ public struct FrameHeader: Sendable, Equatable {
         group = UInt64(flags >> 16)
         guard sequence > 0, firstIndex > 0 else { throw .invalid("a frame counts from 1") }
         guard firstIndex.rawValue <= .max - UInt64(count) else { throw .invalid("indexes run over") }
+        let uncommitted = bytes.number(12, UInt32.self)
+        if format > 1, uncommitted < .max { committed = Index(lastIndex.rawValue - min(lastIndex.rawValue, UInt64(uncommitted))) }
     }
 
     /// Writes the header of a frame whose payload stands in place, with what it says of that payload.
@@ -76,7 +82,8 @@ public struct FrameHeader: Sendable, Equatable {
     }
 
     func encode(to bytes: UnsafeMutableRawBufferPointer, member: MemberID) {
-        bytes.put(segment, 8)
+        bytes.put(UInt32(segment), 8)
+        bytes.put(UInt32(clamping: lastIndex.rawValue - committed.rawValue), 12)
         bytes.put(sequence, 16)
         bytes.put(firstIndex.rawValue, 24)
         bytes.put(lastTerm.rawValue, 32)
@@ -91,36 +98,36 @@ public struct FrameHeader: Sendable, Equatable {
 
 /// Frames as bytes.
 public enum Frame {
-    /// What an entry takes in a frame's payload: its length as a varint, then its packed bytes.
+    /// What an entry takes in a frame's payload, as an `EntryRecord`.
     @inlinable
     public static func size(of entry: Entry) -> Int {
-        varintLength(UInt64(entry.packed.count)) + entry.packed.count
+        varintLength(UInt64(entry.packed.count)) + entry.packed.count + EntryRecord.trailerBytes
     }
 
     /// One whole frame, header to padding, in one run of bytes: a copy costs a tenth of the checksum, and one
     /// contiguous write needs no gathering by the kernel.
     ///
+    /// `previousTerm` is that of the entry before the first.
+    ///
     /// Precondition: `payloadBytes` is the sum of the entries' sizes, and their indexes follow `firstIndex`.
     public static func encode(
         segment: UInt64, sequence: UInt64, firstIndex: Index, entries: some Collection<Entry>, payloadBytes: Int,
-        member: MemberID, group: UInt64 = 0, restarts: Bool = false
+        member: MemberID, group: UInt64 = 0, restarts: Bool = false, previousTerm: Term = 0, committed: Index = 0, salt: UInt32 = 0
     ) -> (bytes: Bytes, header: FrameHeader) {
         var header = FrameHeader(
             segment: segment, sequence: sequence, firstIndex: firstIndex, count: entries.count,
             payloadBytes: payloadBytes)
         header.group = group
         header.restarts = restarts
+        header.committed = min(committed, header.lastIndex)
         let extent = header.extent
         let bytes = Bytes(capacity: extent) { buffer in
             let start = buffer.baseAddress!
             var offset = Format.frameHeaderBytes
+            var previousTerm = previousTerm
             for entry in entries {
-                offset += encodeVarint(UInt64(entry.packed.count), to: start + offset)
-                entry.packed.withUnsafeBytes { packed in
-                    guard let source = packed.baseAddress else { return }
-                    (start + offset).copyMemory(from: source, byteCount: packed.count)
-                }
-                offset += entry.packed.count
+                offset += EntryRecord.encode(entry, previousTerm: previousTerm, salt: salt, to: start + offset)
+                previousTerm = entry.term
                 header.lastTerm = entry.term
             }
             precondition(offset == Format.frameHeaderBytes + payloadBytes, "entries changed size on their way into a frame")
@@ -188,6 +195,7 @@ public enum Frame {
         do {
             while !reader.isAtEnd {
                 let entry = try Entry(unpacking: try reader.readLengthDelimited())
+                if header.format > 1 { _ = try reader.read(UInt64.self) }
                 guard entry.index == expected else {
                     throw RecordFault.invalid("entry \(expected) was expected and entry \(entry.index) found")
                 }

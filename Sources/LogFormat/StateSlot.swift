@@ -1,25 +1,26 @@
 import Base
 
-/// Term and vote in one of the two slots of the file `state`. Slots are overwritten in turn, each with the next
-/// number: whatever a crash does to one, the other still holds the state before.
+/// Term and vote. The file `state` holds two copies, which are written with one sync.
 public struct StateSlot: Sendable, Equatable {
     /// Counts from 1.
     public var number: UInt64
     public var member: MemberID
     public var term: Term
     public var votedFor: MemberID?
+    /// A secret of the directory, for `EntryRecord`. 0 until a member starts there.
+    public var salt: UInt32
+    /// False in format 1, where the other slot holds the state before or after this one.
+    public private(set) var hasTwin = true
 
-    static let envelope = Envelope(magic: "SWst", size: 64)
+    static let envelope = Envelope(magic: "SWst", size: 64, version: 2)
 
-    public init(number: UInt64, member: MemberID, term: Term, votedFor: MemberID?) {
+    public init(number: UInt64, member: MemberID, term: Term, votedFor: MemberID?, salt: UInt32 = 0) {
         self.number = number
         self.member = member
         self.term = term
         self.votedFor = votedFor
+        self.salt = salt
     }
-
-    /// Where the slot with that number stands in its file.
-    public static func place(number: UInt64) -> Int { Format.blockBytes * Int((number &+ 1) & 1) }
 
     public func encode() -> Bytes {
         Bytes(capacity: Self.envelope.size) { bytes in
@@ -29,6 +30,7 @@ public struct StateSlot: Sendable, Equatable {
             bytes.put(term.rawValue, 24)
             bytes.put(votedFor?.rawValue ?? 0, 32)
             bytes.put(votedFor == nil ? 0 : 1 as UInt32, 40)
+            bytes.put(salt, 44)
             Self.envelope.seal(bytes, member: member)
             return bytes.count
         }
@@ -41,9 +43,11 @@ public struct StateSlot: Sendable, Equatable {
             try Self.envelope.open(bytes, member: member)
             let hasVoted = bytes.number(40, UInt32.self)
             guard hasVoted <= 1, bytes.number(8, UInt64.self) > 0 else { throw .invalid("no slot is written like this") }
-            return StateSlot(
+            var slot = StateSlot(
                 number: bytes.number(8), member: member, term: Term(bytes.number(24, UInt64.self)),
-                votedFor: hasVoted == 1 ? MemberID(bytes.number(32, UInt64.self)) : nil)
+                votedFor: hasVoted == 1 ? MemberID(bytes.number(32, UInt64.self)) : nil, salt: bytes.number(44))
+            slot.hasTwin = bytes.number(4, UInt16.self) > 1
+            return slot
         }
     }
 }

@@ -44,6 +44,7 @@ public struct Node: ~Copyable {
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
 
+    var comparing = Comparing()
     var now: Instant
     /// When `step` is next needed though nothing has happened.
     public private(set) var deadline = Instant.zero
@@ -92,6 +93,7 @@ public struct Node: ~Copyable {
         if batches.count > 0 { for group in groups.indices { takeAnswers(of: group, into: &effects) } }
         carrySnapshots(&input.turns, into: &effects)
         enrol(into: &effects)
+        compare(into: &effects)
         findDeadline()
     }
 
@@ -125,12 +127,13 @@ public struct Node: ~Copyable {
         case .forwarded(let call, let answer): settle(call, answer, &turns)
         case .pieceAnswered(let transfer, let answer): pieceAnswered(transfer, answer, &turns, into: &effects)
         case .introduced(let call, let answer): introduced(call, answer, &turns, into: &effects)
+        case .surveyed(let id, let holdings): surveyed(id, holdings, into: &effects)
         case .enrolled(let answer): enrolled(answer, into: &effects)
         }
     }
 
     private mutating func findDeadline() {
-        var next = log.deadline
+        var next = min(log.deadline, comparing.at)
         for place in groups.indices { next = min(next, groups[place].replica.deadline) }
         for place in peers.indices { next = min(next, peers[place].greetAt) }
         if forwards.count > 0 { next = min(next, forwardsExpiry) }

@@ -88,6 +88,8 @@ public enum PeerNote: Sendable, Equatable {
     case refused(MemberID, String)
     case snapshotArrived(MemberID, index: Index, bytes: Int, after: Interval)
     case snapshotFailed(MemberID, index: Index, bytes: Int, String)
+    /// Its store differs from this member's at that entry.
+    case differs(MemberID, at: Index)
     /// This member is where it is to be in the configuration.
     case enrolled
     case notEnrolled(String)

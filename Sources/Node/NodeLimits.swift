@@ -14,6 +14,12 @@ public struct NodeLimits: Sendable {
     public var transferPatience = Interval.seconds(30)
     /// Before it asks again to be added to its cluster.
     public var enrolmentPause = Interval.milliseconds(300)
+    /// Between two rounds of a repair.
+    public var repairPause = Interval.milliseconds(200)
+    /// A repair waits so long for better answers before it trusts the end of its own log, and before it gives up.
+    public var repairPatience = Interval.seconds(3)
+    /// From a snapshot to its comparison with the others' snapshots.
+    public var comparisonPause = Interval.seconds(5)
     /// Addresses at which it asks at the same time who is there.
     public var maxIntroductions = 16
 

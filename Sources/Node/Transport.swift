@@ -26,6 +26,8 @@ public enum Order: Sendable {
     case introduce(CallID, address: String, Hello)
     /// Ask a member to have this one added to its cluster. Answered by `Heard.enrolled`.
     case enrol(address: String, Enrolment.Request)
+    /// Ask a member what it holds (`Fetch.holdings`). Answered by `Heard.surveyed`, or not at all.
+    case survey(MemberID, address: String, PlacedConfiguration)
 }
 
 /// What a node hears from whoever carries its messages, in the order in which it happened.
@@ -41,6 +43,7 @@ public enum Heard: Sendable {
     case forwarded(CallID, Result<[ForwardResult], CallFailure>)
     case pieceAnswered(UInt64, Result<SnapshotReply.Result, CallFailure>)
     case introduced(CallID, Result<Hello, CallFailure>)
+    case surveyed(MemberID, Holdings)
     case enrolled(Result<Enrolment.Reply, CallFailure>)
 }
 

@@ -57,6 +57,7 @@ extension Replica {
         }
         if limits.sabotage == .historyByWallClock { keyspace.ageHistory(to: input.wallMs) }
         record?.note(entry, keyspace)
+        if entry.isSnapshotMark { marked = freezeSnapshot(isMarked: true) }
         if leases.term != 0, !keyspace.touchedLeases.isEmpty { leases.note(keyspace.touchedLeases, keyspace, now: now) }
         if entry.kind == .featureLevel, isWatched { effects.events.append(.featureLevelRaised(keyspace.featureLevel)) }
         guard isOurs, let write = proposed.popFirst() else { return }

@@ -23,12 +23,18 @@ extension Replica {
             }
         case .entries(let request, let entries):
             finishRead(request, entries, into: &effects)
+        case .unreadable(let request, let index, let damage):
+            failRead(request, from: index, damage, into: &effects)
         case .snapshotDurable(let index):
             snapshotIsDurable(index, into: &effects)
         case .snapshotFailed(let index, _):
             snapshotFailed(index, into: &effects)
         case .snapshotBytes(let request, let bytes):
-            effects.snapshotPieces.append(SnapshotPiece(id: request, bytes: bytes))
+            switch diskReads.removeValue(forKey: request) {
+            case .scrub: scrubbed(snapshot: bytes ?? Bytes(), into: &effects)
+            case .lend(let call): effects.fetched.append((call, .snapshot(bytes ?? Bytes())))
+            default: effects.snapshotPieces.append(SnapshotPiece(id: request, bytes: bytes))
+            }
         case .full:
             if isWatched { effects.events.append(.diskFull) }
             // Before a write is refused, what can be is given back: the log behind the last snapshot, and that behind a new one.
@@ -51,6 +57,10 @@ extension Replica {
             apply(entries, into: &effects)
         case .load(let token):
             input.loaded.append(Loaded(token: token, entries: entries))
+        case .scrub:
+            scrubbed(entries)
+        case .lend(let call):
+            effects.fetched.append((call, .entries(entries)))
         case .log(let id, let from, let maxBytes, let judged, let commitIndex):
             let open = entries.prefix { $0.index <= judged || !$0.mayEndRights }
             if open.count == entries.count, let last = open.last?.index, last < min(from, raft.durableIndex) {
@@ -61,6 +71,28 @@ extension Replica {
         case nil:
             preconditionFailure("the disk answered a read that nobody asked for")
         }
+    }
+
+    private mutating func failRead(_ request: UInt64, from index: Index, _ damage: Damage, into effects: inout ReplicaEffects) {
+        found(damage, atEntry: index, into: &effects)
+        // Neither in the store nor in memory: only another member can give it, at a start.
+        if index > keyspace.appliedIndex, index < raft.firstIndexInMemory { effects.failure = .storage(.damaged(damage)) }
+        switch diskReads[request] {
+        case .log(let id, _, _, _, _):
+            diskReads[request] = nil
+            let failure = Failure(.unavailable, "this member's log is damaged there (\(damage.summary)): ask another member")
+            return answer(id, size: 0, .failed(failure), into: &effects)
+        // The snapshot that mends it covers the rest, unless one does already.
+        case .scrub: scrub.next = index <= raft.snapshotIndex ? raft.snapshotIndex.next : scrub.last.next
+        default: break
+        }
+        finishRead(request, [], into: &effects)
+    }
+
+    mutating func readSnapshot(_ purpose: DiskRead, _ index: Index, offset: Int) {
+        lastDiskRead += 1
+        diskReads[lastDiskRead] = purpose
+        storage.readSnapshot(request: lastDiskRead, index: index, offset: offset, count: Fetch.pieceBytes)
     }
 
     mutating func load(_ load: Load) {
@@ -84,7 +116,8 @@ extension Replica {
     mutating func read(_ purpose: DiskRead, from: Index, through: Index, maxBytes: Int) {
         lastDiskRead += 1
         diskReads[lastDiskRead] = purpose
-        storage.read(request: lastDiskRead, from: from, through: through, maxBytes: maxBytes)
+        let lane: DiskOperation.Lane = if case .scrub = purpose { .background } else { .read }
+        storage.read(request: lastDiskRead, from: from, through: through, maxBytes: maxBytes, lane: lane)
     }
 }
 

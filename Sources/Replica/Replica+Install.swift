@@ -37,7 +37,7 @@ extension Replica {
     private mutating func take(_ chunk: SnapshotChunk, into effects: inout ReplicaEffects) -> SnapshotReply.Result? {
         if chunk.term < raft.term || raft.role == .leader { return .refused("its term is over") }
         // The leader's heartbeats bring its term; nothing is installed before that is durable.
-        guard chunk.term == raft.term, raft.isTermDurable, chunk.indexTerm <= chunk.term else { return .wait }
+        guard chunk.term == raft.term, raft.isTermDurable, chunk.indexTerm <= chunk.term, now >= installsFrom else { return .wait }
         if chunk.index <= keyspace.appliedIndex { return .installed }
         if let current = incoming, current.index != chunk.index || current.term != chunk.indexTerm {
             if current.point != nil { return .wait }

@@ -13,6 +13,7 @@ extension Replica {
         let ending = endLeases()
         tick()
         relieveDisks()
+        proposeSnapshotMark()
         if !changes.isEmpty { proposeChange(into: &effects) }
         input.applied = keyspace.appliedIndex
         input.isDiskFull = isDiskFull
@@ -39,6 +40,7 @@ extension Replica {
         settleTransfer(to: transferTarget, into: &effects)
         if !changes.isEmpty { settleChanges(into: &effects) }
         effects.events.append(contentsOf: raftEffects.events)
+        effects.isContradicted = raftEffects.isContradicted
         raftEffects.removeAll()
     }
 

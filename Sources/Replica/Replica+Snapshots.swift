@@ -7,11 +7,20 @@ import Storage
 // Snapshots of one's own (dissertation 5.1): frozen in an instant, encoded elsewhere in pieces, written beside the log; the
 // log is cut when they are durable, and not before.
 extension Replica {
+    /// A version of the store that is to become a snapshot.
+    struct FrozenSnapshot {
+        var point: SnapshotPoint
+        var encoder: SnapshotEncoder
+        /// The log asked for it.
+        var isMarked: Bool
+    }
+
     /// A snapshot that is being written.
     struct Snapshotting {
         /// Which of them; work that comes back for another is void.
         var number: UInt64
         var point: SnapshotPoint
+        var isMarked: Bool
         /// What is left to encode, when nobody is at it.
         var rest: SnapshotEncoder?
         var pace: SnapshotPace
@@ -21,24 +30,36 @@ extension Replica {
     /// this disk knows its term; a snapshot, which is written beside the log, may not be there sooner.
     mutating func takeSnapshotIfDue(into effects: inout ReplicaEffects) {
         guard raft.isTermDurable, snapshotting == nil, incoming == nil, now >= ownSnapshotAt, !storage.isWritingSnapshot,
-            effects.failure == nil,
-            maySnapshot && (storage.isFull && logWorthGivingBack || isSnapshotDue) || isSnapshotDemanded
+            effects.failure == nil, let frozen = nextSnapshot()
         else { return }
-        let index = keyspace.appliedIndex
-        guard index > max(raft.snapshotIndex, storage.snapshot?.index ?? 0), let term = raft.term(at: index),
-            let placed = raft.configuration(asOf: index),
-            let encoder = encoder(of: keyspace.frozen(), chunkBytes: limits.snapshotChunkBytes)
-        else { return }
+        let index = frozen.point.index
         snapshotNumber += 1
         isSnapshotDemanded = false
-        storage.beginSnapshot(index: index, term: term)
+        storage.beginSnapshot(index: index, term: frozen.point.term)
         if limits.sabotage == .logCutBeforeSnapshot { storage.compact(through: index) }
         snapshotting = Snapshotting(
-            number: snapshotNumber,
-            point: SnapshotPoint(index: index, term: term, configuration: placed, timeMs: encoder.head.timeMs),
-            rest: encoder,
+            number: snapshotNumber, point: frozen.point, isMarked: frozen.isMarked, rest: frozen.encoder,
             pace: SnapshotPace(
-                keyCount: keyspace.count, logBytes: storage.logBytesSinceSnapshot, span: snapshotSpan.length, now: now))
+                keyCount: frozen.encoder.head.keyCount, logBytes: storage.logBytesSinceSnapshot, span: snapshotSpan.length, now: now))
+    }
+
+    private mutating func nextSnapshot() -> FrozenSnapshot? {
+        let newest = max(raft.snapshotIndex, storage.snapshot?.index ?? 0)
+        if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, maySnapshot { return frozen }
+        guard maySnapshot && (storage.isFull && logWorthGivingBack || isSnapshotDue || needsSnapshotToMend) || isSnapshotDemanded,
+            keyspace.appliedIndex > newest || keyspace.appliedIndex == newest && diskHealth.isSnapshotDamaged
+        else { return nil }
+        return freezeSnapshot(isMarked: false)
+    }
+
+    /// Nil when the log does not know the term or the configuration of the applied entry any more. A member that joined later
+    /// never learns the first configuration, and so skips the marks under it.
+    func freezeSnapshot(isMarked: Bool) -> FrozenSnapshot? {
+        guard let placed = raft.configuration(asOf: keyspace.appliedIndex), !isMarked || !placed.configuration.members.isEmpty,
+            let encoder = encoder(of: keyspace.frozen(), chunkBytes: limits.snapshotChunkBytes)
+        else { return nil }
+        let point = SnapshotPoint(index: encoder.head.index, term: encoder.head.term, configuration: placed, timeMs: encoder.head.timeMs)
+        return FrozenSnapshot(point: point, encoder: encoder, isMarked: isMarked)
     }
 
     /// What writes a version of this keyspace as a snapshot; nil when the log does not know its term any more.
@@ -62,7 +83,7 @@ extension Replica {
         guard case .some = snapshotting else { return }
         guard let current = snapshotting, let rest = current.rest,
             storage.snapshotBacklogBytes < limits.snapshotBacklogBytes,
-            storage.isFull || now >= nextSnapshotPiece
+            storage.isFull || marked != nil || diskHealth.isDamaged || now >= nextSnapshotPiece
                 || current.pace.isDue(keysDone: rest.keysGiven, logBytes: storage.logBytesSinceSnapshot)
         else { return }
         snapshotting.update {
@@ -76,7 +97,9 @@ extension Replica {
         guard snapshotting?.number == work.number else { return }
         for chunk in work.chunks { storage.appendToSnapshot(chunk) }
         snapshotting.update { $0.rest = work.rest }
-        if work.rest == nil { storage.finishSnapshot() }
+        guard work.rest == nil, let current = snapshotting else { return }
+        storage.finishSnapshot()
+        if current.isMarked { digest = StoreDigest(index: current.point.index, checksum: work.checksum) }
     }
 
     /// The disk has a snapshot, this member's own or another's.
@@ -88,6 +111,10 @@ extension Replica {
             cutLog(behind: current.point)
         } else {
             finishInstalling(index, into: &effects)
+        }
+        if diskHealth.isSnapshotDamaged {
+            diskHealth.isSnapshotDamaged = false
+            noteMended(into: &effects)
         }
         removeOldSnapshots()
     }
@@ -142,10 +169,14 @@ extension Replica {
     mutating func settle(_ sent: inout [SnapshotSent]) {
         guard !sent.isEmpty else { return }
         for end in sent { sending.removeAll { $0.token == end.token } }
+        if sent.contains(where: { $0.installed == nil }) { suspectSnapshot() }
         swap(&input.snapshotsSent, &sent)
         sent.clear()
         removeOldSnapshots()
     }
 
-    private mutating func removeOldSnapshots() { storage.removeSnapshots(except: sending.map(\.index)) }
+    private mutating func removeOldSnapshots() {
+        lent.removeAll { [now] in $0.until <= now }
+        storage.removeSnapshots(except: sending.map(\.index) + lent.map(\.index))
+    }
 }

@@ -65,7 +65,8 @@ public struct Replica: ~Copyable {
 
     /// Reads of the log that are under way on the disk.
     var diskReads: [UInt64: DiskRead] = [:]
-    var lastDiskRead: UInt64 = 0
+    /// Above the ids of `Turn.snapshotReads`.
+    var lastDiskRead: UInt64 = 1 << 62
     /// When an AppendEntries was last heard without some of its entries.
     var screenedAt = Instant.zero
     /// The entry that was last refused for what it is, so that it is told once.
@@ -93,6 +94,13 @@ public struct Replica: ~Copyable {
     /// How many keys the newest snapshot holds.
     var keysInSnapshot = 0
     var snapshotting: Snapshotting?
+    /// The store as of the newest snapshot mark, until its snapshot can begin.
+    var marked: FrozenSnapshot?
+    /// The last mark that this member proposed, and whether it wants one however short the log is.
+    var lastMark = LogPosition.start
+    var wantsSnapshotMark = false
+    /// Of the newest marked snapshot that this process has encoded.
+    public internal(set) var digest: StoreDigest?
     var snapshotNumber: UInt64 = 0
     var snapshotRetryAt = Instant.zero
     /// `Keyspace.pastBytes` when a snapshot last failed.
@@ -105,9 +113,19 @@ public struct Replica: ~Copyable {
     var isSnapshotDemanded = false
     /// Which snapshots are being sent: they stay on the disk.
     var sending: [(token: SnapshotToken, index: Index)] = []
+    /// Snapshots that damaged members fetch: they stay, too.
+    var lent: [(index: Index, until: Instant)] = []
     var incoming: Incoming?
+    /// No leader's snapshot is taken in before this instant.
+    public var installsFrom = Instant.zero
     var incomingDecoder: SnapshotDecoder?
     var incomingKeyspace: Keyspace?
+
+    public internal(set) var diskHealth = DiskHealth()
+    var scrub = Scrub()
+    /// When the next scrub begins, and from when on one may begin out of turn.
+    var nextScrub = Instant.never
+    var suspectsAt = Instant.zero
 
     /// What the last step did, for those who check every step: the simulator. Nil for everyone else.
     package var record: StepRecord?
@@ -148,6 +166,8 @@ public struct Replica: ~Copyable {
     enum DiskRead {
         case apply
         case load(LoadToken)
+        case scrub
+        case lend(UInt64)
         case log(RequestID, from: Index, maxBytes: Int, judged: Index, commitIndex: Index)
     }
 
@@ -170,6 +190,8 @@ public struct Replica: ~Copyable {
         watchers = Watchers(limits)
         self.now = now
         input = Input(now: now)
+        // The start has read everything.
+        nextScrub = now + scrubInterval
         findDeadline()
     }
 
@@ -213,6 +235,7 @@ public struct Replica: ~Copyable {
         }
         for request in turn.requests { take(request, into: &effects) }
         turn.requests.clear()
+        dropDamagedLog(into: &effects)
         advanceRaft(into: &effects)
         if raft.brokenLaw != nil { return }
         applyCommitted(into: &effects)
@@ -228,6 +251,9 @@ public struct Replica: ~Copyable {
         takeSnapshotIfDue(into: &effects)
         continueSnapshot(into: &effects)
         continueInstalling(into: &effects)
+        for (call, fetch) in turn.fetches { lend(fetch, to: call, into: &effects) }
+        turn.fetches.clear()
+        continueScrub()
     }
 
     /// Adds what is to be written to the log's next write.
@@ -254,7 +280,7 @@ public struct Replica: ~Copyable {
         if let round = confirmed.first { next = min(next, round.expiry) }
         if storage.snapshotBacklogBytes < limits.snapshotBacklogBytes { next = min(next, nextSnapshotPiece) }
         if let first = gathered.first, issued == durable { next = min(next, proposable(first)) }
-        next = min(next, doubtExpiry, watchers.deadline, leasesDue)
+        next = min(next, doubtExpiry, watchers.deadline, min(leasesDue, scrubDeadline))
         if let first = refusals.first { next = min(next, first.request.expiry) }
         if raisableLevel != nil { next = min(next, raisesLevelAt) }
         if let tickDue { next = min(next, tickDue) }
@@ -311,6 +337,8 @@ public struct Replica: ~Copyable {
     public var isDiskFull: Bool { storage.isFull && !(now < makingRoomUntil && storage.hasRoomInHand) }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
+    /// Its log ends before what it acknowledged, as its leader has said.
+    public var hasLostEntries: Bool { raft.hasLostEntries }
     /// Members that were removed and that this leader still speaks to.
     public var departing: [MemberID] { raft.departing }
     /// Whether a committed configuration has taken this member out.

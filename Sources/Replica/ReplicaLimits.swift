@@ -50,10 +50,11 @@ public struct ReplicaLimits: Sendable {
     /// A member that catches up, from a snapshot or without one, keeps the log from where it is, up to so many bytes; with more
     /// than that it is sent a snapshot.
     public var keptLogBytesForOthers = 512 << 20
-    /// Bytes of one chunk of a snapshot at most, and of one piece of the work of encoding it at least, in whole chunks: what takes
-    /// longer than a millisecond keeps the loop waiting where there are fewer processors than threads.
-    public var snapshotChunkBytes = 256 << 10
-    public var snapshotWorkBytes = 128 << 10
+    /// Payload of one chunk of a snapshot at most. A chunk is the unit of repair, so it is as small as a disk's block. Members compare
+    /// their snapshots: another size needs another `Entry.snapshotMarkVersion`.
+    public var snapshotChunkBytes = 4080
+    /// Bytes of one piece of the work of encoding. More than a millisecond of it keeps the loop waiting where processors are few.
+    public var snapshotWorkBytes = 256 << 10
     /// Bytes of a snapshot that may wait for the disk; the work, or the leader that sends it, waits meanwhile.
     public var snapshotBacklogBytes = 4 << 20
     /// How long a snapshot waits for the log to grow before it goes on all the same.
@@ -64,6 +65,13 @@ public struct ReplicaLimits: Sendable {
     public var snapshotRetry = Interval.seconds(10)
     /// How long writes are still taken on a full disk while a snapshot is written that lets the log go.
     public var roomPatience = Interval.seconds(10)
+    /// Everything on the disk is read and checked within this time, the log in pieces of this size.
+    public var scrubPeriod = Interval.seconds(7 * 24 * 3600)
+    public var scrubBytes = 256 << 10
+    /// A snapshot is checked out of turn at most once in this time.
+    public var suspicionPause = Interval.seconds(2)
+    /// A snapshot stays on the disk for so long after a damaged member has asked for a piece of it.
+    public var lendingPatience = Interval.seconds(5)
     /// What this member accepts when it leads.
     public var keyspace = Limits()
     /// How long a leader waits for a higher feature level to be committed before it proposes it again.

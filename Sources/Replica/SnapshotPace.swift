@@ -88,13 +88,11 @@ extension Replica {
     /// How long the log is when a snapshot is done, with what is kept behind it.
     var usualLogBytes: Int { snapshotSpan.start + snapshotSpan.length + keptLogBytes }
 
-    /// Whether the log is long enough for the next snapshot to begin. Right behind a freeze each write copies what it changes, so
-    /// members begin at different lengths: writers seldom meet that everywhere at once.
+    /// Whether the log is so long that this member begins a snapshot without waiting for a mark: it is alone, its disk is smaller
+    /// than the leader's, or the leader is of an earlier version.
     var isSnapshotDue: Bool {
-        let members = raft.configuration.members
-        let rank = members.firstIndex { $0.id == id } ?? 0
-        let start = snapshotSpan.start
-        return storage.logBytesSinceSnapshot >= start - start / 3 * rank / max(1, members.count)
+        let (bytes, start) = (storage.logBytesSinceSnapshot, snapshotSpan.start)
+        return bytes >= start && (!hasOtherMembers || !isMarkUnderWay && bytes >= start + allowedLogBytes / 8)
     }
 
     /// When the next piece of a snapshot is handed out though nothing is written.

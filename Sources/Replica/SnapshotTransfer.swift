@@ -26,11 +26,11 @@ public struct SnapshotWork: Sendable {
         var left = bytes
         while left > 0 {
             // With the encoder goes the frozen version, here and not on the loop.
-            guard let chunk = rest.next() else { return Done(number: number, chunks: chunks, rest: nil) }
+            guard let chunk = rest.next() else { return Done(number: number, chunks: chunks, rest: nil, checksum: rest.checksum) }
             chunks.append(chunk)
             left -= chunk.count
         }
-        return Done(number: number, chunks: chunks, rest: rest)
+        return Done(number: number, chunks: chunks, rest: rest, checksum: rest.checksum)
     }
 
     public struct Done: Sendable {
@@ -38,6 +38,8 @@ public struct SnapshotWork: Sendable {
         let chunks: [Bytes]
         /// Nil when that was all.
         let rest: SnapshotEncoder?
+        /// Of all chunks so far.
+        let checksum: UInt32
     }
 }
 

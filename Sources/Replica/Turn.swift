@@ -33,6 +33,8 @@ public struct Turn: Sendable {
     public var snapshotReads: [SnapshotRead] = []
     /// From a leader, in order of arrival; each is answered by one of `ReplicaEffects.snapshotReplies`.
     public var snapshotChunks: [SnapshotChunk] = []
+    /// Other members' questions about this one's disk; each is answered by one of `ReplicaEffects.fetched`.
+    public var fetches: [(call: UInt64, fetch: Fetch)] = []
 
     public init(now: Instant = .zero, wallMs: UInt64 = 0) {
         self.now = now
@@ -43,7 +45,7 @@ public struct Turn: Sendable {
     @inlinable public var isEmpty: Bool {
         requests.isEmpty && messages.isEmpty && forwardResults.isEmpty && unreachable.isEmpty
             && greetings.isEmpty && watches.isEmpty && hungUp.isEmpty && removedAt == nil && !electionTimerExpires && snapshotWork == nil
-            && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty
+            && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty && fetches.isEmpty
     }
 }
 
@@ -65,6 +67,10 @@ public struct ReplicaEffects: Sendable {
     public var snapshotPieces: [SnapshotPiece] = []
     /// Answers to `Turn.snapshotChunks`.
     public var snapshotReplies: [SnapshotReply] = []
+    /// Answers to `Turn.fetches`.
+    public var fetched: [(call: UInt64, answer: Fetched)] = []
+    /// A leader's entries were ignored, as they would replace committed ones.
+    public var isContradicted = false
     /// A state that a snapshot has replaced, to be let go of on another thread (`FrozenKeyspace.dismantled`).
     public var released: FrozenKeyspace?
     /// The member must stop, and its process with it.
@@ -82,6 +88,8 @@ public struct ReplicaEffects: Sendable {
         snapshotsToSend.clear()
         snapshotPieces.clear()
         snapshotReplies.clear()
+        fetched.clear()
+        isContradicted = false
         if released != nil { released = nil }
         failure = nil
     }
@@ -92,10 +100,24 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
     case storage(StorageFailure)
     /// An entry that this program cannot apply, and must not skip.
     case unapplicable(Keyspace.Unapplicable)
+    /// The others went on without these committed entries.
+    case forked(ClosedRange<Index>)
+    /// A quorum of voters agrees on another store at this index. The member's snapshots must go before it starts again.
+    case diverged(at: Index)
+
+    /// Whether a new start mends it.
+    public var isRepairable: Bool {
+        switch self {
+        case .storage(.damaged), .diverged: true
+        case .storage(.disk), .unapplicable, .forked: false
+        }
+    }
 
     public var description: String {
         switch self {
         case .storage(let failure): failure.description
+        case .forked(let entries): RecoveryFailure.forked(entries).description
+        case .diverged(let index): "this member's store differs from that of most others at entry \(index): check this machine's memory"
         case .unapplicable(let failure): "a committed entry cannot be applied: \(failure)"
         }
     }

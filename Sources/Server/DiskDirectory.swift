@@ -71,6 +71,11 @@ public final class RealDirectory: DirectoryImage, Sendable {
 
     public func list() throws(DiskError) -> [(file: DiskFile, size: Int)] { try Self.list(descriptor) }
 
+    /// The names of what belongs to somebody else. Hidden files, and what a new file system brings along, do not count.
+    func foreignNames() throws(DiskError) -> [String] {
+        try Self.names(descriptor).filter { DiskFile(name: $0) == nil && !$0.hasPrefix(".") && $0 != "lost+found" }.sorted()
+    }
+
     public func read(_ file: DiskFile, offset: Int, count: Int) throws(DiskError) -> Bytes {
         try executor.read(file, offset: offset, count: count)
     }

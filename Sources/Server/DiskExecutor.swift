@@ -39,7 +39,13 @@ public final class DiskExecutor: Sendable {
     public func run(_ operation: DiskOperation) -> DiskResult {
         var reads: [Bytes] = []
         do {
-            for step in operation.steps { try perform(step, &reads) }
+            for step in operation.steps {
+                // A scrub is to see the disk, not the page cache. This is advice: its failure changes nothing.
+                if operation.lane == .background, case .read(let file, let offset, let count) = step {
+                    posix_fadvise(try open(file).number, off_t(offset), off_t(count), POSIX_FADV_DONTNEED)
+                }
+                try perform(step, &reads)
+            }
             return .done(reads: reads, free: operation.lane == .background ? space?.free : nil)
         } catch {
             return .failed(error)

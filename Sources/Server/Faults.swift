@@ -24,7 +24,7 @@ final class Faults: @unchecked Sendable {
     /// Whether this is another member's name.
     var isPeer: (String) -> Bool
     /// Lets the election timer run out; or why it cannot.
-    var expireElectionTimer: () -> Failure? = { .notMet }
+    var expireElectionTimer: () -> Failure? = { Failure(.unavailable, "this member is starting") }
     /// The link to this peer has been cut for `silence`.
     var onSilence: (String) -> Void = { _ in }
 

@@ -6,8 +6,13 @@ import GRPC
 
 // The health service (proto/grpc/health/v1/health.proto) and the gateway's /readyz give the same answer.
 extension Member {
-    /// Whether clients should be sent here: not to a member that knows no leader.
-    public var isReady: Bool { report().hasQuorum }
+    /// Whether clients should be sent here: not to a member that knows no leader, or has lost entries.
+    public var isReady: Bool { whyNotReady == nil }
+
+    public var whyNotReady: String? {
+        if node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and gets them again" }
+        return node.replica.leader == nil ? "no leader is known" : nil
+    }
 
     /// An election takes a few hundred ms, and no other member serves meanwhile: that is no reason to turn clients away.
     private static let electionPatience = Interval.seconds(1)

@@ -58,6 +58,10 @@ extension Member {
         report.durableIndex = view.durableIndex
         report.hasQuorum = view.leader != nil
         report.isDiskFull = node.replica.isDiskFull
+        let health = node.replica.diskHealth
+        report.isRepairing = health.isDamaged || node.replica.hasLostEntries
+        report.counters.damages += health.damages
+        (report.scrubs, report.scrubbedBytes) = (health.scrubs, health.scrubbedBytes)
         report.requestsInFlight = calls.count
         report.watchers = node.replica.watcherCount
         report.counters.answered = calls.answered
@@ -92,6 +96,10 @@ public struct MemberReport: Sendable {
     /// Whether a leader is known: one that hears from no quorum steps down.
     public var hasQuorum = false
     public var isDiskFull = false
+    /// Damaged data has yet to be replaced, or lost entries to come again.
+    public var isRepairing = false
+    public var scrubs = 0
+    public var scrubbedBytes = 0
     public var requestsInFlight = 0
     /// How many watch keys here.
     public var watchers = 0
@@ -123,6 +131,8 @@ public struct MemberReport: Sendable {
 
     /// Since the process started. Of clients' requests of either kind, each counts once, at the member that was asked.
     public struct Counters: Sendable {
+        /// How often the disk was found damaged, or to have lost entries.
+        public var damages = 0
         public var reads: UInt64 = 0
         public var writes: UInt64 = 0
         public var leaderChanges: UInt64 = 0

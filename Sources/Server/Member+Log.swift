@@ -29,21 +29,12 @@ extension Member {
         case .steppedDown(let term, let reason):
             log.notice("stepped down: \(reason.rawValue)", metadata: ["term": "\(term)"])
         case .truncated(let from):
-            log.info("entries that no majority had are replaced", metadata: ["from": "\(from)"])
+            log.info("truncated uncommitted entries", metadata: ["from": "\(from)"])
         case .transferStarted(let to):
             log.info("handing leadership to \(name(of: to))")
         case .configurationAdopted where node.replica.configurationIndex != loggedConfiguration:
             loggedConfiguration = node.replica.configurationIndex
             log.info("the members are \(node.replica.configuration.summary)")
-        case .diskFull:
-            log.error(
-                "the disk is full: this member takes no writes and falls behind until there is space again, and then goes on by itself")
-        case .spaceReturned:
-            log.notice("the disk has space again")
-        case .diskHangs:
-            log.error(
-                "the disk has finished no write for \(options.parameters.diskPatience.nanoseconds / 1_000_000) ms, and another member's has"
-            )
         case .promoting(let peer):
             log.notice("\(name(of: peer)) has caught up and becomes a voter")
         case .removed(let index):
@@ -77,6 +68,35 @@ extension Member {
         case .ignored(let from, let kind, let reason) where reason.isWorthALine:
             log.warning("a \(kind.rawValue) from \(name(of: from)) was ignored: \(reason.rawValue)")
         default:
+            noteDisk(event)
+        }
+    }
+
+    private func noteDisk(_ event: Event) {
+        switch event {
+        case .diskFull:
+            log.error(
+                "the disk is full: this member takes no writes and falls behind until there is space again, and then goes on by itself")
+        case .spaceReturned:
+            log.notice("the disk has space again")
+        case .diskHangs:
+            log.error(
+                "the disk has finished no write for \(options.parameters.diskPatience.nanoseconds / 1_000_000) ms, and another member's has"
+            )
+        case .damageFound(let place):
+            log.error(
+                "the data directory is damaged: this member replaces the data from its memory. Look after the disk",
+                metadata: ["found": "\(place)"])
+        case .damageMended:
+            log.notice("the damaged data is replaced")
+        case .toldOfLoss(let through):
+            counters.damages += 1
+            log.error(
+                """
+                this member lost entries that it had acknowledged: its disk forgot, or an older copy of its directory was put back. It \
+                gets them again from the leader, and helps elect no member that lacks them
+                """, metadata: ["through": "\(through)"])
+        default:
             log.trace("\(event)")
         }
     }
@@ -107,6 +127,10 @@ extension Member {
         case .snapshotFailed(let peer, let index, let bytes, let reason):
             log.warning(
                 "a snapshot for \(name(of: peer)) did not arrive: \(reason)", metadata: ["index": "\(index)", "bytes": "\(bytes)"])
+        case .differs(let peer, let index):
+            log.error(
+                "the stores of this member and \(name(of: peer)) differ: the one that a majority contradicts fetches theirs",
+                metadata: ["index": "\(index)"])
         case .enrolled: log.notice("this member belongs to the cluster", metadata: ["address": "\(node.address)"])
         case .notEnrolled(let reason): log.warning("not in the cluster yet: \(reason)")
         }

@@ -72,6 +72,17 @@ extension Member {
         }
     }
 
+    func registerFetch() {
+        server.register(reading: Wire.Path.raftFetch) { [unowned self] call, span throws(Wire.DecodeFailure) in
+            let (header, fetch) = try codec.decodeFetch(span)
+            guard accepts(header, call) else { return }
+            guard fetchCalls.count < Self.maxFetches, call.hasRoom else {
+                return call.fail(Status(.resourceExhausted, "too many fetches are under way"))
+            }
+            input.turn.fetches.append((fetchCalls.add(call), fetch))
+        }
+    }
+
     /// Whether a message is meant for this member; otherwise the call is refused and the message not looked at. (What a
     /// fault drops is not even refused.)
     func accepts(_ header: Header, _ call: ServerCall) -> Bool {

@@ -42,6 +42,7 @@ extension Member {
         case .sendPiece(let chunk, let group, let id, let address): send(chunk, of: group, to: id, at: address)
         case .endTransfer(let number): transfers.removeValue(forKey: number)?.close()
         case .introduce(let call, let address, let hello): introduce(call, at: address, hello)
+        case .survey(let id, let address, let configuration): survey(id, at: address, configuration)
         case .enrol(let address, let request): enrol(at: address, request)
         }
     }
@@ -62,6 +63,12 @@ extension Member {
         OneCall.make(on: loop, to: address, by: options, .hello, codec.encode(hello), timeout: PeerConnection.helloTimeout) {
             [self] result in
             input.heard.append(.introduced(call, result.hello))
+        }
+    }
+
+    private func survey(_ id: MemberID, at address: String, _ configuration: PlacedConfiguration) {
+        OneCall.fetch(.holdings(configuration), header(to: id), on: loop, at: address, by: options) { [self] answer in
+            if case .holdings(let holdings) = answer, hears(id) { input.heard.append(.surveyed(id, holdings)) }
         }
     }
 

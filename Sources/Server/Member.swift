@@ -70,6 +70,9 @@ public actor Member {
     var encoders: SnapshotEncoders!
     /// Pieces of a leader's snapshot that are not answered.
     var snapshotCalls = Slots<(call: ServerCall, from: MemberID)>()
+    /// Other members' questions about this one's disk that are not answered.
+    var fetchCalls = Slots<ServerCall>()
+    static let maxFetches = 16
     /// Listings of keys that are being sent.
     var listings: [ObjectIdentifier: KeyStream] = [:]
     var unreadRanges: [UnreadRange] = []
@@ -125,6 +128,7 @@ public actor Member {
         tap = EventTap(started.loop)
         passwords = Passwords(started.loop)
         audit = started.audit
+        counters.damages = started.wasDamaged ? 1 : 0
         node = started.node
     }
 
@@ -146,6 +150,8 @@ public actor Member {
         registerMirrorService()
         registerClusterService()
         registerRaftService()
+        registerFetch()
+        server.unknownMethod = .noSuchMethod
         registerEtcdServices()
         obeyFaults()
         loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
@@ -176,9 +182,12 @@ public actor Member {
 
     /// Not through `effects.group`: without optimization Swift 6.3 reads from that accessor's frame after freeing it (AddressSanitizer).
     private func obey() {
-        if let failure = effects.failure {
+        if var failure = effects.failure {
             let onFailure = onFailure
             self.onFailure = nil
+            if case .diverged = failure {
+                do { try directory.removeSnapshots() } catch { failure = .storage(.disk(error)) }
+            }
             onFailure?(failure)
             return
         }
@@ -199,6 +208,7 @@ public actor Member {
             precondition(taken, "the replica hands out one piece of work at a time")
         }
         for reply in effects.groups[0].snapshotReplies { give(reply) }
+        for (call, answer) in effects.groups[0].fetched { fetchCalls.take(call)?.reply(codec.encode(answer)) }
         if let released = effects.groups[0].released.take() { loop.letGo(of: released) }
         for note in effects.notes { self.note(note) }
         for event in effects.groups[0].events { note(event) }

@@ -25,6 +25,8 @@ public struct MemberOptions: Sendable {
     public var maxValueSize = 3 << 19
     /// Answers clients that speak HTTP/1.1. Nil: they are turned away.
     public var onHTTP: (@Sendable (HTTPVisitor) -> Void)?
+    /// Called when the start begins to repair the data directory.
+    public var onRepair: (@Sendable () -> Void)?
     /// Where HTTP alone is spoken, beside `listen`.
     public var http: HostPort?
     public var heartbeatInterval = Interval.milliseconds(50)

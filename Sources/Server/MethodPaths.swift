@@ -11,6 +11,7 @@ extension MethodPath {
     static let readIndex = MethodPath(Wire.Path.raftReadIndex)
     static let timeoutNow = MethodPath(Wire.Path.raftTimeoutNow)
     static let installSnapshot = MethodPath(Wire.Path.raftInstallSnapshot)
+    static let fetch = MethodPath(Wire.Path.raftFetch)
     static let propose = MethodPath(Wire.Path.raftPropose)
 
     /// By which call a message that has one answer goes.

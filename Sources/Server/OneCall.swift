@@ -27,6 +27,18 @@ enum OneCall {
             completion(result)
         }
     }
+
+    /// The answer is nil when the call fails.
+    static func fetch(
+        _ fetch: Fetch, _ header: Header, on loop: Loop, at address: String, by member: MemberOptions,
+        completion: @escaping (Fetched?) -> Void
+    ) {
+        let codec = Wire.Codec()
+        make(on: loop, to: address, by: member, .fetch, codec.encode(fetch, header), timeout: .seconds(fetch.isForData ? 30 : 2)) {
+            result in
+            completion(try? result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeAnswer(to: fetch, span) }.get())
+        }
+    }
 }
 
 extension UnaryResult {

@@ -38,6 +38,19 @@ public final class ReadOnlyDirectory: DirectoryImage, Sendable {
 extension RealDirectory {
     /// The files that are ours, with their sizes.
     static func list(_ descriptor: DiskExecutor.Descriptor) throws(DiskError) -> [(file: DiskFile, size: Int)] {
+        var found: [(file: DiskFile, size: Int)] = []
+        for name in try names(descriptor) {
+            guard let file = DiskFile(name: name) else { continue }
+            var status = stat()
+            guard fstatat(descriptor.number, name, &status, AT_SYMLINK_NOFOLLOW) == 0 else {
+                throw DiskError(errno, from: "stat", file)
+            }
+            found.append((file, Int(status.st_size)))
+        }
+        return found
+    }
+
+    static func names(_ descriptor: DiskExecutor.Descriptor) throws(DiskError) -> [String] {
         // A description of its own: reading through the shared one would move its position.
         let number = openat(descriptor.number, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard number >= 0 else { throw DiskError(errno, from: "open", nil) }
@@ -46,19 +59,14 @@ extension RealDirectory {
             throw DiskError(errno, from: "fdopendir", nil)
         }
         defer { closedir(stream) }
-        var found: [(file: DiskFile, size: Int)] = []
+        var found: [String] = []
         while true {
             errno = 0
             guard let record = readdir(stream) else { break }
             let name = withUnsafePointer(to: &record.pointee.d_name) {
                 $0.withMemoryRebound(to: CChar.self, capacity: 256) { String(cString: $0) }
             }
-            guard let file = DiskFile(name: name) else { continue }
-            var status = stat()
-            guard fstatat(descriptor.number, name, &status, AT_SYMLINK_NOFOLLOW) == 0 else {
-                throw DiskError(errno, from: "stat", file)
-            }
-            found.append((file, Int(status.st_size)))
+            found.append(name)
         }
         guard errno == 0 else { throw DiskError(errno, from: "readdir", nil) }
         return found

@@ -17,7 +17,7 @@ public enum StartFailure: Error, Sendable, CustomStringConvertible {
     public var exitCode: Int32 {
         switch self {
         case .usage: 64
-        case .recovery(.damaged), .recovery(.newerFormat), .identity: 65
+        case .recovery(.damaged), .recovery(.newerFormat), .recovery(.lost), .recovery(.forked), .identity: 65
         case .directory(.inUse), .cannotListen: 69
         case .recovery(.disk), .directory(.disk), .disk: 74
         }
@@ -47,7 +47,7 @@ extension ReplicaFailure {
     /// 65 for data that cannot be used, 74 for a disk that failed.
     public var exitCode: Int32 {
         switch self {
-        case .storage(.damaged), .unapplicable: 65
+        case .storage(.damaged), .unapplicable, .forked, .diverged: 65
         case .storage(.disk): 74
         }
     }

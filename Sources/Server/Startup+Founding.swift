@@ -24,13 +24,16 @@ extension Startup {
         var identity = recovered.identity
         identity.cluster = 0
         identity.configuration = Bytes()
-        // Term and vote stay. First the log goes, as one write would put the identity first: a crash between the two leaves an empty
+        // Term and vote stay. First the log goes, with its files, where a repair could find it.
+        // A crash between the two leaves an empty
         // cluster of one, which the next start leaves.
-        var emptied = recovered
-        if recovered.lastIndex > 0 {
-            emptied = try change(recovered, in: directory) { $0.write(token: 1, hardState: nil, truncateFrom: 1, entries: []) }
+        do throws(RecoveryFailure) {
+            var remains = try Remains(directory)
+            do { try remains?.replaceLog(behind: .start, with: []) } catch { throw .disk(error) }
+        } catch {
+            throw .recovery(error)
         }
-        return try change(emptied, in: directory) { $0.write(token: 1, identity: identity) }
+        return try change(try recover(directory), in: directory) { $0.write(token: 1, identity: identity) }
     }
 
     /// Says where the flags differ from the cluster that the member belongs to.
@@ -79,7 +82,7 @@ extension Startup {
             throw StartFailure(error)
         }
         self.bootstrap = nil
-        for path in Wire.Path.all { server.withdraw(MethodPath(path)) }
+        server.withdraw(.hello)
         let members = found.configuration.summary
         log.info(
             "\(members.isEmpty ? "found the cluster" : "the cluster is complete: \(members)")", metadata: ["cluster": "\(found.cluster)"])
@@ -90,7 +93,7 @@ extension Startup {
         while true {
             if let result = bootstrap?.result { return result }
             for place in bootstrap?.questions(now: loop.now) ?? [] { ask(place, faults) }
-            await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(10)) { continuation.resume() } }
+            await pause()
         }
     }
 
@@ -117,9 +120,7 @@ extension Startup {
     /// Until the member knows its cluster it says who it is, and that everything else must wait.
     private func serveHello(_ own: Hello, on server: GRPCServer, _ faults: Faults?) {
         let codec = Wire.Codec()
-        for path in Wire.Path.all where path != Wire.Path.raftHello {
-            server.register(MethodPath(path)) { call, _ in call.fail(.notMet) }
-        }
+        server.unknownMethod = Status(.unavailable, "this member does not know its cluster yet")
         server.register(reading: Wire.Path.raftHello) { call, span throws(Wire.DecodeFailure) in
             var answer = own
             let peer = try codec.decodeHello(span)
@@ -141,8 +142,4 @@ extension Recovered {
         return configurations.allSatisfy { $0.members.map(\.id) == [identity.member] }
             && !group.tail.contains { [.command, .openSession, .closeSession, .compaction, .historyLimits, .lease].contains($0.kind) }
     }
-}
-
-extension Failure {
-    static let notMet = Failure(.unavailable, "this member does not know its cluster yet")
 }

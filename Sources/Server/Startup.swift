@@ -22,6 +22,9 @@ public actor Startup {
     let log: Logger
     /// While the member looks for its cluster.
     var bootstrap: Bootstrap?
+    /// While it repairs its directory.
+    var repair: Repair?
+    private var wasDamaged = false
 
     public init(loop: Loop, options: MemberOptions, log: Logger) {
         self.loop = loop
@@ -35,29 +38,32 @@ public actor Startup {
         try options.validate()
         let audit = try AuditTrail(options, log: log)
         let directory = try open(options.dataDirectory)
-        var recovered = try leaveEmptyCluster(try recover(directory), in: directory)
-        try options.checkCertificate(of: recovered.identity.name)
+        var recovered: Recovered?
+        let identity: Identity
+        do {
+            let found = try leaveEmptyCluster(try recover(directory), in: directory)
+            (recovered, identity) = (found, found.identity)
+        } catch {
+            identity = try beginRepair(after: error, in: directory)
+        }
+        try options.checkCertificate(of: identity.name)
         let server = GRPCServer(loop: loop, options: serverOptions())
+        server.unknownMethod = Status(.unavailable, "this member is starting")
         let health = HealthService(on: server)
         registerReflection(on: server)
-        let faults = options.enableFaults ? enableFaults(on: server, recovered) : nil
+        let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
         TLSLedger.shared(on: loop).revoked = options.credentials?.current.revoked ?? []
-        let address = try listen(server, recovered)
+        let address = try listen(server, identity)
         try openDoor(beside: server)
-        if recovered.bootstrap == nil {
-            let found = try await findCluster(of: recovered.identity, at: address, server, faults)
-            recovered = try change(recovered, in: directory) { $0.write(token: 1, identity: found) }
+        if let blank = recovered, blank.bootstrap == nil {
+            let found = try await findCluster(of: identity, at: address, server, faults)
+            recovered = try change(blank, in: directory) { $0.write(token: 1, identity: found) }
         }
-        let writeAheadLog = WriteAheadLog(recovered, now: loop.now)
-        let replica = try makeReplica(recovered, on: writeAheadLog, directory)
-        compareFlags(of: recovered.identity.member, with: replica.configuration)
-        let reached = reachedAt(address, replica.configuration[recovered.identity.member])
-        let node = Node(
-            replica, on: writeAheadLog, identity: recovered.identity, address: reached,
-            httpAddress: httpAddress(advertised: address, reached),
-            version: softwareVersion, join: options.join?.description, isLearner: options.isLearner, now: loop.now)
+        let node = try await makeNode(recovered, repairingOn: server, directory, at: address)
+        try await refuseCopy(node.hello(to: 0))
         let started = StartedMember(
-            loop: loop, directory: directory, server: server, health: health, faults: faults, audit: audit, node: node)
+            loop: loop, directory: directory, server: server, health: health, faults: faults, audit: audit, wasDamaged: wasDamaged,
+            node: node)
         let member = Member(started, options: options, log: log)
         await member.run(onFailure: onFailure)
         return member
@@ -73,22 +79,18 @@ public actor Startup {
         }
     }
 
-    private func recover(_ directory: RealDirectory) throws(StartFailure) -> Recovered {
+    func recover(_ directory: RealDirectory) throws(StartFailure) -> Recovered {
+        let salt = UInt32.random(in: 1 ... .max)
         let found: Recovery
-        do { found = try Storage.recover(from: directory) } catch { throw .recovery(error) }
+        do { found = try Storage.recover(from: directory, salt: salt) } catch { throw .recovery(error) }
         switch found {
         case .member(let recovered):
-            if let name = options.name, name != recovered.identity.name {
-                throw .usage(
-                    """
-                    the data directory \(options.dataDirectory) belongs to '\(recovered.identity.name)', not to '\(name)': \
-                    a member keeps its name
-                    """)
-            }
+            try checkName(of: recovered.identity)
             if let cut = recovered.cut {
                 log.notice("the end of the log was never acknowledged and is cut", metadata: ["at": "\(cut.file.name):\(cut.offset)"])
             }
             for damage in recovered.harmless {
+                wasDamaged = true
                 log.warning(
                     "the disk has damaged data that this member does not need: it starts. Look after the disk",
                     metadata: ["at": "\(damage.file.name):\(damage.offset)", "found": "\(damage.reason)"])
@@ -98,12 +100,39 @@ public actor Startup {
                 metadata: ["last_index": "\(recovered.lastIndex)", "term": "\(recovered.hardState.term)"])
             return recovered
         case .blank:
+            try checkIsEmpty(directory)
             let identity = Identity(member: MemberID(UInt64.random(in: 1 ... .max)), name: options.name ?? "n1")
             let recovered: Recovered
-            do { recovered = try Storage.make(identity, in: directory) } catch { throw .recovery(error) }
+            do { recovered = try Storage.make(identity, in: directory, salt: salt) } catch { throw .recovery(error) }
             log.info("new member \(identity.name) in \(options.dataDirectory)", metadata: ["id": "\(identity.member)"])
             return recovered
         }
+    }
+
+    func checkName(of identity: Identity) throws(StartFailure) {
+        if let name = options.name, name != identity.name {
+            throw .usage(
+                """
+                the data directory \(options.dataDirectory) belongs to '\(identity.name)', not to '\(name)': \
+                a member keeps its name
+                """)
+        }
+    }
+
+    /// A mistyped path, or another program's directory, must not become a member's.
+    private func checkIsEmpty(_ directory: RealDirectory) throws(StartFailure) {
+        let names: [String]
+        do { names = try directory.foreignNames() } catch { throw .disk(error) }
+        guard let name = names.first else { return }
+        throw .identity(
+            """
+            \(options.dataDirectory) holds no member, but other files, such as '\(name)'. A new member needs a directory of its own: \
+            name an empty or a new one with --data-dir
+            """)
+    }
+
+    func pause() async {
+        await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(10)) { continuation.resume() } }
     }
 
     /// Lets `change` write to the member's storage. Gives what the disk holds once all of it is durable.
@@ -115,15 +144,15 @@ public actor Startup {
 
     // MARK: The others
 
-    private func listen(_ server: GRPCServer, _ recovered: Recovered) throws(StartFailure) -> HostPort {
+    private func listen(_ server: GRPCServer, _ identity: Identity) throws(StartFailure) -> HostPort {
         do {
             options.listen.port = try server.listen(host: options.listen.host, port: options.listen.port)
             for address in options.alsoListen { try server.listen(host: address.host, port: address.port) }
         } catch {
             throw .cannotListen(error)
         }
-        let listed = options.initialCluster.first { $0.name == recovered.identity.name }?.address
-        return options.advertise ?? (recovered.bootstrap == nil ? listed : nil) ?? options.listen
+        let listed = options.initialCluster.first { $0.name == identity.name }?.address
+        return options.advertise ?? (identity.configuration.isEmpty ? listed : nil) ?? options.listen
     }
 
     /// How others reach a member: as the cluster knows it, unless --advertise says otherwise.
@@ -176,20 +205,43 @@ public actor Startup {
         }
     }
 
-    private func enableFaults(on server: GRPCServer, _ recovered: Recovered) -> Faults {
+    private func enableFaults(on server: GRPCServer, _ identity: Identity, _ first: Configuration?) -> Faults {
         log.warning(
             """
             FAULTS ARE ENABLED (--enable-faults): whoever reaches this address can cut this member off from its cluster. \
             Never start a member like this where anything depends on it
             """)
-        let own = recovered.identity.name
-        let names = Set(options.initialCluster.map(\.name) + (recovered.bootstrap?.members.map(\.name) ?? []))
+        let own = identity.name
+        let names = Set(options.initialCluster.map(\.name) + (first?.members.map(\.name) ?? []))
         let faults = Faults(loop: loop, log: log) { $0 != own && names.contains($0) }
         faults.register(on: server)
         return faults
     }
 
     // MARK: The member
+
+    /// `recovered` is nil when a repair has begun already. Damage in a snapshot's content shows only here, as it is loaded.
+    private func makeNode(
+        _ recovered: Recovered?, repairingOn server: GRPCServer, _ directory: RealDirectory, at address: HostPort
+    ) async throws(StartFailure) -> Node {
+        if let recovered {
+            do { return try makeNode(recovered, directory, at: address) } catch { _ = try beginRepair(after: error, in: directory) }
+        }
+        wasDamaged = true
+        try await finishRepair(on: server)
+        return try makeNode(try recover(directory), directory, at: address)
+    }
+
+    private func makeNode(_ recovered: Recovered, _ directory: RealDirectory, at address: HostPort) throws(StartFailure) -> Node {
+        let writeAheadLog = WriteAheadLog(recovered, now: loop.now)
+        let replica = try makeReplica(recovered, on: writeAheadLog, directory)
+        compareFlags(of: recovered.identity.member, with: replica.configuration)
+        let reached = reachedAt(address, replica.configuration[recovered.identity.member])
+        return Node(
+            replica, on: writeAheadLog, identity: recovered.identity, address: reached,
+            httpAddress: httpAddress(advertised: address, reached),
+            version: softwareVersion, join: options.join?.description, isLearner: options.isLearner, now: loop.now)
+    }
 
     private func makeReplica(
         _ recovered: Recovered, on log: borrowing WriteAheadLog, _ directory: RealDirectory
@@ -214,5 +266,6 @@ struct StartedMember: ~Copyable, @unchecked Sendable {
     let health: HealthService
     let faults: Faults?
     let audit: AuditTrail
+    let wasDamaged: Bool
     var node: Node
 }

@@ -26,7 +26,7 @@ struct DurableState {
         switch step {
         case .write(.segment, let offset, let slices) where offset >= Format.framesStart:
             if let bytes = slices.first { frame = Self.terms(of: bytes, member) }
-        case .write(.state, _, let slices):
+        case .write(.state, let offset, let slices) where offset.isMultiple(of: Format.blockBytes):
             guard let bytes = slices.first else { return }
             do throws(RecordFault) {
                 let slot = try StateSlot(decoding: bytes)
@@ -107,9 +107,7 @@ struct DurableState {
     private static func terms(of frame: Bytes, _ member: MemberID) -> Written {
         do {
             let header = try FrameHeader(decoding: frame, member: member)
-            var entries = ByteReader(frame, from: Format.frameHeaderBytes)
-            var terms: [UInt64] = []
-            for _ in 0..<header.count { terms.append(try Entry(unpacking: try entries.readLengthDelimited()).term.rawValue) }
+            let terms = try Frame.entries(header, frame).map(\.term.rawValue)
             return Written(first: Int(header.firstIndex.rawValue), terms: terms, restarts: header.restarts)
         } catch {
             preconditionFailure("a member wrote a frame that cannot be read: \(error)")

@@ -29,7 +29,8 @@ extension Fault: CustomStringConvertible {
         case .hang(let member, let time): "n\(member)'s disk hangs for \(time.shown)"
         case .wipe(let member): "n\(member) loses its disk"
         case .putBack(let member, let time): "n\(member)'s directory is put back as it was \(time.shown) before"
-        case .bitFlip(let member, let place, let down): "bits flip \(place.words) of n\(member), down for \(down.shown)"
+        case .damage(let member, let place, let down): "\(place.words) of n\(member), down for \(down.shown)"
+        case .decay(let down): "all voters' disks are damaged, down for \(down.shown)"
         case .addServer(let member, let learner): "n\(member) is started, to be added as a \(learner ? "learner" : "voter")"
         case .removeServer(let member, let stopped):
             "\(member.map { "n\($0)" } ?? "the leader") is to be removed\(stopped ? ", and stopped" : "")"
@@ -57,12 +58,17 @@ extension Fault.PowerLoss {
     }
 }
 
-extension Fault.FlipPlace {
+extension Fault.DamagePlace {
     var words: String {
         switch self {
-        case .middle: "in the midst of the log"
-        case .end: "at the end of the log"
-        case .state: "in the term and vote"
+        case .middle: "bits flip in the midst of the log"
+        case .end: "bits flip at the end of the log"
+        case .state: "bits flip in the term and vote"
+        case .bothStates: "bits flip in both copies of the term and vote"
+        case .identity: "bits flip in the identity"
+        case .unreadable: "a block cannot be read in the log"
+        case .lastBlocks: "the last blocks vanish from the log"
+        case .lastSegment: "the last segment vanishes from the log"
         }
     }
 }

@@ -54,8 +54,10 @@ public enum Fault: Sendable, Equatable {
     case wipe(Int)
     /// In the end an older copy of its directory is put back: what it has written since the fault began is lost.
     case putBack(Int, lasting: Interval)
-    /// Some bits of what was synced change while the process is down.
-    case bitFlip(Int, FlipPlace, down: Interval)
+    /// Something that was synced is damaged while the process is down.
+    case damage(Int, DamagePlace, down: Interval)
+    /// All members are killed, and blocks of every voter's log and snapshot are destroyed: never all copies of a record.
+    case decay(down: Interval)
 
     // The life of a cluster: members that come and go, snapshots, leadership that is handed over
     /// A new member starts with an empty disk, and an operator has it added: as a voter, or as a learner that stays one.
@@ -90,13 +92,18 @@ public enum Fault: Sendable, Equatable {
         case atSomeByte
     }
 
-    public enum FlipPlace: UInt8, Sendable, Equatable, CaseIterable {
+    public enum DamagePlace: UInt8, Sendable, Equatable, CaseIterable {
         /// In the midst of the log: later frames follow.
         case middle
         /// In the last frame.
         case end
-        /// In the file of term and vote.
-        case state
+        /// In one copy of term and vote, or in both.
+        case state, bothStates
+        case identity
+        /// A block of the log cannot be read.
+        case unreadable
+        /// The disk forgets the last blocks of the log, or the last segment's file.
+        case lastBlocks, lastSegment
     }
 
     /// What befalls a member in a moment that the run decides.
@@ -127,7 +134,7 @@ public enum Fault: Sendable, Equatable {
     public enum Kind: UInt8, Sendable, CaseIterable {
         case loss, delay, duplicate, reorder, partition, oneWay, isolate, flap, breakConnection, breakClients, foreignEntry
         case crash, powerLoss, pause, drift, leap, setWallClock
-        case syncFails, writeFails, full, slow, hang, wipe, putBack, bitFlip
+        case syncFails, writeFails, full, slow, hang, wipe, putBack, damage, decay
         case addServer, removeServer, setVoting, replace, strikeChange, transfer, snapshot, fallBehind, rot
 
         public var group: FaultGroups {
@@ -135,7 +142,7 @@ public enum Fault: Sendable, Equatable {
             case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .breakClients, .foreignEntry:
                 .network
             case .crash, .pause, .drift, .leap, .setWallClock: .process
-            case .powerLoss, .syncFails, .writeFails, .full, .slow, .hang, .wipe, .putBack, .bitFlip: .disk
+            case .powerLoss, .syncFails, .writeFails, .full, .slow, .hang, .wipe, .putBack, .damage, .decay: .disk
             case .addServer, .removeServer, .setVoting, .replace, .strikeChange, .transfer, .snapshot, .fallBehind, .rot:
                 .membership
             }
@@ -184,7 +191,8 @@ public enum Fault: Sendable, Equatable {
         case .hang(let member, let time): (.hang, [member], time)
         case .wipe(let member): (.wipe, [member], nil)
         case .putBack(let member, let time): (.putBack, [member], time)
-        case .bitFlip(let member, _, _): (.bitFlip, [member], nil)
+        case .damage(let member, _, _): (.damage, [member], nil)
+        case .decay: (.decay, [], nil)
         case .addServer: (.addServer, [], nil)
         case .removeServer(let member, _): (.removeServer, member.map { [$0] } ?? [], nil)
         case .setVoting(let member, _): (.setVoting, [member], nil)

@@ -27,6 +27,21 @@ extension Plan {
 }
 
 extension Plan {
+    /// Disks that lie: all at once, early, while no member is lost for good; then single ones.
+    mutating func drawDamage() {
+        guard groups.contains(.disk) else { return }
+        var dice = SplitMix64(seed: Stream.faults.seed(of: seed, 1))
+        var at = Interval.zero
+        for round in 0..<4 {
+            at = at + .milliseconds(2_000 + dice.next(below: round < 2 ? 12_000 : 50_000))
+            guard at < storm, let place = Fault.DamagePlace.allCases.randomly(&dice), let member = (1...members).randomly(&dice) else {
+                return
+            }
+            let fault = round < 2 ? Fault.decay(down: .milliseconds(100)) : .damage(member, place, down: .milliseconds(100))
+            faults.insert(PlannedFault(at: at, fault: fault), at: faults.count { $0.at <= at })
+        }
+    }
+
     /// In one run of twelve every disk is slow for good: each sync takes up to a quarter of a second, also in the calm.
     mutating func drawDisks() {
         var dice = SplitMix64(seed: Stream.limits.seed(of: seed, 1))
@@ -144,13 +159,13 @@ private struct Draw {
             return .slow(member(), times: 20, lasting: span())
         }
         if dice.next(below: 3) == 0 { return .wipe(victim) }
-        let place = Fault.FlipPlace.allCases[Int(dice.next(below: 3))]
-        return .bitFlip(victim, place, down: milliseconds(100, 1_000))
+        let place = Fault.DamagePlace.allCases[Int(dice.next(below: 3))]
+        return .damage(victim, place, down: milliseconds(100, 1_000))
     }
 }
 
-extension Array {
-    fileprivate func randomly(_ random: inout SplitMix64) -> Element? {
-        isEmpty ? nil : self[Int(random.next(below: UInt64(count)))]
+extension RandomAccessCollection {
+    func randomly(_ random: inout SplitMix64) -> Element? {
+        isEmpty ? nil : self[index(startIndex, offsetBy: Int(random.next(below: UInt64(count))))]
     }
 }

@@ -59,6 +59,8 @@ public struct Plan: Sendable {
         replicaLimits = .small(&random)
         nodeLimits.forwardBytes = 2 << 10
         nodeLimits.pieceBytes = 700
+        nodeLimits.repairPatience = .seconds(2)
+        nodeLimits.comparisonPause = .seconds(2)
         parameters = .small(&random)
         parameters.keepsBrokenLaws = true
         history = .small(&random)

@@ -60,6 +60,8 @@ public struct Statistics: Sendable, Equatable {
     public var steps = 0
     /// Process starts after the first.
     public var restarts = 0
+    /// Starts that found damage and repaired it.
+    public var repairs = 0
     /// Snapshots that came from another member and took the place of what was there.
     public var snapshotsInstalled = 0
     /// Configurations that leaders appended.

@@ -11,6 +11,12 @@ extension Sabotage {
         case .leaseOutlivesTransfer: scenario.deafMembers()
         case .promiseForgotten: scenario.hurriedVoters()
         case .lossIgnored: scenario.add(2_000, .putBack(scenario.member(), lasting: .seconds(1)))
+        case .repairTrustsOwnEnd: scenario.damagedLoner(.lastBlocks)
+        case .repairDropsCommitted: scenario.damagedLoner(.middle)
+        case .lostVoteIgnored: scenario.damagedLoner(.bothStates)
+        case .repairIgnoresTerm:
+            scenario.longMinorities()
+            scenario.add(scenario.end - 100, .decay(down: .milliseconds(100)))
         case .hungDiskLeads: scenario.hangingDisks()
         case .leaseUnasked: scenario.brokenStreams()
         case .fullDiskLeads: scenario.fullDisks()
@@ -94,6 +100,13 @@ private struct Scenario {
             let member = member()
             for other in others(than: member) { add(at, .breakConnection(Link(from: member, to: other))) }
         }
+    }
+
+    /// A member's disk is damaged, and for a while it reaches nobody.
+    mutating func damagedLoner(_ place: Fault.DamagePlace) {
+        let member = member()
+        add(2_000, .isolate(member, held: false, lasting: .seconds(1)))
+        add(2_000, .damage(member, place, down: .milliseconds(100)))
     }
 
     /// One disk after another is full for long.

@@ -130,7 +130,8 @@ extension Sabotage {
         switch self {
         case .staleLeaderUnanswered: .seconds(7)
         case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken: .seconds(30)
-        case .learnerRefusesVotes, .lossIgnored: .seconds(6)
+        case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
+            .seconds(6)
         default: .seconds(120)
         }
     }

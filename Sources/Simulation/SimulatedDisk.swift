@@ -16,6 +16,9 @@ final class SimulatedDisk: DirectoryImage {
         @exclusivity(unchecked) fileprivate var undo: [Undo] = []
         @exclusivity(unchecked) fileprivate var undoBytes: [UInt8] = []
 
+        /// Reads that cover this byte fail.
+        fileprivate var unreadable: Int?
+
         fileprivate init(size: Int) {
             bytes = .allocate(byteCount: size, alignment: 8)
             bytes.initializeMemory(as: UInt8.self, repeating: 0)
@@ -113,6 +116,9 @@ final class SimulatedDisk: DirectoryImage {
 
     func read(_ file: DiskFile, offset: Int, count: Int) throws(DiskError) -> Bytes {
         let content = try open(file).bytes
+        if let bad = try open(file).unreadable, offset..<offset + count ~= bad {
+            throw DiskError(call: "pread", file: file, code: 5, message: "Input/output error", isFull: false)
+        }
         let start = min(offset, content.count)
         return Bytes(copying: UnsafeRawBufferPointer(rebasing: content[start..<min(start + count, content.count)]))
     }
@@ -276,6 +282,15 @@ final class SimulatedDisk: DirectoryImage {
     func damage(_ file: DiskFile, _ body: (UnsafeMutableRawBufferPointer) -> Void) {
         guard let content = names[file] else { preconditionFailure("no such file to damage") }
         body(content.bytes)
+    }
+
+    func ruin(_ file: DiskFile, at offset: Int) { names[file]?.unreadable = offset }
+
+    func lose(_ files: [DiskFile]) {
+        for file in files {
+            apply(.remove(file), to: &names)
+            durableNames[file] = nil
+        }
     }
 
     /// Another disk with the same content, all of it durable.

@@ -59,6 +59,11 @@ final class SimulatedMember {
     @exclusivity(unchecked) var process: Process?
     /// While its process looks for its cluster: there is no node yet.
     var bootstrap: Bootstrap?
+    /// While it repairs its disk; and whether it has, since a start last judged the disk.
+    var repair: Repair?
+    var hasRepaired = false
+    /// Questions about its disk that it has not answered.
+    var fetches = Slots<FetchCall>()
     /// How an operator starts it, when it is to join a cluster.
     var joinsAsLearner = false
     /// Counts the starts, so that what was meant for an earlier one reaches nobody.

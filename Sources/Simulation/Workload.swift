@@ -109,6 +109,9 @@ extension ReplicaLimits {
         limits.snapshotBacklogBytes = 2 << 10
         limits.snapshotPause = .milliseconds(2)
         limits.snapshotYield = .milliseconds(200)
+        limits.scrubPeriod = .seconds(150)
+        limits.scrubBytes = 8 << 10
+        limits.suspicionPause = .seconds(1)
         limits.snapshotRetry = .milliseconds(400)
         return limits
     }

@@ -250,11 +250,12 @@ extension World {
             guard mayLose(number) else { return }
             oracle.mayBeLost.insert(number)
             members[number - 1].copy = (members[number - 1].disk.copy(), members[number - 1].durable)
-        case .bitFlip(let number, let place, let down):
+        case .damage(let number, let place, let down):
             guard mayLose(number) else { return }
             oracle.mayBeLost.insert(number)
             crash(members[number - 1], nil, down: down)
-            flipBits(of: members[number - 1], place)
+            damage(members[number - 1], place)
+        case .decay(let down): decay(down: down)
         default: preconditionFailure("no fault of a disk")
         }
     }
@@ -286,37 +287,4 @@ extension World {
         }
     }
 
-    private func flipBits(of member: SimulatedMember, _ place: Fault.FlipPlace) {
-        let segments = member.disk.segments
-        let file: DiskFile
-        switch place {
-        case .state: file = .state
-        case .middle: file = .segment(segments[Int(member.diskRandom.next(below: UInt64(segments.count)))])
-        case .end: file = .segment(segments[max(0, segments.count - 2)])
-        }
-        member.disk.damage(file) { bytes in
-            var range = 0..<bytes.count
-            if place != .state, let last = lastWritten(bytes) {
-                // In a frame, not in the zeros behind it.
-                range = place == .end ? max(Format.framesStart, last - 512)..<last + 1 : Format.framesStart..<last + 1
-            } else if place == .state {
-                range = 0..<64
-            }
-            guard !range.isEmpty else { return }
-            for _ in 0..<1 + member.diskRandom.next(below: 3) {
-                let offset = range.lowerBound + Int(member.diskRandom.next(below: UInt64(range.count)))
-                bytes[offset] ^= 1 << UInt8(member.diskRandom.next(below: 8))
-            }
-        }
-    }
-
-    /// The last byte of the frames that is not zero.
-    private func lastWritten(_ bytes: UnsafeMutableRawBufferPointer) -> Int? {
-        var offset = bytes.count - 1
-        while offset >= Format.framesStart {
-            if bytes[offset] != 0 { return offset }
-            offset -= 1
-        }
-        return nil
-    }
 }

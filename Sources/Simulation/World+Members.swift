@@ -19,12 +19,13 @@ extension World {
     }
 
     /// Starts the process from what the disk holds. When it cannot, the member stays out.
-    func start(_ member: SimulatedMember) {
+    func start(_ member: SimulatedMember, isRepaired: Bool = false) {
         guard member.life == .down else { return }
         let recovery: Recovery
         do throws(RecoveryFailure) {
             recovery = try Storage.recover(from: member.disk, limits: plan.storageLimits)
         } catch {
+            if isRepaired, error.isDamage { return report("repair", member, "is repaired and cannot start: \(error)") }
             return refuseStart(member, error)
         }
         guard case .member(let recovered) = recovery else {
@@ -65,6 +66,7 @@ extension World {
         do throws(RecoveryFailure) {
             let process = try makeNode(recovered, member)
             member.process = process
+            oracle.decayed.remove(member.number)
             arm(member, process)
         } catch {
             end(member, resets: true)
@@ -100,8 +102,8 @@ extension World {
 
     /// The disk is not what it was: right, when a fault made it so.
     private func refuseStart(_ member: SimulatedMember, _ failure: RecoveryFailure) {
-        if case .damaged = failure, oracle.mayBeLost.contains(member.number) {
-            return stayOut(member, "\(failure)")
+        if failure.isDamage, oracle.mayBeLost.contains(member.number) || oracle.decayed.contains(member.number) {
+            return beginRepair(member, failure)
         }
         if case .disk = failure, member.exitsWithLoss {
             note(member.number, turningPoint: true, "cannot start: \(failure)")
@@ -139,7 +141,7 @@ extension World {
 
     func takeTurn(_ member: SimulatedMember) {
         guard member.isUp, !member.isPaused else { return }
-        guard let process = member.process else { return search(member) }
+        guard let process = member.process else { return member.repair == nil ? search(member) : continueRepair(member) }
         let own = member.clock.instant(at: now)
         guard !member.input.isEmpty || own >= process.node.deadline else { return arm(member, process) }
         member.input.turn.now = own
@@ -190,6 +192,12 @@ extension World {
         }
         encodeSnapshot(of: member)
         for reply in member.effects.group.snapshotReplies { give(reply, of: member) }
+        for (number, fetched) in member.effects.group.fetched {
+            if let call = member.fetches.take(number) { answer(call, fetched) }
+        }
+        for case .differs(let other, let index) in member.effects.notes {
+            report("state-machine", member, "and n\(other.rawValue) wrote different snapshots at entry \(index)")
+        }
         for case .snapshotArrived in member.effects.notes { statistics.snapshotsInstalled += 1 }
         if sink != nil {
             for what in member.effects.notes { note(member.number, "\(what)") }
@@ -267,6 +275,8 @@ extension World {
         member.incarnation += 1
         member.process = nil
         member.bootstrap = nil
+        member.repair = nil
+        for call in member.fetches.takeAll() { answer(call, nil) }
         member.plannedCrash = nil
         member.input = NodeInput()
         member.isTurnScheduled = false

@@ -182,6 +182,7 @@ extension World {
 
     /// Whether the cluster can do without this member for good, whatever becomes of the changes that are under way.
     func mayLose(_ number: Int) -> Bool {
+        guard oracle.decayed.count == 0 else { return false }
         var lost = oracle.mayBeLost
         lost.insert(number)
         let inForce = oracle.inForce

@@ -21,6 +21,8 @@ final class World {
     @exclusivity(unchecked) var wires: [Wire] = []
     @exclusivity(unchecked) var letters = Slab<Posted>()
     var strangers: [StrangerCall] = []
+    var fetches = Slab<FetchCall>()
+    var fetchDice: SplitMix64
     @exclusivity(unchecked) var clients: Clients
     @exclusivity(unchecked) var oracle: Oracle
     @exclusivity(unchecked) var worldRandom: SplitMix64
@@ -75,6 +77,7 @@ final class World {
         holders = [LeaseHolder(number: 0, &sideDice), LeaseHolder(number: 1, &sideDice)]
         oracle = Oracle(members: capacity, KnownConfiguration(index: 0, configuration))
         worldRandom = SplitMix64(seed: Stream.network.seed(of: plan.seed, 1 << 16))
+        fetchDice = SplitMix64(seed: Stream.network.seed(of: plan.seed, 1 << 17))
         operatorDice = SplitMix64(seed: Stream.life.seed(of: plan.seed, 1))
         hash = TraceHash(seed: plan.seed)
         for from in 1...capacity {
@@ -146,6 +149,7 @@ final class World {
         case .letter: arrive(Int(event.number))
         case .stranger: strangerCalls(Int(event.number))
         case .turn, .timer, .diskDone, .start, .work: happen(event, to: members[Int(event.member) - 1])
+        case .fetch: fetchArrives(Int(event.number))
         case .reconnect: reconnect(Int(event.number))
         case .keepalive: keepaliveEnds(Int(event.number), epoch: event.incarnation)
         case .faultBegins: begin(fault: Int(event.number))

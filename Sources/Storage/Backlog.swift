@@ -12,7 +12,7 @@ struct Backlog {
     private(set) var entries = Deque<Entry>()
     /// What the entries take in a frame's payload.
     private(set) var bytes = 0
-    private(set) var hardState: HardState?
+    var hardState: HardState?
     private(set) var identity: Identity?
 
     /// A token, and how much of the backlog must be written before it is durable.

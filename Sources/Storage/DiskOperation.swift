@@ -11,7 +11,7 @@ public struct DiskOperation: Sendable {
         case log
         /// Old entries. May run anywhere, several at a time.
         case read
-        /// Preparing segments ahead of need, removing old ones, writing snapshots: slow, patient. Storage has one of each
+        /// Preparing segments ahead of need, removing old ones, writing snapshots, scrubbing: slow, patient. Storage has one of each
         /// under way at most.
         case background
     }
@@ -52,9 +52,9 @@ public enum DiskStep: Sendable, Equatable {
 extension DiskStep {
     /// A file that gets its name only when all of it is written and synced. The name is durable once the directory is synced too.
     static func make(
-        _ file: DiskFile, from draft: DiskFile, size: Int, writing bytes: Bytes, at offset: Int = 0
+        _ file: DiskFile, from draft: DiskFile, size: Int, writing bytes: Bytes
     ) -> [DiskStep] {
-        [.create(draft, size: size), .write(draft, offset: offset, slices: [bytes]), .sync(draft), .rename(draft, to: file)]
+        [.create(draft, size: size), .write(draft, offset: 0, slices: [bytes]), .sync(draft), .rename(draft, to: file)]
     }
 }
 
@@ -96,6 +96,11 @@ public struct DiskError: Error, Sendable, Equatable, CustomStringConvertible {
         self.message = message
         self.isFull = isFull
     }
+
+    /// The disk cannot give back what was written: EIO, or a checksum of the file system's own (EBADMSG, EUCLEAN).
+    public var isUnreadable: Bool { call == "pread" && [5, 74, 117].contains(code) }
+    /// ENOENT.
+    public var isMissing: Bool { code == 2 }
 
     public var description: String {
         "\(call) of \(file?.name ?? "the data directory") failed: \(message) (errno \(code))"

@@ -13,6 +13,8 @@ struct FoundSegment {
 struct Healing {
     var harmless: [Damage] = []
     var repairs: [DiskStep] = []
+    /// These need space: on a full disk they wait for the next start.
+    var copies: [DiskStep] = []
 }
 
 extension RecoveryReader {
@@ -22,7 +24,9 @@ extension RecoveryReader {
     ) throws(RecoveryFailure) -> [FoundSegment] {
         let listed = self.segments
         guard let first = listed.first else { throw .damaged(.segment(1), at: 0, "the file is missing") }
-        var next = mayBeginLater ? first.number : 1
+        let opening = try bytes(.segment(first.number), Format.framesStart, Format.sectorBytes)
+        let beginsAnew = (try? FrameHeader(decoding: opening, member: member))?.restarts ?? false
+        var next = mayBeginLater || beginsAnew ? first.number : 1
         var segments: [FoundSegment] = []
         for segment in listed {
             if segment.number != next {
@@ -52,7 +56,7 @@ extension RecoveryReader {
             }
             healing.harmless.append(damage)
             let head = SegmentHeader(segment: segment.number, member: member, size: segment.size)
-            healing.repairs += [.write(file, offset: 0, slices: [head.encode()]), .sync(file)]
+            healing.repairs += [.write(file, offset: 0, slices: [Format.block(of: [head.encode()])]), .sync(file)]
             return FoundSegment(segment: segment)
         }
         guard header.segment == segment.number else {

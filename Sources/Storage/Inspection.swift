@@ -131,7 +131,9 @@ private struct Inspector<Image: DirectoryImage> {
             note(error)
         }
         do throws(RecoveryFailure) {
-            inspection.hardState = try reader.readState(of: inspection.identity?.member).0
+            let (slot, damage) = try reader.readState(of: inspection.identity?.member)
+            inspection.hardState = slot.hardState
+            if let damage { note(.damaged(damage)) }
         } catch {
             note(error)
         }

@@ -5,7 +5,7 @@ import LogFormat
 /// Reads the segments that count in order. What is not as it should be is one of these:
 /// - a torn tail, which was never acknowledged: it is cut;
 /// - harmless: a later frame tells that nothing is missing, or that the newest snapshot covers what is;
-/// - damage to what nothing else in this directory can give: a refusal.
+/// - damage to what nothing else in this directory can give: `Repair` takes over.
 struct LogReader<Image: DirectoryImage> {
     private let directory: Image
     private let member: MemberID
@@ -28,7 +28,7 @@ struct LogReader<Image: DirectoryImage> {
     /// The last witnessed frame of the segment that holds the last frame, and the turn of that witness.
     private(set) var witnessed: UInt64 = 0
     private(set) var witnessTurn: UInt64 = 0
-    /// Up to here a witness knows the log to be committed, and of which frame it was.
+    /// Up to here frames and witnesses know the log to be committed; and the frame of the newest such witness.
     private(set) var committed: Index = 0
     private var committedAt: UInt64 = 0
     private(set) var segments: Deque<UsedSegment>
@@ -121,14 +121,18 @@ struct LogReader<Image: DirectoryImage> {
 
     private mutating func take(_ frame: FoundFrame, in part: inout SegmentReading<Image>) throws(RecoveryFailure) {
         let (header, offset) = (frame.header, part.segment.offset)
-        if gap != nil || header.sequence != expectedSequence ?? header.sequence {
+        // A repaired log begins with any sequence.
+        let isFirst = sequence == 0 && header.restarts
+        if gap != nil || !isFirst && header.sequence != expectedSequence ?? header.sequence {
             try closeGap(before: header, at: offset, in: part.file)
         }
         do throws(RecordFault) {
             for part in try Frame.parts(header, frame.bytes, member: member) {
                 let group = Int(part.header.group)
                 // Only a member that leaves an empty cluster of one takes back what was committed.
-                if group == 0, header.sequence > committedAt { committed = min(committed, part.header.firstIndex.previous) }
+                if group == 0, header.sequence > committedAt {
+                    committed = max(min(committed, part.header.firstIndex.previous), part.header.committed)
+                }
                 if group < scans.count {
                     try scans[group].add(part.header, part.bytes, at: offset)
                 } else {

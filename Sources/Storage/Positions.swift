@@ -49,6 +49,8 @@ struct Positions: Sendable {
         sincePoint += frame.extent
     }
 
+    mutating func rememberNextFrame() { sincePoint = spacing }
+
     mutating func clear() {
         points = []
         cuts = []

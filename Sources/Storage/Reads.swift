@@ -17,6 +17,7 @@ struct Reads {
         /// The last index that may be answered with. Below `from`: there is no such entry any more.
         var through: Index
         var maxBytes: Int
+        var lane: DiskOperation.Lane
         /// Where it reads; nil before it was looked up.
         var place: Place?
         /// Bytes to read there: at least so many, and in the end just so many.
@@ -85,11 +86,11 @@ private enum Walk {
 extension Storage {
     /// Asks for entries that are durable, from the disk. Answered once, by `.entries`: some of them, at least one, or
     /// none when `from` is beyond `durableIndex` or was truncated meanwhile.
-    public mutating func read(request: UInt64, from: Index, through: Index, maxBytes: Int) {
+    public mutating func read(request: UInt64, from: Index, through: Index, maxBytes: Int, lane: DiskOperation.Lane = .read) {
         precondition(from > 0 && maxBytes > 0, "a read of nothing")
         var last = from < firstIndex ? 0 : min(through, durableIndex)
         if let end = positions.walkEnd(from: from) { last = min(last, end) }
-        reads.waiting.append(Reads.Request(request: request, from: from, through: last, maxBytes: maxBytes))
+        reads.waiting.append(Reads.Request(request: request, from: from, through: last, maxBytes: maxBytes, lane: lane))
     }
 
     mutating func startReads(_ log: inout WriteAheadLog, into operations: inout [DiskOperation]) {
@@ -107,7 +108,7 @@ extension Storage {
                 steps.append(.read(.segment(place.segment), offset: place.offset, count: request.count))
             }
             reads.running.append((id, request))
-            operations.append(DiskOperation(id: id, lane: .read, steps: steps))
+            operations.append(DiskOperation(id: id, lane: request.lane, steps: steps))
         }
     }
 
@@ -121,7 +122,8 @@ extension Storage {
     private mutating func end(_ request: Reads.Request, _ result: DiskResult, into events: inout [StorageEvent]) {
         switch result {
         case .failed(let error):
-            fail(.disk(error), into: &events)
+            guard error.isUnreadable || error.isMissing, let place = request.place else { return fail(.disk(error), into: &events) }
+            end(request, Damage(.segment(place.segment), at: place.offset, error.message), into: &events)
         case .done(let buffers, _):
             guard request.from <= request.through, let buffer = buffers.first, let place = request.place else {
                 events.append(.entries(request: request.request, []))
@@ -137,9 +139,15 @@ extension Storage {
                 request.count = atLeast
                 reads.waiting.prepend(request)
             case .damaged(let damage):
-                fail(.damaged(damage), into: &events)
+                end(request, damage, into: &events)
             }
         }
+    }
+
+    private mutating func end(_ request: Reads.Request, _ damage: Damage, into events: inout [StorageEvent]) {
+        // No walk to a later frame is to lead through the damage.
+        positions.rememberNextFrame()
+        events.append(.unreadable(request: request.request, from: request.from, damage))
     }
 
     /// Goes from frame to frame in `buffer`, which begins at `start`, and collects what was asked for.

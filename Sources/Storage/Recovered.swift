@@ -62,6 +62,7 @@ public struct RecoveredGroup: Sendable {
     /// The last entries, without gaps, through `lastIndex`.
     public internal(set) var tail: [Entry]
     var stateNumber: UInt64
+    var salt: UInt32
     var positions: Positions
 }
 
@@ -71,6 +72,10 @@ public enum RecoveryFailure: Error, Sendable, Equatable, CustomStringConvertible
     case damaged(Damage)
     /// Exit code 65: written by a later version of this program.
     case newerFormat(DiskFile, version: Int)
+    /// Exit code 65: a repair found no whole copy.
+    case lost(Loss)
+    /// Exit code 65: the others went on without these committed entries.
+    case forked(ClosedRange<Index>)
     /// Exit code 74.
     case disk(DiskError)
 
@@ -79,13 +84,30 @@ public enum RecoveryFailure: Error, Sendable, Equatable, CustomStringConvertible
         case .damaged(let damage): damage.description
         case .newerFormat(let file, let version):
             "\(file.name) has format \(version), which is newer than this program: start a later version"
+        case .lost(let loss): loss.description
+        case .forked(let entries):
+            """
+            the other members went on without \(Loss.name(entries)), which this member knows to be committed: one of their \
+            directories was put back from an older copy, or its disk forgot. This member keeps those entries and stops. \
+            'swiftwater inspect DATA-DIR --records --from \(entries.lowerBound)' lists them. To give them up, replace this member; to \
+            keep them, 'swiftwater restore' makes a new cluster of this directory (docs/RECOVERY.md)
+            """
         case .disk(let error): error.description
+        }
+    }
+
+    /// Whether a repair is worth a try.
+    public var isDamage: Bool {
+        switch self {
+        case .damaged: true
+        case .disk(let error): error.isUnreadable
+        case .newerFormat, .lost, .forked: false
         }
     }
 
     /// What was found, without what to do about it.
     public var summary: String {
-        if case .damaged(let damage) = self { "\(damage.file.name), byte \(damage.offset): \(damage.reason)" } else { description }
+        if case .damaged(let damage) = self { damage.summary } else { description }
     }
 
     static func damaged(_ file: DiskFile, at offset: Int, _ reason: String) -> RecoveryFailure {

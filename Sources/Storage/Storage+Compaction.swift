@@ -1,3 +1,4 @@
+import Consensus
 @_spi(Sabotage) import Base
 import DequeModule
 import LogFormat
@@ -11,6 +12,7 @@ extension Storage {
             index <= snapshot?.index ?? 0 || limits.sabotage == .logCutBeforeSnapshot, "the log is cut before a snapshot covers it")
         guard index >= firstIndex else { return }
         firstIndex = index.next
+        runs.removeFirst(runs.lastIndex { $0.first <= min(index, durableIndex) } ?? 0)
         reads.void(before: firstIndex)
         gaveSpaceBack = true
     }

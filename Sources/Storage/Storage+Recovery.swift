@@ -6,11 +6,14 @@ extension Storage {
     /// Reads a data directory: what it holds, or why that cannot be told. A refusal changes nothing on disk. Otherwise
     /// a torn tail is taken away, drafts are removed, and everything is synced: a member that was killed may have
     /// left in the kernel's memory what it now finds, and its peers will be told of it at once.
+    ///
+    /// `salt` is a random number, which the directory keeps if it has none yet (`StateSlot.salt`).
     public static func recover(
-        from directory: some DirectoryImage, limits: StorageLimits = StorageLimits()
+        from directory: some DirectoryImage, limits: StorageLimits = StorageLimits(), salt: UInt32 = 0
     ) throws(RecoveryFailure) -> Recovery {
-        guard let (recovered, repairs) = try RecoveryReader(directory, limits).read() else { return .blank }
-        do { try directory.perform(repairs) } catch { throw .disk(error) }
+        guard let (recovered, healing) = try RecoveryReader(directory, limits, salt: salt).read() else { return .blank }
+        do { try directory.perform(healing.repairs) } catch { throw .disk(error) }
+        do { try directory.perform(healing.copies) } catch { if !error.isFull { throw .disk(error) } }
         return .member(recovered)
     }
 
@@ -24,10 +27,11 @@ extension Storage {
     ) -> DiskOperation {
         precondition(1...Int(UInt16.max) ~= groups, "a process has a group, and a frame has 16 bits for its number")
         let slot = StateSlot(number: 1, member: identity.member, term: 0, votedFor: nil)
-        var steps = (0..<UInt64(groups)).flatMap { group in
-            DiskStep.make(
-                .state.of(group), from: .stateDraft.of(group), size: Format.stateBytes, writing: slot.encode(),
-                at: StateSlot.place(number: 1))
+        var steps: [DiskStep] = []
+        for group in 0..<UInt64(groups) {
+            let draft = DiskFile.stateDraft.of(group)
+            steps += [.create(draft, size: Format.stateBytes)] + StateFile.steps(writing: slot, to: draft)
+            steps += [.sync(draft), .rename(draft, to: .state.of(group))]
         }
         steps += WriteAheadLog.steps(preparing: 1, size: min(limits.leastSegmentBytes, limits.segmentBytes), member: identity.member)
         steps += Self.steps(replacing: identity)
@@ -36,10 +40,10 @@ extension Storage {
 
     /// Makes a blank directory a member's.
     public static func make(
-        _ identity: Identity, in directory: some DirectoryImage, limits: StorageLimits = StorageLimits()
+        _ identity: Identity, in directory: some DirectoryImage, limits: StorageLimits = StorageLimits(), salt: UInt32 = 0
     ) throws(RecoveryFailure) -> Recovered {
         do { try directory.perform(format(identity, limits: limits).steps) } catch { throw .disk(error) }
-        guard case .member(let recovered) = try recover(from: directory, limits: limits) else {
+        guard case .member(let recovered) = try recover(from: directory, limits: limits, salt: salt) else {
             preconditionFailure("a directory that was just made a member's is none")
         }
         return recovered
@@ -65,8 +69,10 @@ struct RecoveryReader<Image: DirectoryImage> {
     let directory: Image
     let files: [(file: DiskFile, size: Int)]
     let limits: StorageLimits
+    let freshSalt: UInt32
 
-    init(_ directory: Image, _ limits: StorageLimits) throws(RecoveryFailure) {
+    init(_ directory: Image, _ limits: StorageLimits, salt: UInt32 = 0) throws(RecoveryFailure) {
+        freshSalt = salt
         self.directory = directory
         self.limits = limits
         do { files = try directory.list() } catch { throw .disk(error) }
@@ -86,19 +92,20 @@ struct RecoveryReader<Image: DirectoryImage> {
         }.sorted { $0.index < $1.index }
     }
 
-    private func size(of file: DiskFile) -> Int? { files.first { $0.file == file }?.size }
+    func size(of file: DiskFile) -> Int? { files.first { $0.file == file }?.size }
 
     func bytes(_ file: DiskFile, _ offset: Int, _ count: Int) throws(RecoveryFailure) -> Bytes {
-        do { return try directory.read(file, offset: offset, count: count) } catch { throw .disk(error) }
+        do { return try directory.readAroundErrors(file, offset: offset, count: count) } catch { throw .disk(error) }
     }
 
     /// The member and what is to be done before it may start; nil when there is none.
-    func read() throws(RecoveryFailure) -> (Recovered, repairs: [DiskStep])? {
+    func read() throws(RecoveryFailure) -> (Recovered, Healing)? {
         guard let identity = try readIdentity() else { return nil }
         // One that is missing between others is missed, and so is the first.
         let last = files.lazy.filter { $0.file.kind == .state }.map(\.file.group).max() ?? 0
         let found = try (0...last).map { (group) throws(RecoveryFailure) in try readGroup(group, of: identity.member) }
-        var healing = Healing()
+        var healing = Healing(harmless: found.compactMap(\.stateDamage))
+        checkCopies(of: identity, &healing)
         let segments = try findSegments(of: identity.member, mayBeginLater: found.contains { $0.snapshot != nil }, &healing)
         let covered = found.map { $0.snapshot?.index ?? 0 }
         var log = LogReader(
@@ -106,6 +113,11 @@ struct RecoveryReader<Image: DirectoryImage> {
             superfluous: found.count == 1 ? try superfluous(of: segments, member: identity.member, behind: covered[0]) : 0,
             scans: found.indices.map { LogScan(group: found[$0].group, covered: covered[$0], limits: limits) }, healing: healing)
         try log.read()
+        if let witness = try readStateWitness(of: identity.member), witness.sequence > log.sequence {
+            throw .damaged(
+                .segment(witness.segment), at: witness.offset,
+                "the end of the log is gone: it went on here, with entry \(witness.firstIndex)")
+        }
         if let group = log.unknownGroup {
             throw .damaged(.state.of(group), at: 0, "the file is missing, and the log has entries of that group")
         }
@@ -116,65 +128,86 @@ struct RecoveryReader<Image: DirectoryImage> {
             },
             cut: log.cut, harmless: log.healing.harmless, segments: log.segments, segment: log.current, spares: log.spares,
             sequence: log.sequence, lastFrame: log.lastFrame, witnessed: log.witnessed, witnessTurn: log.witnessTurn)
-        return (recovered, log.healing.repairs + repairs(after: log))
+        healing = log.healing
+        healing.repairs += repairs(after: log, found)
+        return (recovered, healing)
     }
 
     /// What a group has in files of its own.
     private struct GroupFiles {
         var group: UInt64
-        var hardState: HardState
-        var stateNumber: UInt64
+        var state: StateSlot
+        var stateDamage: Damage?
         var snapshot: SnapshotHeader?
         var olderSnapshots: [SnapshotFile]
     }
 
     private func readGroup(_ group: UInt64, of member: MemberID) throws(RecoveryFailure) -> GroupFiles {
-        let (hardState, stateNumber) = try readState(of: member, group: group)
+        let (found, damage) = try readState(of: member, group: group)
+        var state = found
+        if state.salt == 0 { state.salt = freshSalt }
         let (snapshot, older) = try readSnapshotHeaders(of: member, group: group)
-        return GroupFiles(group: group, hardState: hardState, stateNumber: stateNumber, snapshot: snapshot, olderSnapshots: older)
+        return GroupFiles(group: group, state: state, stateDamage: damage, snapshot: snapshot, olderSnapshots: older)
     }
 
     /// A group by its files and by what the log holds of it.
     private func recover(_ files: GroupFiles, _ scan: LogScan, committed: Index) throws(RecoveryFailure) -> RecoveredGroup {
         let start = try LogStart(scan, files.snapshot, sabotage: limits.sabotage)
         let covered = files.snapshot?.index ?? 0
-        let lastTerm = max(scan.lastTerm, files.snapshot?.term ?? 0)
-        guard lastTerm <= files.hardState.term else {
-            throw .damaged(
-                .state.of(files.group), at: 0,
-                "it knows term \(files.hardState.term), and the log or its snapshot holds an entry of term \(lastTerm)")
-        }
+        try files.state.check(lastTerm: max(scan.lastTerm, files.snapshot?.term ?? 0), in: .state.of(files.group))
         return RecoveredGroup(
-            group: files.group, hardState: files.hardState, runs: start.runs, firstIndex: start.firstIndex, baseTerm: start.baseTerm,
+            group: files.group, hardState: files.state.hardState, runs: start.runs, firstIndex: start.firstIndex, baseTerm: start.baseTerm,
             snapshot: files.snapshot, staleSnapshots: files.olderSnapshots, restarts: start.restarts, spans: scan.spans,
             lastIndex: start.lastIndex, committed: start.restarts ? covered : min(max(covered, committed), start.lastIndex),
             configurations: start.restarts ? [] : scan.configurations.filter { $0.index >= start.firstIndex },
-            tail: start.restarts ? [] : scan.ownTail.filter { $0.index >= start.firstIndex }, stateNumber: files.stateNumber,
+            tail: start.restarts ? [] : scan.ownTail.filter { $0.index >= start.firstIndex }, stateNumber: files.state.number,
+            salt: files.state.salt,
             positions: scan.positions)
     }
 
     /// Everything that was found is made durable, and what was on its way is removed.
-    private func repairs(after log: LogReader<Image>) -> [DiskStep] {
-        var steps = log.scans.map { DiskStep.sync(.state.of($0.group)) } + [.sync(.segment(log.current.number))]
+    private func repairs(after log: LogReader<Image>, _ groups: [GroupFiles]) -> [DiskStep] {
+        var steps = [DiskStep.sync(.segment(log.current.number))]
         if let last = log.lastFrame, last.segment != log.current.number { steps.append(.sync(.segment(last.segment))) }
+        for found in groups {
+            steps += StateFile.steps(renewing: .state.of(found.group), found.state, found.group == 0 ? log.lastFrame : nil)
+        }
         for (file, _) in files where file.isDraft { steps.append(.remove(file)) }
         steps.append(.syncDirectory)
         return steps
     }
 
+    /// From its file, or else from the copy.
     func readIdentity() throws(RecoveryFailure) -> Identity? {
-        guard let size = size(of: .identity) else {
-            guard try holdsNoMember() else {
-                throw .damaged(.identity, at: 0, "the file is missing, and there are others of a member")
-            }
-            return nil
+        if size(of: .identity) == nil, size(of: .identityCopy) == nil, try holdsNoMember() { return nil }
+        do {
+            return try readIdentity(in: .identity)
+        } catch {
+            guard error.isDamage, let copy = try? readIdentity(in: .identityCopy) else { throw error }
+            return copy
         }
-        guard size <= Identity.maxBytes else { throw .damaged(.identity, at: 0, "no identity is that large") }
-        let bytes = try bytes(.identity, 0, size)
+    }
+
+    private func readIdentity(in file: DiskFile) throws(RecoveryFailure) -> Identity {
+        guard let size = size(of: file) else { throw .damaged(file, at: 0, "the file is missing, and there are others of a member") }
+        let bytes = try bytes(file, 0, min(size, Identity.maxBytes + 1))
         do {
             return try Identity(decoding: bytes)
         } catch {
-            throw RecoveryFailure(error, "the member's identity", in: .identity, at: 0)
+            throw RecoveryFailure(error, "the member's identity", in: file, at: 0)
+        }
+    }
+
+    /// Notes which of the two files with the identity must be written anew.
+    private func checkCopies(of identity: Identity, _ healing: inout Healing) {
+        for file in [DiskFile.identity, .identityCopy] {
+            do {
+                if try readIdentity(in: file) == identity { continue }
+            } catch {
+                // The copy is made here, also for a new member.
+                if case .damaged(let damage) = error, file == .identity || size(of: file) != nil { healing.harmless.append(damage) }
+            }
+            healing.copies += [.remove(file)] + Storage.steps(replacing: identity, in: file)
         }
     }
 
@@ -184,8 +217,8 @@ struct RecoveryReader<Image: DirectoryImage> {
             if case .snapshot = file.kind { return false }
             if file.kind == .state {
                 guard size == Format.stateBytes else { return false }
-                let (hardState, number) = try readState(of: nil, group: file.group)
-                guard hardState == HardState(), number == 1 else { return false }
+                let slot = try readState(of: nil, group: file.group).slot
+                guard slot.hardState == HardState(), slot.number == 1 else { return false }
             }
             guard case .segment(let number) = file else { continue }
             var window = LogWindow(directory, file, size: size)
@@ -203,33 +236,4 @@ struct RecoveryReader<Image: DirectoryImage> {
         }
     }
 
-    /// The newer of the two slots. A slot is one sector and is written whole or not at all, so one that cannot be read
-    /// was damaged, and nobody can say whether it held the newer vote: in doubt, refuse (pitfall 4).
-    func readState(of member: MemberID?, group: UInt64 = 0) throws(RecoveryFailure) -> (HardState, number: UInt64) {
-        let file = DiskFile.state.of(group)
-        guard size(of: file) == Format.stateBytes else {
-            throw .damaged(file, at: 0, "the file is missing or has another size")
-        }
-        var slots: [StateSlot] = []
-        for place in [StateSlot.place(number: 1), StateSlot.place(number: 2)] {
-            let bytes = try bytes(file, place, Format.sectorBytes)
-            do throws(RecordFault) {
-                let slot = try StateSlot(decoding: bytes)
-                guard StateSlot.place(number: slot.number) == place, member == nil || slot.member == member else {
-                    throw RecordFault.invalid("it belongs elsewhere")
-                }
-                slots.append(slot)
-            } catch {
-                guard error == .blank else {
-                    throw RecoveryFailure(error, "term and vote", in: file, at: place)
-                }
-            }
-        }
-        slots.sort { $0.number < $1.number }
-        guard let newest = slots.last, slots.first?.number == max(1, newest.number - 1) else {
-            throw .damaged(file, at: 0, "a slot with term and vote is gone, or holds an older one than it must")
-        }
-        let taken = limits.sabotage == .olderStateSlot ? slots[0] : newest
-        return (HardState(term: taken.term, votedFor: taken.votedFor), newest.number)
-    }
 }

@@ -40,10 +40,10 @@ struct SnapshotFile: Sendable, Equatable {
 /// Snapshots are written to a draft, synced, renamed, and the directory synced (pitfall 30); only then does anything that
 /// they cover go. The content is the caller's: chunks in, in order.
 extension Storage {
-    /// Begins a snapshot that covers the log up to `index`; one at a time.
+    /// Begins a snapshot that covers the log up to `index`; one at a time. It may replace the newest one.
     public mutating func beginSnapshot(index: Index, term: Term) {
         precondition(draft == nil, "one snapshot is written at a time")
-        precondition(index > snapshot?.index ?? 0, "a snapshot that is older than the newest")
+        precondition(index >= snapshot?.index ?? 0, "a snapshot that is older than the newest")
         draft = SnapshotDraft(index: index, term: term, writtenBefore: writtenBytes, file: .snapshotDraft(index.rawValue).of(group))
     }
 
@@ -60,6 +60,9 @@ extension Storage {
 
     /// Nobody wants it any more. Nothing follows; another may begin when `isWritingSnapshot` is false.
     public mutating func abandonSnapshot() { draft.update { $0.isAbandoned = true } }
+
+    /// Whether a snapshot is on the disk, and not about to be written over.
+    public func hasSnapshot(_ index: Index) -> Bool { snapshots.contains { $0.index == index } }
 
     public var isWritingSnapshot: Bool { draft != nil }
     /// Bytes of log written since the newest snapshot began.
@@ -215,6 +218,7 @@ extension Storage {
             // Also when it was abandoned meanwhile: it is there.
             draft = nil
             snapshot = SnapshotHeader(index: ended.index, term: ended.term, member: member, length: ended.written)
+            snapshots.removeAll { $0.index == ended.index }
             snapshots.append(SnapshotFile(index: ended.index, bytes: SnapshotHeader.contentStart + ended.written))
             snapshotLacksSpace = false
             writtenBeforeSnapshot = max(writtenBeforeSnapshot, ended.writtenBefore)

@@ -29,12 +29,14 @@ extension Storage {
             precondition(restartAfter <= snapshot?.index ?? 0 && truncateFrom == nil, "no snapshot for the log to follow")
             nextIndex = restartAfter.next
             firstIndex = nextIndex
+            runs = [LogShape.Run(first: restartAfter, term: snapshot?.term ?? 0)]
             writtenBeforeSnapshot = writtenBytes
             reads.void(before: .init(.max))
         }
         if let truncateFrom {
             precondition(truncateFrom > 0 && truncateFrom <= nextIndex, "a truncation beyond the end of the log")
             nextIndex = truncateFrom
+            runs.removeAll { $0.first >= truncateFrom }
             reads.truncate(from: truncateFrom)
         }
         if let first = entries.first, let last = entries.last {
@@ -43,10 +45,16 @@ extension Storage {
                 "entries must follow the log without a gap")
             precondition(last.term <= self.hardState.term, "an entry of a term that is not durable")
             nextIndex = last.index.next
+            if last.term != runs.last?.term {
+                for entry in entries where entry.term != runs.last?.term { runs.append(LogShape.Run(first: entry.index, term: entry.term)) }
+            }
         }
         backlog.add(
             token: token, hardState: hardState, truncateFrom: truncateFrom, restartAfter: restartAfter, entries: entries)
     }
+
+    /// Writes both copies of term and vote anew, whatever has become of them.
+    public mutating func rewriteHardState() { backlog.hardState = hardState }
 
     /// Replaces the identity, as one of the writes: the cluster and first configuration become known.
     public mutating func write(token: UInt64, identity: Identity) {
@@ -81,9 +89,10 @@ extension Storage {
         if let newHardState {
             stateNumber += 1
             let slot = StateSlot(
-                number: stateNumber, member: member, term: newHardState.term, votedFor: newHardState.votedFor)
+                number: stateNumber, member: member, term: newHardState.term, votedFor: newHardState.votedFor, salt: salt)
             let file = DiskFile.state.of(group)
-            log.batch.states.append(.write(file, offset: StateSlot.place(number: stateNumber), slices: [slot.encode()]))
+            let copies = StateFile.steps(writing: slot, to: file)
+            log.batch.states += limits.sabotage == .olderStateSlot ? [copies[Int(stateNumber & 1)]] : copies
             if limits.sabotage != .stateNotSynced { log.batch.states.append(.sync(file)) }
         }
         let frame = takeFrame(&log)
@@ -94,9 +103,9 @@ extension Storage {
     }
 
     /// An identity is replaced whole: a draft, synced, renamed, and the directory synced.
-    static func steps(replacing identity: Identity) -> [DiskStep] {
+    static func steps(replacing identity: Identity, in file: DiskFile = .identity) -> [DiskStep] {
         let bytes = identity.encode()
-        return DiskStep.make(.identity, from: .identityDraft, size: bytes.count, writing: bytes) + [.syncDirectory]
+        return DiskStep.make(file, from: .identityDraft, size: bytes.count, writing: bytes) + [.syncDirectory]
     }
 
     /// The group's frame, with as many entries as it and the segment hold.
@@ -106,7 +115,8 @@ extension Storage {
         let entries = backlog.take(plan.count)
         let (bytes, header) = Frame.encode(
             segment: log.segment.number, sequence: log.sequence + 1, firstIndex: first, entries: entries,
-            payloadBytes: plan.payloadBytes, member: member, group: group, restarts: restarts)
+            payloadBytes: plan.payloadBytes, member: member, group: group, restarts: restarts,
+            previousTerm: runs.last { $0.first < first }?.term ?? 0, committed: committed, salt: salt)
         precondition(
             restarts || first <= lastWritten.next || limits.sabotage == .gapAfterRestart, "a gap between the frames of the log")
         log.batch.frames.append((bytes, header))

@@ -30,10 +30,13 @@ public struct Storage: ~Copyable {
     var lastWritten: Index
     /// The index that the next entry handed in must have.
     var nextIndex: Index
+    /// The terms of the entries handed in, from the one before the log's first on.
+    var runs: [LogShape.Run]
     /// The newest hard state handed in.
     var hardState: HardState
     /// The number of the slot that was last written.
     var stateNumber: UInt64
+    let salt: UInt32
     var lastToken: UInt64 = 0
     /// What is known to be committed.
     var committed: Index
@@ -78,8 +81,10 @@ public struct Storage: ~Copyable {
         disk = log.shared
         lastWritten = found.lastIndex
         nextIndex = found.lastIndex.next
+        runs = [LogShape.Run(first: found.firstIndex.previous, term: found.baseTerm)] + found.runs
         hardState = found.hardState
         stateNumber = found.stateNumber
+        salt = found.salt
         committed = found.committed
         positions = found.positions
         snapshot = found.snapshot

@@ -9,6 +9,8 @@ public enum StorageEvent: Sendable {
     /// than asked for when `maxBytes` or the end of a stretch of the log was reached: ask again for the rest. Empty
     /// when the log was truncated at or before the first of them meanwhile.
     case entries(request: UInt64, [Entry])
+    /// The answer to `Storage.read` when the log is damaged, at the entry that was asked for or soon behind it.
+    case unreadable(request: UInt64, from: Index, Damage)
     /// A snapshot is on the disk under its name: what it covers may go, and a start goes by it.
     case snapshotDurable(index: Index)
     /// There was no space for a snapshot. What was written of it goes.
@@ -33,7 +35,7 @@ public enum StorageFailure: Error, Sendable, Equatable, CustomStringConvertible 
     public var description: String {
         switch self {
         case .disk(let error): "\(error); the state of the disk is unknown, the member must stop"
-        case .damaged(let damage): damage.description
+        case .damaged(let damage): "an entry that is not applied yet is damaged: \(damage.summary)"
         }
     }
 }
@@ -50,6 +52,8 @@ public struct Damage: Error, Sendable, Equatable, CustomStringConvertible {
         self.offset = offset
         self.reason = reason
     }
+
+    public var summary: String { "\(file.name), byte \(offset): \(reason)" }
 
     var place: String { "\(file.name):\(offset)" }
 

@@ -42,7 +42,7 @@ public struct StorageLimits: Sendable {
     public init() {}
 
     /// How long a packed entry may be: a frame with it alone fits into a fresh segment.
-    public var maxEntryBytes: Int { segmentBytes - Format.framesStart - Format.frameHeaderBytes - 10 }
+    public var maxEntryBytes: Int { segmentBytes - Format.framesStart - Format.frameHeaderBytes - 5 - EntryRecord.trailerBytes }
 
     /// The log of a small store takes little space: what lies prepared, and what waits to go, is whole segments.
     func segmentBytes(ofSnapshot length: Int) -> Int { min(segmentBytes, max(leastSegmentBytes, length / segmentsOfState)) }

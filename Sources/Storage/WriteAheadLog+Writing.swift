@@ -63,6 +63,9 @@ extension WriteAheadLog {
             written = (Witness(header, at: segment.offset), header)
             steps.append(.write(.segment(segment.number), offset: segment.offset, slices: [bytes]))
             if limits.sabotage != .logNotSynced { steps.append(.sync(.segment(segment.number))) }
+            if lastFrame?.segment != segment.number {
+                steps += StateFile.steps(writing: Witness(header, at: segment.offset), member: member) + [.sync(.state)]
+            }
             segment.offset += header.extent
             sequence = header.sequence
         }

@@ -1,3 +1,4 @@
+import Node
 import ArgumentParser
 import Base
 import Consensus
@@ -50,7 +51,21 @@ extension InspectArguments: Tool {
             return Failure("there is no member in \(directory)", code: .usage).printed
         }
         let snapshots = inspection.snapshots.map { SnapshotCheck($0, in: image) }
-        return InspectReport(directory: directory, inspection: inspection, snapshots: snapshots).printed(format, after: printer.count > 0)
+        let report = InspectReport(directory: directory, inspection: inspection, snapshots: snapshots) { Self.prospect(of: $0, in: image) }
+        return report.printed(format, after: printer.count > 0)
+    }
+
+    private static func prospect(of failure: RecoveryFailure, in image: ReadOnlyDirectory) -> String {
+        guard let repair = try? Repair(failure, in: image, now: .zero) else { return "a member does not start here. \(Damage.advice)" }
+        guard repair.isAlone else {
+            return
+                "this member has others in its cluster: start it as usual, and it repairs itself from them. Remove no file, and look after the disk"
+        }
+        return """
+            this is the only member of its cluster: keep this directory, it is the only copy. A start goes on if every entry is still whole \
+            here, and else names those that are lost; 'swiftwater restore' then makes a new cluster of a backup, or of what can be read here \
+            (docs/RECOVERY.md)
+            """
     }
 
     private static func inspected(backup path: String, _ format: OutputFormat) -> Printed {

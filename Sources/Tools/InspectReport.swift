@@ -9,6 +9,8 @@ struct InspectReport {
     let directory: String
     let inspection: Inspection
     let snapshots: [SnapshotCheck]
+    /// What a start would do about the damage.
+    let prospect: (RecoveryFailure) -> String
 
     private var failures: [RecoveryFailure] { inspection.failures + snapshots.compactMap(\.failure) }
 
@@ -114,12 +116,12 @@ struct InspectReport {
         return failures.map { failure in
             switch failure {
             case .damaged: "DAMAGED: \(failure.summary)"
-            case .newerFormat, .disk: "UNREADABLE: \(failure)"
+            case .newerFormat, .disk, .lost, .forked: "UNREADABLE: \(failure)"
             }
         } + [
             isStartable
                 ? "a member starts here, as it needs nothing of what is damaged; look after the disk, though"
-                : "a member does not start here. \(Damage.advice)"
+                : prospect(failures.first { !$0.isDamage } ?? failures[0])
         ]
     }
 
@@ -193,6 +195,7 @@ extension InspectReport {
         case .damaged(let damage): json(damage)
         case .newerFormat(let file, let version):
             .of([("file", file.name), ("offset", 0), ("reason", "it has format \(version), which is newer than this program")])
+        case .lost, .forked: .of([("file", JSONText.null), ("offset", JSONText.null), ("reason", failure.description)])
         case .disk(let error):
             .of([("file", error.file?.name), ("offset", JSONText.null), ("reason", error.description)])
         }

@@ -24,7 +24,7 @@ extension SimulateReport {
             ("virtual_seconds", Double(statistics.virtualTime.nanoseconds) / 1e9), ("operations", statistics.operations),
             ("succeeded", statistics.succeeded), ("failed", statistics.failed), ("unknown", statistics.unknown),
             ("asked_again", statistics.retries), ("elections", statistics.elections), ("highest_term", statistics.highestTerm),
-            ("restarts", statistics.restarts), ("snapshots_installed", statistics.snapshotsInstalled),
+            ("restarts", statistics.restarts), ("repairs", statistics.repairs), ("snapshots_installed", statistics.snapshotsInstalled),
             ("configurations", statistics.configurations), ("committed", statistics.committed), ("appends", statistics.appends),
             ("messages_sent", statistics.sent), ("messages_delivered", statistics.delivered),
             ("longest_gap_seconds", Double(statistics.longestGap.nanoseconds) / 1e9),

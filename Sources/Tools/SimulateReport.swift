@@ -65,7 +65,8 @@ struct SimulateReport: Sendable {
             "members       "
                 + [
                     count(statistics.elections, "elections"), "highest term \(statistics.highestTerm)",
-                    count(statistics.restarts, "restarts"), count(statistics.snapshotsInstalled, "snapshots installed"),
+                    count(statistics.restarts, "restarts"), count(statistics.repairs, "repairs"),
+                    count(statistics.snapshotsInstalled, "snapshots installed"),
                     count(statistics.configurations, "configurations"), count(statistics.committed, "entries committed"),
                 ].joined(separator: ", "),
             "messages      \(count(statistics.sent, "sent")), \(count(statistics.delivered, "delivered"))",

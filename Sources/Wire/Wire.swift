@@ -54,6 +54,7 @@ public enum Wire {
         public static let raftTimeoutNow = "/swiftwater.v1.Raft/TimeoutNow"
         public static let raftPropose = "/swiftwater.v1.Raft/Propose"
         public static let raftReadIndex = "/swiftwater.v1.Raft/ReadIndex"
+        public static let raftFetch = "/swiftwater.v1.Raft/Fetch"
 
         public static let faultSetLinks = "/swiftwater.v1.Fault/SetLinks"
         public static let faultDropNext = "/swiftwater.v1.Fault/DropNext"
@@ -74,7 +75,7 @@ public enum Wire {
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
-            raftReadIndex,
+            raftReadIndex, raftFetch,
         ]
     }
 }

@@ -55,14 +55,20 @@ struct Duration: ExpressibleByArgument, CustomStringConvertible {
     init(interval: Interval) { self.interval = interval }
 
     init?(argument: String) {
-        if argument.hasSuffix("ms"), let count = UInt64(argument.dropLast(2)), count > 0, count <= 3_600_000 {
-            interval = .milliseconds(count)
-        } else if argument.hasSuffix("s"), let count = UInt64(argument.dropLast()), count > 0, count <= 3600 {
-            interval = .seconds(count)
-        } else {
-            return nil
-        }
+        let digits = argument.prefix(while: \.isNumber)
+        guard let unit = Self.units.first(where: { $0.name == argument.dropFirst(digits.count) }), let count = UInt64(digits),
+            1...unit.most ~= count
+        else { return nil }
+        interval = .milliseconds(count * unit.ms)
     }
 
-    var description: String { "\(interval.milliseconds)ms" }
+    private static let units: [(name: String, ms: UInt64, most: UInt64)] = [
+        ("ms", 1, 3_600_000), ("s", 1_000, 3_600), ("m", 60_000, 1_440), ("h", 3_600_000, 8_784), ("d", 86_400_000, 366),
+    ]
+
+    var description: String {
+        let ms = interval.milliseconds
+        let unit = ms > 3_600_000 ? Self.units.last { ms.isMultiple(of: $0.ms) } : nil
+        return "\(ms / (unit?.ms ?? 1))\(unit?.name ?? "ms")"
+    }
 }

@@ -88,6 +88,9 @@ struct Command: ParsableCommand {
                 + "as the data directory stays below 128 MiB, or 2.7 times the store).", valueName: "size"))
     var snapshotAfter: ByteSize?
 
+    @Option(help: ArgumentHelp("The member reads and checks its log and its snapshot within this time, such as 12h.", valueName: "time"))
+    var scrubPeriod = Duration(interval: ReplicaLimits().scrubPeriod)
+
     @Option(help: ArgumentHelp("How often a leader is heard, such as 50ms.", valueName: "time"))
     var heartbeat = Duration(interval: .milliseconds(50))
 
@@ -185,6 +188,7 @@ struct Command: ParsableCommand {
         options.join = join
         options.isLearner = learner
         options.maxValueSize = maxValueSize.bytes
+        options.replicaLimits.scrubPeriod = scrubPeriod.interval
         if let snapshotAfter {
             options.replicaLimits.snapshotLogBytes = snapshotAfter.bytes
             options.replicaLimits.leastDiskBytes = 0

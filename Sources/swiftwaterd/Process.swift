@@ -1,3 +1,4 @@
+import Replica
 import Base
 import EventLoop
 import Gateway
@@ -19,6 +20,12 @@ enum Process {
         Task { await life.begin() }
         // The main thread has nothing else to do: whoever ends the process calls exit.
         withExtendedLifetime((thread, life)) { while true { pause() } }
+    }
+
+    /// Replaces this process by a new start of the same program, under the same process id. Returns only when that fails.
+    static func startAgain() {
+        guard let program = realpath("/proc/self/exe", nil) else { return }
+        execv(program, CommandLine.unsafeArgv)
     }
 }
 
@@ -44,6 +51,7 @@ actor Life {
         loop = thread.loop
         var options = options
         options.onHTTP = { gateway.take($0) }
+        options.onRepair = { gateway.noteRepair() }
         self.options = options
         self.gateway = gateway
         self.log = log
@@ -61,7 +69,9 @@ actor Life {
             let member = try await startup.start { failure in
                 // An fsync that failed must not be tried again, by anybody: the process ends here and now.
                 log.critical("\(failure)")
+                if failure.isRepairable { log.notice("starting again, to repair that from the other members") }
                 lines.flush(within: Self.lastWords)
+                if failure.isRepairable { Process.startAgain() }
                 _exit(failure.exitCode)
             }
             self.member = member

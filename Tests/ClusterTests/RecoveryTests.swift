@@ -87,7 +87,7 @@ extension ClusterTests {
                 try cluster.start("n1")
                 #expect(try await cluster["n1"].waitForExit() == 65)
                 let log = try String(contentsOf: cluster.log(of: "n1"), encoding: .utf8)
-                #expect(log.contains("If it is the only member") && log.contains("keep this directory"))
+                #expect(log.contains("this is the only member") && log.contains("Keep this directory"))
 
                 let fresh = try TestCluster(members: 1)
                 try await fresh.withCleanUp {

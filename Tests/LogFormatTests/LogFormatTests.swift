@@ -36,15 +36,15 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
     func layout() throws {
         let (bytes, header) = frame(entries([3]))
         let numbers = bytes.array
-        #expect(numbers[0..<8] == [0x53, 0x57, 0x66, 0x72, 1, 0, 0, 0])
-        #expect(numbers[8..<16] == [4, 0, 0, 0, 0, 0, 0, 0])
+        #expect(numbers[0..<8] == [0x53, 0x57, 0x66, 0x72, 2, 0, 0, 0])
+        #expect(numbers[8..<16] == [4, 0, 0, 0, 1, 0, 0, 0])
         #expect(numbers[16..<24] == [9, 0, 0, 0, 0, 0, 0, 0])
         #expect(numbers[24..<32] == [1, 0, 0, 0, 0, 0, 0, 0])
         #expect(numbers[32..<40] == [3, 0, 0, 0, 0, 0, 0, 0])
         #expect(numbers[40..<44] == [1, 0, 0, 0])
         #expect(Int(numbers[44]) == header.payloadBytes)
         #expect(numbers[48..<52] == [0, 0, 0, 0])
-        #expect(Int(numbers[64]) == header.payloadBytes - 1)
+        #expect(Int(numbers[64]) == header.payloadBytes - 1 - EntryRecord.trailerBytes)
     }
 
     @Test("A frame knows how many of its sectors are blank")
@@ -52,7 +52,7 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
         var writer = ByteWriter(capacity: 4_096, headroom: Entry.headroom)
         writer.writeZeros(4_096)
         let zeros = Entry(term: 3, index: 1, kind: .command, timeMs: 1, data: writer.finish())
-        #expect(frame([zeros]).header.blankSectors == 8)
+        #expect(frame([zeros]).header.blankSectors == 7)
         #expect(frame(entries([4_096])).header.blankSectors == 0)
     }
 
@@ -148,9 +148,8 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
         }
     }
 
-    @Test("Slots and witnesses are written in turn to blocks of their own")
+    @Test("Witnesses are written in turn to blocks of their own")
     func places() {
-        #expect((1...4).map { StateSlot.place(number: $0) } == [0, 4_096, 0, 4_096])
         #expect((0...3).map { Witness.place(turn: $0) } == [4_096, 8_192, 4_096, 8_192])
         #expect(Witness.place(turn: 1) + Format.blockBytes == Format.framesStart)
     }
@@ -160,11 +159,11 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
         #expect(throws: RecordFault.blank) { try StateSlot(decoding: Format.zeroBlock) }
         #expect(throws: RecordFault.unreadable("the file ends here")) { try StateSlot(decoding: Format.zeros(63)) }
         var newer = StateSlot(number: 1, member: 7, term: 1, votedFor: nil).encode().array
-        newer[4] = 2
+        newer[4] = 3
         #expect(throws: RecordFault.unreadable("the checksum does not match")) { try StateSlot(decoding: Bytes(newer)) }
         let crc = newer.withUnsafeBytes { Format.checksum(UnsafeRawBufferPointer(rebasing: $0[..<60]), of: 7) }
         withUnsafeBytes(of: crc.littleEndian) { newer.replaceSubrange(60..<64, with: $0) }
-        #expect(throws: RecordFault.newerFormat(2)) { try StateSlot(decoding: Bytes(newer)) }
+        #expect(throws: RecordFault.newerFormat(3)) { try StateSlot(decoding: Bytes(newer)) }
     }
 }
 
@@ -198,6 +197,7 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
     private func decodeEverything(_ bytes: Bytes) {
         // Each either gives a value or throws; a trap ends the test run.
         _ = try? Identity(decoding: bytes)
+        for offset in [0, 64] where offset < bytes.count { _ = EntryRecord.find(at: offset, in: bytes, salt: 7) }
         _ = try? StateSlot(decoding: bytes)
         _ = try? SegmentHeader(decoding: bytes)
         _ = try? Witness(decoding: bytes, member: 7)

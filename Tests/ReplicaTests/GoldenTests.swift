@@ -35,8 +35,13 @@ struct Golden {
             return bytes
         }
         #expect(line == digits, "the format of \(name) has changed; today it is\n\(name) \(digits)", sourceLocation: sourceLocation)
+        return self.bytes(name)
+    }
+
+    /// The bytes of a format that is only read today.
+    func bytes(_ name: String) -> Bytes {
         var kept: [UInt8] = []
-        var rest = line[...]
+        var rest = lines[name, default: ""][...]
         while let byte = UInt8(rest.prefix(2), radix: 16) {
             kept.append(byte)
             rest = rest.dropFirst(2)
@@ -157,19 +162,26 @@ struct Golden {
     @Test("Every record of a data directory is written as ever, and read as ever")
     func records() throws {
         let golden = try Golden("formats-1")
+        let later = try Golden("formats-2")
         let identity = Identity(member: 7, name: "n1", cluster: 9, configuration: Self.configuration.encode())
         #expect(try Identity(decoding: golden.bytes("identity", today: identity.encode())) == identity)
         let slot = StateSlot(number: 4, member: 7, term: 5, votedFor: 9)
-        #expect(try StateSlot(decoding: golden.bytes("state-slot", today: slot.encode())) == slot)
+        #expect(try StateSlot(decoding: later.bytes("state-slot", today: slot.encode())) == slot)
+        let oldSlot = try StateSlot(decoding: golden.bytes("state-slot"))
+        #expect(oldSlot.encode() == slot.encode() && !oldSlot.hasTwin)
         let segment = SegmentHeader(segment: 3, member: 7, size: 16 << 20)
         #expect(try SegmentHeader(decoding: golden.bytes("segment-header", today: segment.encode())) == segment)
         let (bytes, header) = Frame.encode(
             segment: 3, sequence: 12, firstIndex: 300, entries: [Self.entry], payloadBytes: Frame.size(of: Self.entry), member: 7,
-            restarts: true)
-        let frame = golden.bytes("frame", today: bytes)
+            restarts: true, previousTerm: 3, committed: 298, salt: 7)
+        let frame = later.bytes("frame", today: bytes)
         #expect(try FrameHeader(decoding: frame, member: 7) == header && Frame.payloadMatches(header, frame))
         #expect(try Frame.entries(header, frame) == [Self.entry])
-        let witness = Witness(header, at: 12_288)
+        #expect(EntryRecord.find(at: Format.frameHeaderBytes, in: frame, salt: 7)?.record.previousTerm == 3)
+        #expect(EntryRecord.find(at: Format.frameHeaderBytes, in: frame, salt: 8) == nil)
+        let old = try FrameHeader(decoding: golden.bytes("frame"), member: 7)
+        #expect(try Frame.entries(old, golden.bytes("frame")) == [Self.entry] && old.committed == 0)
+        let witness = Witness(old, at: 12_288)
         #expect(try Witness(decoding: golden.bytes("witness", today: witness.encode(member: 7)), member: 7) == witness)
         let snapshot = SnapshotHeader(index: 300, term: 5, member: 7, length: 12_345)
         #expect(

@@ -174,8 +174,8 @@ import VirtualDisk
         rig.settle()
         rig.write(Turn(token: 1, hardState: HardState(term: 1), entries: entries(1...3)))
         rig.begin()
-        // Term, its sync, the frame: and no sync of the frame.
-        for _ in 0..<3 { rig.step(0) }
+        // The term twice, its sync, the frame: and no sync of the frame.
+        for _ in 0..<4 { rig.step(0) }
         #expect(rig.durable == 0)
         let again = try Rig(rig.disk, limits: rig.limits)
         #expect(again.recovered.lastIndex == 3)

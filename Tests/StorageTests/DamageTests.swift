@@ -66,7 +66,7 @@ import VirtualDisk
         for witnessed in [false, true] {
             let (rig, model) = try lived(witnessed: witnessed)
             #expect(try recover(rig.disk.copy()) == model)
-            #expect(rig.disk.names.count == 5)
+            #expect(rig.disk.names.count == 6)
             let again = try Rig(rig.disk.copy(), limits: smallLimits())
             #expect(again.recovered.runs == [.init(first: 1, term: 1), .init(first: 4, term: 2), .init(first: 35, term: 3)])
             #expect(again.recovered.configurations.map(\.index) == [39])
@@ -191,10 +191,15 @@ import VirtualDisk
     @Test("Missing and strange files are refused")
     func files() throws {
         let (rig, _) = try lived(witnessed: true)
-        for file in [DiskFile.identity, .state, .segment(1), .segment(2)] {
+        for file in [DiskFile.state, .segment(1), .segment(2)] {
             let disk = rig.disk.copy()
             try disk.perform([.remove(file)])
             #expect(try recover(disk) == nil, "without \(file.name)")
+        }
+        for files in [[DiskFile.identity, .identityCopy], [.segment(2), .segment(3)]] {
+            let disk = rig.disk.copy()
+            try disk.perform(files.map { .remove($0) })
+            #expect(try recover(disk) == nil, "without \(files)")
         }
         // A segment under another name.
         let disk = rig.disk.copy()
@@ -210,23 +215,23 @@ import VirtualDisk
     @Test("A later format is told from damage")
     func newerFormat() throws {
         let (rig, _) = try lived(witnessed: true)
-        for (file, _) in try rig.disk.list() {
+        for (file, _) in try rig.disk.list() where file != .identityCopy {
             let disk = rig.disk.copy()
             disk.damage(file) { bytes in
                 let end = file == .identity ? bytes.count : 64
-                bytes[4] = 2
+                bytes[4] = 3
                 var crc = CRC32C()
                 crc.add(Bytes([7, 0, 0, 0, 0, 0, 0, 0]))
                 crc.add(Bytes(bytes[0..<end - 4]))
                 withUnsafeBytes(of: crc.value.littleEndian) { bytes.replaceSubrange(end - 4..<end, with: $0) }
             }
-            #expect(throws: RecoveryFailure.newerFormat(file, version: 2)) {
+            #expect(throws: RecoveryFailure.newerFormat(file, version: 3)) {
                 try Storage.recover(from: disk, limits: smallLimits())
             }
         }
     }
 
-    @Test("A slot that lost its last write is found out")
+    @Test("A copy of term and vote that lost its last writes is made anew from the other")
     func staleSlot() throws {
         let rig = try Rig()
         rig.commit(Turn(token: 1, hardState: HardState(term: 1, votedFor: 7)))
@@ -234,9 +239,10 @@ import VirtualDisk
         for token in 2...4 as ClosedRange<UInt64> {
             rig.commit(Turn(token: token, hardState: HardState(term: Term(token))))
         }
-        // The slots hold numbers 5 and 4; the older one is back at 2.
         rig.disk.damage(.state) { $0.replaceSubrange(4096..<4608, with: old[4096..<4608]) }
-        #expect(throws: RecoveryFailure.self) { try Storage.recover(from: rig.disk, limits: smallLimits()) }
+        #expect(try recover(rig.disk)?.hardState.term == 4)
+        rig.disk.damage(.state) { $0[24] ^= 1 }
+        #expect(try recover(rig.disk)?.hardState.term == 4)
     }
 }
 

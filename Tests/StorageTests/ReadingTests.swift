@@ -110,7 +110,7 @@ import VirtualDisk
         #expect(rig.answers.count == 10)
     }
 
-    @Test("Damage that a read meets ends Storage, with the file and the offset")
+    @Test("Damage that a read meets is told, with the file and the offset")
     func damage() throws {
         let rig = try Rig()
         rig.commit(Turn(token: 1, hardState: HardState(term: 1), entries: entries(1...9)))
@@ -119,12 +119,12 @@ import VirtualDisk
             again.disk.damage(.segment(1)) { $0[offset] ^= 4 }
             again.read(1, 1...9)
             again.settle()
-            guard case .damaged(let damage)? = again.failure else {
+            guard case .unreadable(1, 1, let damage)? = again.events.last else {
                 Issue.record("no damage was reported")
                 continue
             }
             #expect(damage.file == .segment(1) && damage.offset == Format.framesStart)
-            #expect(again.answers.isEmpty)
+            #expect(again.answers.isEmpty && again.failure == nil)
         }
     }
 

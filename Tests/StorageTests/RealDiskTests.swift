@@ -232,7 +232,7 @@ final class TemporaryDirectory {
             return
         }
         #expect(error.file == .segmentDraft(2) && error.isFull)
-        #expect(try directory.list().map(\.file.name).sorted() == ["identity", "segment-0000000000000001.log", "state"])
+        #expect(try directory.list().map(\.file.name).sorted() == ["identity", "identity.copy", "segment-0000000000000001.log", "state"])
         #expect(events.contains { if case .durable(1) = $0 { true } else { false } })
 
         setrlimit(__rlimit_resource_t(RLIMIT_FSIZE.rawValue), &old)

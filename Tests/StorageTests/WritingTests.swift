@@ -34,7 +34,9 @@ import VirtualDisk
         rig.begin()
         #expect(
             words(logOperations(rig)[0].steps) == [
-                "write state", "sync state", "write segment-0000000000000001.log", "sync segment-0000000000000001.log",
+                "write state", "write state", "sync state", "write segment-0000000000000001.log", "sync segment-0000000000000001.log",
+                // The witness of a segment's first frame.
+                "write state", "write state", "sync state",
             ])
     }
 
@@ -52,7 +54,8 @@ import VirtualDisk
         #expect(rig.backlogBytes > 18 * 20)
         let before = rig.disk.syncs
         rig.settle()
-        #expect(rig.disk.syncs == before + 2)
+        // Two frames, and the witness of the segment's first one.
+        #expect(rig.disk.syncs == before + 3)
         #expect(rig.durable == 20)
         #expect(rig.backlogBytes == 0)
         #expect(rig.readAll() == entries(1...19))

@@ -180,6 +180,47 @@ extension Random {
         }
     }
 
+    private mutating func position() -> (LogPosition, [String: Any]) {
+        let (index, term) = (1 + number() >> 3, 1 + number() >> 1)
+        return (LogPosition(index: Index(index), term: Term(term)), ["index": json(index), "term": json(term)])
+    }
+
+    mutating func fetch(_ codec: Wire.Codec) -> Sample {
+        let (header, (first, firstJSON), number) = (header(), position(), number() >> 5)
+        var choices: [(Fetch, [String: Any])] = [
+            (.entries(from: first, through: Index(number)), ["first_entry": firstJSON, "last_index": json(number)]),
+            (.snapshot(first.index, offset: Int(number)), ["snapshot_index": json(first.index.rawValue), "offset": json(number)]),
+        ]
+        if let logged = logged() { choices.append((.holdings(logged), json(logged))) }
+        let (fetch, fields) = pick(choices)
+        return Sample("FetchRequest", codec.encode(fetch, header), merged(json(header), fields)) { bytes in
+            let decoded = try decoding(bytes, codec.decodeFetch)
+            return decoded.header == header && decoded.fetch == fetch
+        }
+    }
+
+    mutating func fetched(_ codec: Wire.Codec) -> Sample {
+        let (data, entries, (end, endJSON)) = (data(), entries(after: 4), position())
+        var choices: [(Fetch, Fetched, [String: Any])] = [
+            (.snapshot(1, offset: 0), .snapshot(data), ["data": json(data)]),
+            (.entries(from: end, through: 9), .entries(entries), ["entries": entries.map { json($0) }]),
+        ]
+        if let logged = logged() {
+            let holdings = Holdings(
+                .leading, term: 7, committed: 5, configuration: logged, snapshots: [end],
+                stretches: [Stretch(term: 7, first: 3, last: 9, previousTerm: 2)], digest: StoreDigest(index: 4, checksum: 77))
+            let fields: [String: Any] = [
+                "leading": true, "term": "7", "commit_index": "5", "snapshots": [endJSON], "digest_index": "4", "digest": 77,
+                "stretches": [["term": "7", "first": "3", "last": "9", "previous_term": "2"]],
+            ]
+            choices.append((.holdings(logged), .holdings(holdings), ["holdings": merged(fields, json(logged))]))
+        }
+        let (fetch, answer, fields) = pick(choices)
+        return Sample("FetchResponse", codec.encode(answer), fields) { bytes in
+            try decoding(bytes) { (span) throws(Wire.DecodeFailure) in try codec.decodeAnswer(to: fetch, span) } == answer
+        }
+    }
+
     mutating func snapshotChunk(_ codec: Wire.Codec) -> Sample {
         let header = header()
         let chunk = SnapshotChunk(
@@ -223,7 +264,7 @@ extension Random {
         samples += [hello(codec), timeoutNowResponse(codec), propose(codec), proposeResponse(codec)]
         samples += [compaction(codec), compacted(codec, "CompactResponse")]
         samples += [historyChange(codec), compacted(codec, "SetHistoryResponse")]
-        samples += [snapshotChunk(codec), snapshotAnswer(codec)]
+        samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec)]
         samples += [setLinks(codec), dropNext(codec), heal(codec), faultState(codec), faultState(codec), faultless(codec)]
         return samples
     }

@@ -179,6 +179,13 @@ def check_a_member_that_crashes_again_and_again(world):
     world.fires("Restarting", crash, instance="n2")
 
 
+def check_a_damaged_disk(world):
+    world.kill(1)
+    (world.directory / "n2/identity").write_bytes(b"damaged")
+    world.restart(1)
+    world.fires("DiskDamaged", instance="n2")
+
+
 def check_every_query_of_the_grafana_dashboard_finds_data(world):
     for panel in GRAFANA["panels"]:
         for target in panel.get("targets", []):

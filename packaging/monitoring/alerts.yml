@@ -117,6 +117,13 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full: this member takes no writes.'
 
+      - alert: SwiftwaterDiskDamaged
+        expr: swiftwater_disk_damage_found_total > 0 or swiftwater_disk_repairing == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} has damaged or lost data.'
+
       - alert: SwiftwaterFileDescriptorsLow
         expr: process_open_fds{job=~"swiftwater.*"} / process_max_fds > 0.7
         for: 10m

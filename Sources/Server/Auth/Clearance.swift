@@ -68,7 +68,9 @@ extension Clearance {
         "swiftwater.v1.Auth": [.signIn: ["SignIn", "SignOut"], .user: ["DescribeAuth"], .root: ["ChangeAuth"]],
         "swiftwater.v1.Mirror": [.data: ["Follow"]],
         "swiftwater.v1.Fault": [.user: ["ListFaults"], .administer: ["SetLinks", "DropNext", "Heal", "ExpireElectionTimer"]],
-        "swiftwater.v1.Raft": [.peer: ["Hello", "RequestVote", "AppendEntries", "InstallSnapshot", "TimeoutNow", "Propose", "ReadIndex"]],
+        "swiftwater.v1.Raft": [
+            .peer: ["Hello", "RequestVote", "AppendEntries", "InstallSnapshot", "TimeoutNow", "Propose", "ReadIndex", "Fetch"]
+        ],
         "etcdserverpb.KV": [.data: ["Range", "RangeStream", "Put", "DeleteRange", "Txn"], .administer: ["Compact"]],
         "etcdserverpb.Watch": [.data: ["Watch"]],
         "etcdserverpb.Lease": [.user: ["LeaseKeepAlive"], .data: ["LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "LeaseLeases"]],

@@ -817,6 +817,231 @@ void   swiftwater__v1__read_index_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__read_index_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__fetch_request__init
+                     (Swiftwater__V1__FetchRequest         *message)
+{
+  static const Swiftwater__V1__FetchRequest init_value = SWIFTWATER__V1__FETCH_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__fetch_request__get_packed_size
+                     (const Swiftwater__V1__FetchRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__fetch_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__fetch_request__pack
+                     (const Swiftwater__V1__FetchRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__fetch_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__fetch_request__pack_to_buffer
+                     (const Swiftwater__V1__FetchRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__fetch_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__FetchRequest *
+       swiftwater__v1__fetch_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__FetchRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__fetch_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__fetch_request__free_unpacked
+                     (Swiftwater__V1__FetchRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__fetch_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__fetch_response__init
+                     (Swiftwater__V1__FetchResponse         *message)
+{
+  static const Swiftwater__V1__FetchResponse init_value = SWIFTWATER__V1__FETCH_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__fetch_response__get_packed_size
+                     (const Swiftwater__V1__FetchResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__fetch_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__fetch_response__pack
+                     (const Swiftwater__V1__FetchResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__fetch_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__fetch_response__pack_to_buffer
+                     (const Swiftwater__V1__FetchResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__fetch_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__FetchResponse *
+       swiftwater__v1__fetch_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__FetchResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__fetch_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__fetch_response__free_unpacked
+                     (Swiftwater__V1__FetchResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__fetch_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__holdings__init
+                     (Swiftwater__V1__Holdings         *message)
+{
+  static const Swiftwater__V1__Holdings init_value = SWIFTWATER__V1__HOLDINGS__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__holdings__get_packed_size
+                     (const Swiftwater__V1__Holdings *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__holdings__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__holdings__pack
+                     (const Swiftwater__V1__Holdings *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__holdings__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__holdings__pack_to_buffer
+                     (const Swiftwater__V1__Holdings *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__holdings__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Holdings *
+       swiftwater__v1__holdings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Holdings *)
+     protobuf_c_message_unpack (&swiftwater__v1__holdings__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__holdings__free_unpacked
+                     (Swiftwater__V1__Holdings *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__holdings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__log_position__init
+                     (Swiftwater__V1__LogPosition         *message)
+{
+  static const Swiftwater__V1__LogPosition init_value = SWIFTWATER__V1__LOG_POSITION__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__log_position__get_packed_size
+                     (const Swiftwater__V1__LogPosition *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__log_position__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__log_position__pack
+                     (const Swiftwater__V1__LogPosition *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__log_position__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__log_position__pack_to_buffer
+                     (const Swiftwater__V1__LogPosition *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__log_position__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__LogPosition *
+       swiftwater__v1__log_position__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__LogPosition *)
+     protobuf_c_message_unpack (&swiftwater__v1__log_position__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__log_position__free_unpacked
+                     (Swiftwater__V1__LogPosition *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__log_position__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__stretch__init
+                     (Swiftwater__V1__Stretch         *message)
+{
+  static const Swiftwater__V1__Stretch init_value = SWIFTWATER__V1__STRETCH__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__stretch__get_packed_size
+                     (const Swiftwater__V1__Stretch *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__stretch__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__stretch__pack
+                     (const Swiftwater__V1__Stretch *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__stretch__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__stretch__pack_to_buffer
+                     (const Swiftwater__V1__Stretch *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__stretch__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Stretch *
+       swiftwater__v1__stretch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Stretch *)
+     protobuf_c_message_unpack (&swiftwater__v1__stretch__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__stretch__free_unpacked
+                     (Swiftwater__V1__Stretch *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__stretch__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor swiftwater__v1__entry__field_descriptors[9] =
 {
   {
@@ -1635,7 +1860,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descript
   (ProtobufCMessageInit) swiftwater__v1__request_vote_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[10] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[11] =
 {
   {
     "cluster",
@@ -1757,12 +1982,25 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__fi
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lost_through",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesRequest, lost_through),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
   7,   /* field[7] = leader_commit */
+  10,   /* field[10] = lost_through */
   5,   /* field[5] = prev_log_index */
   6,   /* field[6] = prev_log_term */
   8,   /* field[8] = round */
@@ -1774,7 +2012,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_request__number_ra
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor =
 {
@@ -1784,7 +2022,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descrip
   "Swiftwater__V1__AppendEntriesRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesRequest),
-  10,
+  11,
   swiftwater__v1__append_entries_request__field_descriptors,
   swiftwater__v1__append_entries_request__field_indices_by_name,
   2,  swiftwater__v1__append_entries_request__number_ranges,
@@ -3169,6 +3407,495 @@ const ProtobufCMessageDescriptor swiftwater__v1__read_index_response__descriptor
   swiftwater__v1__read_index_response__field_indices_by_name,
   1,  swiftwater__v1__read_index_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__read_index_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__fetch_request__field_descriptors[10] =
+{
+  {
+    "cluster",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, cluster),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, group),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "from",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, from),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "to",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, to),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "term",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "configuration",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, configuration),
+    &swiftwater__v1__configuration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_entry",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, first_entry),
+    &swiftwater__v1__log_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_index",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, last_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "snapshot_index",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, snapshot_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offset",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchRequest, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__fetch_request__field_indices_by_name[] = {
+  0,   /* field[0] = cluster */
+  5,   /* field[5] = configuration */
+  6,   /* field[6] = first_entry */
+  2,   /* field[2] = from */
+  1,   /* field[1] = group */
+  7,   /* field[7] = last_index */
+  9,   /* field[9] = offset */
+  8,   /* field[8] = snapshot_index */
+  4,   /* field[4] = term */
+  3,   /* field[3] = to */
+};
+static const ProtobufCIntRange swiftwater__v1__fetch_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__fetch_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.FetchRequest",
+  "FetchRequest",
+  "Swiftwater__V1__FetchRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__FetchRequest),
+  10,
+  swiftwater__v1__fetch_request__field_descriptors,
+  swiftwater__v1__fetch_request__field_indices_by_name,
+  1,  swiftwater__v1__fetch_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__fetch_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__fetch_response__field_descriptors[2] =
+{
+  {
+    "holdings",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchResponse, holdings),
+    &swiftwater__v1__holdings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "data",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FetchResponse, data),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__fetch_response__field_indices_by_name[] = {
+  1,   /* field[1] = data */
+  0,   /* field[0] = holdings */
+};
+static const ProtobufCIntRange swiftwater__v1__fetch_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__fetch_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.FetchResponse",
+  "FetchResponse",
+  "Swiftwater__V1__FetchResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__FetchResponse),
+  2,
+  swiftwater__v1__fetch_response__field_descriptors,
+  swiftwater__v1__fetch_response__field_indices_by_name,
+  1,  swiftwater__v1__fetch_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__fetch_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__holdings__field_descriptors[10] =
+{
+  {
+    "repairing",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, repairing),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leading",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, leading),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "term",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "commit_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, commit_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "configuration",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, configuration),
+    &swiftwater__v1__configuration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "snapshots",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Holdings, n_snapshots),
+    offsetof(Swiftwater__V1__Holdings, snapshots),
+    &swiftwater__v1__log_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stretches",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Holdings, n_stretches),
+    offsetof(Swiftwater__V1__Holdings, stretches),
+    &swiftwater__v1__stretch__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "digest_index",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, digest_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "digest",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, digest),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "compacted_starts",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Holdings, n_compacted_starts),
+    offsetof(Swiftwater__V1__Holdings, compacted_starts),
+    &swiftwater__v1__log_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__holdings__field_indices_by_name[] = {
+  3,   /* field[3] = commit_index */
+  9,   /* field[9] = compacted_starts */
+  4,   /* field[4] = configuration */
+  8,   /* field[8] = digest */
+  7,   /* field[7] = digest_index */
+  1,   /* field[1] = leading */
+  0,   /* field[0] = repairing */
+  5,   /* field[5] = snapshots */
+  6,   /* field[6] = stretches */
+  2,   /* field[2] = term */
+};
+static const ProtobufCIntRange swiftwater__v1__holdings__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__holdings__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Holdings",
+  "Holdings",
+  "Swiftwater__V1__Holdings",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Holdings),
+  10,
+  swiftwater__v1__holdings__field_descriptors,
+  swiftwater__v1__holdings__field_indices_by_name,
+  1,  swiftwater__v1__holdings__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__holdings__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__log_position__field_descriptors[2] =
+{
+  {
+    "index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LogPosition, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "term",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LogPosition, term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__log_position__field_indices_by_name[] = {
+  0,   /* field[0] = index */
+  1,   /* field[1] = term */
+};
+static const ProtobufCIntRange swiftwater__v1__log_position__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__log_position__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.LogPosition",
+  "LogPosition",
+  "Swiftwater__V1__LogPosition",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__LogPosition),
+  2,
+  swiftwater__v1__log_position__field_descriptors,
+  swiftwater__v1__log_position__field_indices_by_name,
+  1,  swiftwater__v1__log_position__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__log_position__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__stretch__field_descriptors[4] =
+{
+  {
+    "term",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Stretch, term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Stretch, first),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Stretch, last),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "previous_term",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Stretch, previous_term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__stretch__field_indices_by_name[] = {
+  1,   /* field[1] = first */
+  2,   /* field[2] = last */
+  3,   /* field[3] = previous_term */
+  0,   /* field[0] = term */
+};
+static const ProtobufCIntRange swiftwater__v1__stretch__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__stretch__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Stretch",
+  "Stretch",
+  "Swiftwater__V1__Stretch",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Stretch),
+  4,
+  swiftwater__v1__stretch__field_descriptors,
+  swiftwater__v1__stretch__field_indices_by_name,
+  1,  swiftwater__v1__stretch__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__stretch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue swiftwater__v1__install_status__enum_values_by_number[5] =

@@ -34,6 +34,11 @@ typedef struct Swiftwater__V1__ProposalOutcome Swiftwater__V1__ProposalOutcome;
 typedef struct Swiftwater__V1__ProposalFailure Swiftwater__V1__ProposalFailure;
 typedef struct Swiftwater__V1__ReadIndexRequest Swiftwater__V1__ReadIndexRequest;
 typedef struct Swiftwater__V1__ReadIndexResponse Swiftwater__V1__ReadIndexResponse;
+typedef struct Swiftwater__V1__FetchRequest Swiftwater__V1__FetchRequest;
+typedef struct Swiftwater__V1__FetchResponse Swiftwater__V1__FetchResponse;
+typedef struct Swiftwater__V1__Holdings Swiftwater__V1__Holdings;
+typedef struct Swiftwater__V1__LogPosition Swiftwater__V1__LogPosition;
+typedef struct Swiftwater__V1__Stretch Swiftwater__V1__Stretch;
 
 
 /* --- enums --- */
@@ -271,6 +276,11 @@ struct  Swiftwater__V1__AppendEntriesRequest
    * every read that waited for it (section 6.4).
    */
   uint64_t round;
+  /*
+   * The receiver had acknowledged entries up to here, and its disk has lost them. Until it has them again it does not
+   * campaign, and votes as if it had them.
+   */
+  uint64_t lost_through;
   Swiftwater__V1__AppendEntriesRequest__AskedCase asked_case;
   union {
     uint64_t silence_ms;
@@ -278,7 +288,7 @@ struct  Swiftwater__V1__AppendEntriesRequest
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_request__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
 
 
 struct  Swiftwater__V1__AppendEntriesResponse
@@ -590,6 +600,134 @@ struct  Swiftwater__V1__ReadIndexResponse
 #define SWIFTWATER__V1__READ_INDEX_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__read_index_response__descriptor) \
     , 0, 0, 0, 0, 0, 0, 0, 0 }
+
+
+/*
+ * Asks one of three questions: the first whose fields are set.
+ */
+struct  Swiftwater__V1__FetchRequest
+{
+  ProtobufCMessage base;
+  uint64_t cluster;
+  uint64_t group;
+  uint64_t from;
+  uint64_t to;
+  /*
+   * Not used: a fetch changes no term.
+   */
+  uint64_t term;
+  /*
+   * Asks for the receiver's holdings. This is the newest configuration that the sender knows: a damaged receiver may have
+   * lost its own.
+   */
+  Swiftwater__V1__Configuration *configuration;
+  /*
+   * Asks for entries of one term, from this one on.
+   */
+  Swiftwater__V1__LogPosition *first_entry;
+  uint64_t last_index;
+  /*
+   * Asks for a snapshot's content from this byte on.
+   */
+  uint64_t snapshot_index;
+  uint64_t offset;
+};
+#define SWIFTWATER__V1__FETCH_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__fetch_request__descriptor) \
+    , 0, 0, 0, 0, 0, NULL, NULL, 0, 0, 0 }
+
+
+/*
+ * Empty when the receiver cannot give what it was asked for.
+ */
+struct  Swiftwater__V1__FetchResponse
+{
+  ProtobufCMessage base;
+  Swiftwater__V1__Holdings *holdings;
+  /*
+   * About 1 MiB of a snapshot as the disk has it. The sender of the request checks it.
+   */
+  /*
+   * Consecutive; about 1 MiB, or a single larger one.
+   */
+  ProtobufCBinaryData data;
+};
+#define SWIFTWATER__V1__FETCH_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__fetch_response__descriptor) \
+    , NULL, {0,NULL} }
+
+
+/*
+ * The entries and snapshots that a member can give to others.
+ */
+struct  Swiftwater__V1__Holdings
+{
+  ProtobufCMessage base;
+  /*
+   * It repairs its own disk, and runs no Raft.
+   */
+  protobuf_c_boolean repairing;
+  protobuf_c_boolean leading;
+  uint64_t term;
+  uint64_t commit_index;
+  Swiftwater__V1__Configuration *configuration;
+  /*
+   * The term is 0 where it cannot be read.
+   */
+  size_t n_snapshots;
+  Swiftwater__V1__LogPosition **snapshots;
+  /*
+   * Ascending by term, then by index.
+   */
+  size_t n_stretches;
+  Swiftwater__V1__Stretch **stretches;
+  /*
+   * The newest snapshot that the log asked of this process, and its checksum; 0 without one.
+   */
+  uint64_t digest_index;
+  uint32_t digest;
+  /*
+   * Where terms began that are no longer in its log, as far as this process remembers.
+   */
+  size_t n_compacted_starts;
+  Swiftwater__V1__LogPosition **compacted_starts;
+};
+#define SWIFTWATER__V1__HOLDINGS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__holdings__descriptor) \
+    , 0, 0, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL }
+
+
+/*
+ * Names an entry, and the whole log before it (section 3.5).
+ */
+struct  Swiftwater__V1__LogPosition
+{
+  ProtobufCMessage base;
+  uint64_t index;
+  uint64_t term;
+};
+#define SWIFTWATER__V1__LOG_POSITION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__log_position__descriptor) \
+    , 0, 0 }
+
+
+/*
+ * Consecutive entries of one term.
+ */
+struct  Swiftwater__V1__Stretch
+{
+  ProtobufCMessage base;
+  uint64_t term;
+  uint64_t first;
+  uint64_t last;
+  /*
+   * The term of the entry before the first.
+   */
+  uint64_t previous_term;
+};
+#define SWIFTWATER__V1__STRETCH__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__stretch__descriptor) \
+    , 0, 0, 0, 0 }
 
 
 /* Swiftwater__V1__Entry methods */
@@ -934,6 +1072,101 @@ Swiftwater__V1__ReadIndexResponse *
 void   swiftwater__v1__read_index_response__free_unpacked
                      (Swiftwater__V1__ReadIndexResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__FetchRequest methods */
+void   swiftwater__v1__fetch_request__init
+                     (Swiftwater__V1__FetchRequest         *message);
+size_t swiftwater__v1__fetch_request__get_packed_size
+                     (const Swiftwater__V1__FetchRequest   *message);
+size_t swiftwater__v1__fetch_request__pack
+                     (const Swiftwater__V1__FetchRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__fetch_request__pack_to_buffer
+                     (const Swiftwater__V1__FetchRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__FetchRequest *
+       swiftwater__v1__fetch_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__fetch_request__free_unpacked
+                     (Swiftwater__V1__FetchRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__FetchResponse methods */
+void   swiftwater__v1__fetch_response__init
+                     (Swiftwater__V1__FetchResponse         *message);
+size_t swiftwater__v1__fetch_response__get_packed_size
+                     (const Swiftwater__V1__FetchResponse   *message);
+size_t swiftwater__v1__fetch_response__pack
+                     (const Swiftwater__V1__FetchResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__fetch_response__pack_to_buffer
+                     (const Swiftwater__V1__FetchResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__FetchResponse *
+       swiftwater__v1__fetch_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__fetch_response__free_unpacked
+                     (Swiftwater__V1__FetchResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Holdings methods */
+void   swiftwater__v1__holdings__init
+                     (Swiftwater__V1__Holdings         *message);
+size_t swiftwater__v1__holdings__get_packed_size
+                     (const Swiftwater__V1__Holdings   *message);
+size_t swiftwater__v1__holdings__pack
+                     (const Swiftwater__V1__Holdings   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__holdings__pack_to_buffer
+                     (const Swiftwater__V1__Holdings   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Holdings *
+       swiftwater__v1__holdings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__holdings__free_unpacked
+                     (Swiftwater__V1__Holdings *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__LogPosition methods */
+void   swiftwater__v1__log_position__init
+                     (Swiftwater__V1__LogPosition         *message);
+size_t swiftwater__v1__log_position__get_packed_size
+                     (const Swiftwater__V1__LogPosition   *message);
+size_t swiftwater__v1__log_position__pack
+                     (const Swiftwater__V1__LogPosition   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__log_position__pack_to_buffer
+                     (const Swiftwater__V1__LogPosition   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__LogPosition *
+       swiftwater__v1__log_position__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__log_position__free_unpacked
+                     (Swiftwater__V1__LogPosition *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Stretch methods */
+void   swiftwater__v1__stretch__init
+                     (Swiftwater__V1__Stretch         *message);
+size_t swiftwater__v1__stretch__get_packed_size
+                     (const Swiftwater__V1__Stretch   *message);
+size_t swiftwater__v1__stretch__pack
+                     (const Swiftwater__V1__Stretch   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__stretch__pack_to_buffer
+                     (const Swiftwater__V1__Stretch   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Stretch *
+       swiftwater__v1__stretch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__stretch__free_unpacked
+                     (Swiftwater__V1__Stretch *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Swiftwater__V1__Entry_Closure)
@@ -990,6 +1223,21 @@ typedef void (*Swiftwater__V1__ReadIndexRequest_Closure)
 typedef void (*Swiftwater__V1__ReadIndexResponse_Closure)
                  (const Swiftwater__V1__ReadIndexResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__FetchRequest_Closure)
+                 (const Swiftwater__V1__FetchRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__FetchResponse_Closure)
+                 (const Swiftwater__V1__FetchResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__Holdings_Closure)
+                 (const Swiftwater__V1__Holdings *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__LogPosition_Closure)
+                 (const Swiftwater__V1__LogPosition *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__Stretch_Closure)
+                 (const Swiftwater__V1__Stretch *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -1015,6 +1263,11 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__proposal_outcome__descri
 extern const ProtobufCMessageDescriptor swiftwater__v1__proposal_failure__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__read_index_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__read_index_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__fetch_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__fetch_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__holdings__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__log_position__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__stretch__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -1,0 +1,63 @@
+import Base
+import Consensus
+import LogFormat
+import Replica
+
+/// When a member next compares itself with the other voters.
+struct Comparing {
+    var at = Instant.never
+    /// Doubles while too few others have a snapshot at the same index.
+    var pause = Interval.zero
+    /// The member's own newest digest, and the others'.
+    var digest: StoreDigest?
+    var others: [(member: MemberID, digest: StoreDigest)] = []
+    /// The last term whose leader was asked.
+    var term: Term = 0
+}
+
+// Checksums cannot tell that a disk was put back, or that memory has changed: only a comparison with other members can. A member
+// stops for the answers to its own questions alone, never for a message that anybody could have sent.
+extension Node {
+    mutating func compare(into effects: inout NodeEffects) {
+        if replica.digest != comparing.digest {
+            (comparing.digest, comparing.pause) = (replica.digest, limits.comparisonPause)
+            comparing.at = min(comparing.at, now + comparing.pause)
+        }
+        if effects.groups[0].isContradicted { comparing.at = min(comparing.at, now + limits.greetingPause) }
+        // A new leader's snapshot would replace committed entries unseen: it waits for the leader's answer.
+        if comparing.term != replica.term, let leader = replica.leader {
+            comparing.term = replica.term
+            if let address = peer(leader)?.address {
+                replica.installsFrom = now + limits.repairPatience
+                survey(leader, at: address, into: &effects)
+            }
+        }
+        guard now >= comparing.at else { return }
+        comparing.pause = comparing.pause + comparing.pause
+        comparing.at = comparing.pause == .zero ? .never : now + comparing.pause
+        comparing.others = []
+        for voter in replica.configuration.members where voter.isVoter && voter.id != identity.member {
+            survey(voter.id, at: voter.address, into: &effects)
+        }
+    }
+
+    private func survey(_ member: MemberID, at address: String, into effects: inout NodeEffects) {
+        let placed = PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration)
+        effects.orders.append(.survey(member, address: address, placed))
+    }
+
+    mutating func surveyed(_ member: MemberID, _ holdings: Holdings, into effects: inout NodeEffects) {
+        if let entries = replica.entries(replacedBy: holdings) { effects.groups[0].failure = .forked(entries) }
+        if member == replica.leader { replica.installsFrom = .zero }
+        guard let own = comparing.digest, let theirs = holdings.digest, theirs.index == own.index else { return }
+        comparing.others = comparing.others.filter { $0.member != member } + [(member, theirs)]
+        let agreeing = comparing.others.count { $0.digest == theirs }
+        if theirs == own {
+            if agreeing + 1 >= replica.configuration.quorum { (comparing.at, comparing.pause) = (.never, .zero) }
+        } else if agreeing >= replica.configuration.quorum {
+            effects.groups[0].failure = effects.groups[0].failure ?? .diverged(at: own.index)
+        } else {
+            effects.notes.append(.differs(member, at: own.index))
+        }
+    }
+}

@@ -1,0 +1,216 @@
+@_spi(Sabotage) public import Base
+public import Consensus
+import Keyspace
+public import LogFormat
+@_spi(Sabotage) public import Storage
+
+/// A member whose start found damage. It runs no Raft, and so neither votes nor counts, until its directory again holds all that it may
+/// have acknowledged (protocol-aware recovery: Alagappan et al., FAST'18). Meanwhile it gives its whole records to other damaged members.
+///
+/// It works in rounds: ask every member what it holds, make a plan, copy the snapshot, copy the entries. A call that fails ends the round.
+/// Its owner carries `questions` and brings the answers. It reads and writes the directory itself, blocking, as the rest of a start does.
+public struct Repair {
+    public struct Question: Sendable {
+        public let call: CallID
+        public let peer: Configuration.Member
+        public let fetch: Fetch
+    }
+
+    /// What a repair has done.
+    public struct Report: Sendable, Equatable {
+        public var fetchedEntries = 0
+        public var fetchedSnapshotBytes = 0
+        /// The log's new end.
+        public var lastIndex: Index = 0
+    }
+
+    enum Phase {
+        case pausing(until: Instant)
+        case asking
+        case copying(Copy)
+    }
+
+    /// Set at the end. After a success the member starts as usual.
+    public internal(set) var result: Result<Report, RecoveryFailure>?
+    /// Why the last round came to nothing, for the operator.
+    public private(set) var obstacle: String?
+
+    var remains: Remains
+    var own: Holdings
+    var phase = Phase.pausing(until: .zero)
+    var report = Report()
+    var now: Instant
+    let sabotage: Sabotage?
+    private let limits: NodeLimits
+    private let began: Instant
+
+    /// The members of every configuration that it has heard of.
+    private var peers: [Configuration.Member] = []
+    /// Of this round.
+    var answers: [(peer: Configuration.Member, holdings: Holdings)] = []
+    var unusableSnapshots: [Index] = []
+    private var unsent: [Question] = []
+    private var unanswered: [Question] = []
+    private var lastCall: CallID = 0
+    /// The end of the first leader that answered. It stays good enough, so a repair need not outrun a busy leader.
+    private var leadersEnd: LogPosition?
+    /// When rounds first and last found that nobody has these records.
+    private var verdict: (loss: Loss, first: Instant, last: Instant)?
+    /// The start could not load this file's content.
+    var rejectedSnapshot: DiskFile?
+
+    /// Throws when no other member can help with `failure`.
+    public init(
+        _ failure: RecoveryFailure, in directory: some DirectoryImage, storageLimits: StorageLimits = StorageLimits(),
+        limits: NodeLimits = NodeLimits(), now: Instant
+    ) throws(RecoveryFailure) {
+        guard failure.isDamage, let remains = try Remains(directory, limits: storageLimits), let first = remains.bootstrap
+        else { throw failure }
+        self.remains = remains
+        self.limits = limits
+        self.now = now
+        began = now
+        rejectedSnapshot = if case .damaged(let damage) = failure, damage.offset >= SnapshotHeader.contentStart { damage.file } else { nil }
+        sabotage = storageLimits.sabotage
+        own = Holdings(
+            .repairing, term: remains.term, committed: remains.commitHint.index, configuration: .init(index: 0, configuration: first),
+            snapshots: [], stretches: remains.log.stretches)
+        var configurations = [own.configuration, remains.log.configuration].compactMap { $0 }
+        for (index, header) in remains.snapshots {
+            let head: SnapshotHead?
+            do { head = SnapshotHead(beginning: try remains.readSnapshot(index, offset: 0)) } catch { throw .disk(error) }
+            own.snapshots.append(LogPosition(index: index, term: header?.term ?? (head?.index == index ? head?.term : nil) ?? 0))
+            if let head, let configuration = try? Configuration(decoding: head.configuration) {
+                configurations.append(PlacedConfiguration(index: head.configurationIndex, configuration: configuration))
+            }
+        }
+        learn(configurations.max { $0.index < $1.index } ?? own.configuration)
+    }
+
+    public var identity: Identity { remains.identity }
+    public var configuration: Configuration { own.configuration.configuration }
+    /// No other voter holds what this member acknowledged.
+    public var isAlone: Bool { configuration.voters == [identity.member] }
+
+    /// Takes in a configuration that another member has told of.
+    public mutating func learn(_ placed: PlacedConfiguration) {
+        guard placed.index >= own.configuration.index, !placed.configuration.members.isEmpty else { return }
+        own.configuration = placed
+        let gone = placed.configuration.removed
+        peers.removeAll { placed.configuration[$0.id] != nil || gone.contains($0.id) }
+        peers = (peers + placed.configuration.members.filter { $0.id != identity.member }).suffix(Configuration.maxMembers)
+    }
+
+    /// The answer to another member's question.
+    public mutating func answer(_ fetch: Fetch) throws(DiskError) -> Fetched {
+        switch fetch {
+        case .holdings(let configuration):
+            learn(configuration)
+            return .holdings(own)
+        case .entries(let first, let last): return .entries(remains.log.entries(from: first, through: last, maxBytes: Fetch.pieceBytes))
+        case .snapshot(let index, let offset): return .snapshot(try remains.readSnapshot(index, offset: offset))
+        }
+    }
+
+    // MARK: Rounds
+
+    /// The calls to make now. Each must be answered by `heard`.
+    public mutating func questions(now: Instant) -> [Question] {
+        self.now = now
+        if result == nil, case .pausing(let until) = phase, now >= until {
+            (phase, answers, unusableSnapshots) = (.asking, [], [])
+            for peer in peers { ask(peer, .holdings(own.configuration)) }
+            if peers.isEmpty { decide() }
+        }
+        defer { unsent = [] }
+        return unsent
+    }
+
+    /// `answer` is nil when the call failed.
+    public mutating func heard(_ answer: Fetched?, to call: CallID, now: Instant) {
+        guard result == nil, let place = unanswered.firstIndex(where: { $0.call == call }) else { return }
+        self.now = now
+        let peer = unanswered.remove(at: place).peer
+        guard case .asking = phase else { return take(answer, from: peer) }
+        if case .holdings(let holdings) = answer {
+            answers.append((peer, holdings))
+            learn(holdings.configuration)
+        }
+        if unanswered.isEmpty || leader != nil { decide() }
+    }
+
+    mutating func ask(_ peer: Configuration.Member, _ fetch: Fetch) {
+        lastCall += 1
+        unsent.append(Question(call: lastCall, peer: peer, fetch: fetch))
+        unanswered.append(unsent[unsent.count - 1])
+    }
+
+    mutating func endRound(_ obstacle: String, isCostly: Bool = false) {
+        self.obstacle = obstacle
+        phase = .pausing(until: now + (isCostly ? limits.repairPatience : limits.repairPause))
+    }
+
+    // MARK: Which log is good enough
+
+    /// A leader of this member's term or a later one.
+    private var leader: Holdings? { answers.first { $0.holdings.activity == .leading && $0.holdings.term >= own.term }?.holdings }
+
+    private var silentVoters: [Configuration.Member] {
+        configuration.members.filter { voter in voter.isVoter && voter.id != identity.member && !answers.contains { $0.peer.id == voter.id }
+        }
+    }
+
+    private var hasHeardAll: Bool { silentVoters.isEmpty && !configuration.voters.isEmpty }
+
+    mutating func decide() {
+        unanswered = []
+        let hint = remains.commitHint
+        for case let entries? in answers.map({ $0.holdings.replaced(ofCommitted: hint.index) { _ in hint.term } }) {
+            result = .failure(.forked(entries))
+            return
+        }
+        leadersEnd = leadersEnd ?? leader?.end
+        let inventory = Inventory(own: own, others: answers.map(\.holdings), unusable: unusableSnapshots)
+        for (end, committed) in safeEnds(inventory) {
+            if let plan = inventory.plan(to: end), plan.end.index >= committed { return begin(plan) }
+        }
+        wait(inventory)
+    }
+
+    /// Ends of logs that hold every committed entry which this member acknowledged, each with the index that such a log must reach.
+    private func safeEnds(_ inventory: Inventory) -> [(end: LogPosition, committed: Index)] {
+        if sabotage == .repairDropsCommitted { return [(inventory.bestEnd(droppingAbove: 0), 0)] }
+        if sabotage == .repairTrustsOwnEnd { return [(own.end, 0)] }
+        // Leader completeness (3.6.3).
+        var ends = [leadersEnd, leader?.end].compactMap { $0 }.map { ($0, own.committed) }
+        // Each committed entry is whole on some voter, and the most up-to-date log holds them all (3.6.1).
+        if hasHeardAll, !isAlone { ends.append((inventory.bestEnd(droppingAbove: inventory.committed), inventory.committed)) }
+        // The log that it had. This trusts the damaged disk to have kept its last frame, so the other voters get some time first.
+        if let end = remains.log.end, isAlone || remains.log.isEndWitnessed && now >= began + limits.repairPatience {
+            ends.append((end, own.committed))
+        }
+        return ends
+    }
+
+    /// No plan. It gives up only when every voter has answered for a while, and then answers a little longer: the others
+    /// need it for the same verdict.
+    private mutating func wait(_ inventory: Inventory) {
+        let last = isAlone ? max(inventory.committed, own.end.index, remains.log.end?.index ?? 0) : inventory.committed
+        let loss = Loss(
+            entries: inventory.missing(through: last), behind: isAlone && remains.log.end == nil ? last : nil,
+            snapshots: unusableSnapshots, isAlone: isAlone)
+        // A running member has its store in memory, and replaces a damaged snapshot by itself.
+        let hasHope = answers.contains {
+            $0.holdings.activity != .repairing && $0.holdings.committed >= loss.entries.first?.lowerBound ?? 0
+        }
+        if hasHeardAll {
+            verdict = hasHope ? nil : (loss, verdict?.first ?? now, now)
+        } else if let (_, first, last) = verdict, (last - first).nanoseconds < limits.repairPatience.nanoseconds / 3 {
+            verdict = nil
+        }
+        if let verdict, now >= verdict.first + limits.repairPatience { result = .failure(.lost(verdict.loss)) }
+        if hasHeardAll { return endRound("no whole copy yet of \(loss.summary)") }
+        let silent = silentVoters.map(\.name).sorted().joined(separator: ", ")
+        endRound(silent.isEmpty ? "waiting for another member to call" : "waiting for a leader, or for \(silent)")
+    }
+}

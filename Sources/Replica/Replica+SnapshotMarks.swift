@@ -1,0 +1,25 @@
+import Base
+import Consensus
+import Keyspace
+import Storage
+
+// The log names the indexes of snapshots. So all members write the same bytes: they can repair each other's chunks, and compare their
+// stores by one checksum (docs/decisions/repair.md).
+extension Replica {
+    mutating func proposeSnapshotMark() {
+        guard raft.role == .leader, !isMarkUnderWay, case .none = snapshotting, case .none = marked, !storage.isFull,
+            maySnapshot,
+            wantsSnapshotMark || input.tookSnapshot == nil && isMarkWorthwhile && storage.logBytesSinceSnapshot >= snapshotSpan.start
+        else { return }
+        wantsSnapshotMark = false
+        input.proposals.append(Proposal(kind: .noOperation, version: hasOtherMembers ? Entry.snapshotMarkVersion : 1, data: Bytes()))
+        lastMark = LogPosition(index: raft.lastIndex.advanced(by: input.proposals.count), term: raft.term)
+    }
+
+    /// This leader has proposed a mark and not applied it yet.
+    var isMarkUnderWay: Bool { lastMark.index > keyspace.appliedIndex && leads(in: lastMark.term) }
+
+    var isMarkWorthwhile: Bool { hasOtherMembers && keyspace.appliedIndex > raft.snapshotIndex }
+
+    var hasOtherMembers: Bool { raft.configuration.members.count > 1 }
+}

@@ -1,0 +1,121 @@
+import Base
+import Consensus
+import Keyspace
+import LogFormat
+import Replica
+import Storage
+
+// What befalls the files of a member that is down.
+extension World {
+    func damage(_ member: SimulatedMember, _ place: Fault.DamagePlace) {
+        let segments = member.disk.segments
+        guard let some = segments.randomly(&member.diskRandom).map(DiskFile.segment) else { return }
+        switch place {
+        case .middle: flipBits(in: some, frames(of: some, member), member)
+        case .end:
+            let file = DiskFile.segment(segments[max(0, segments.count - 2)])
+            flipBits(in: file, frames(of: file, member).suffix(512), member)
+        case .state: flipBits(in: .state, 0..<64, member)
+        case .bothStates: for block in [0, Format.blockBytes] { flipBits(in: .state, block..<block + 64, member) }
+        case .identity: flipBits(in: .identity, 0..<40, member)
+        case .unreadable: if let offset = frames(of: some, member).randomly(&member.diskRandom) { member.disk.ruin(some, at: offset) }
+        case .lastBlocks, .lastSegment:
+            // A start leaves a witness of the last frame. Without any, the loss is that of `Fault.putBack`: no member can know of it.
+            guard (try? Storage.recover(from: member.disk, limits: plan.storageLimits)) != nil,
+                let last = segments.last(where: { !frames(of: .segment($0), member).isEmpty })
+            else { return }
+            guard place == .lastBlocks else { return member.disk.lose(segments.filter { $0 >= last }.map(DiskFile.segment)) }
+            let lost = frames(of: .segment(last), member).suffix((1 + Int(member.diskRandom.next(below: 3))) * Format.blockBytes)
+            member.disk.damage(.segment(last)) { bytes in for offset in lost { bytes[offset] = 0 } }
+        }
+    }
+
+    private func flipBits(in file: DiskFile, _ range: Range<Int>, _ member: SimulatedMember) {
+        member.disk.damage(file) { bytes in
+            for _ in 0..<1 + member.diskRandom.next(below: 3) {
+                guard let offset = range.randomly(&member.diskRandom) else { return }
+                bytes[offset] ^= 1 << UInt8(member.diskRandom.next(below: 8))
+            }
+        }
+    }
+
+    /// The bytes of a segment from its first frame to the last one that is not zero.
+    private func frames(of file: DiskFile, _ member: SimulatedMember) -> Range<Int> {
+        var end = 0
+        member.disk.damage(file) { bytes in end = (bytes.lastIndex { $0 != 0 } ?? 0) + 1 }
+        return Format.framesStart..<max(Format.framesStart, end)
+    }
+
+    // MARK: On all members at once
+
+    /// Kills all members and damages every voter's log and snapshots. Each committed entry and each chunk stays whole on some voter.
+    func decay(down: Interval) {
+        let voters = oracle.inForce.voters.members.map { members[$0 - 1] }
+        let isSettled = members.allSatisfy { $0.configurations.allSatisfy { $0.index <= oracle.inForce.index } }
+        guard voters.count > 1, isSettled, oracle.decayed.count == 0,
+            oracle.inForce.configuration.members.allSatisfy({ !oracle.mayBeLost.contains(Int($0.id.rawValue)) }),
+            voters.allSatisfy({ $0.durable.count > 0 })
+        else { return }
+        for member in members { crash(member, nil, down: down + .milliseconds(member.dice.next(below: 500))) }
+        var held = voters.map(entries(of:))
+        let needed = countCommitted(in: held)
+        for (place, member) in voters.enumerated() {
+            oracle.decayed.insert(member.number)
+            let (before, originals) = (held[place], destroySectors(of: member))
+            held[place] = entries(of: member)
+            guard countCommitted(in: held) < needed else { continue }
+            held[place] = before
+            for (file, bytes) in originals.reversed() { member.disk.damage(file) { $0.copyBytes(from: bytes) } }
+        }
+        decaySnapshots(of: voters)
+    }
+
+    /// Answers the files as they were.
+    private func destroySectors(of member: SimulatedMember) -> [(DiskFile, [UInt8])] {
+        var originals: [(DiskFile, [UInt8])] = []
+        let segments = member.disk.segments
+        for _ in 0..<1 + member.diskRandom.next(below: 6) {
+            // The end of the log is where the hard cases are.
+            let among = member.diskRandom.next(below: 2) == 0 ? segments.suffix(2) : segments[...]
+            guard let number = among.randomly(&member.diskRandom) else { continue }
+            // Zeros over the last frame, with no witness, look like a write that never happened.
+            let isZeroed = !segments.suffix(3).contains(number) && member.diskRandom.next(below: 2) == 0
+            member.disk.damage(.segment(number)) { bytes in
+                originals.append((.segment(number), Array(bytes)))
+                let size = member.diskRandom.next(below: 2) == 0 ? Format.sectorBytes : Format.blockBytes
+                let start = Int(member.diskRandom.next(below: UInt64(bytes.count / size))) * size
+                for offset in start..<start + size { bytes[offset] = isZeroed ? 0 : UInt8(truncatingIfNeeded: member.diskRandom.next()) }
+            }
+        }
+        return originals
+    }
+
+    private func entries(of member: SimulatedMember) -> [Stretch] {
+        (try? Remains(member.disk, limits: plan.storageLimits))?.log.stretches ?? []
+    }
+
+    private func countCommitted(in held: [[Stretch]]) -> Int {
+        Stretch.merging(held.flatMap { $0 }).reduce(0) { count, stretch in
+            let indexes = Int(stretch.first.rawValue) - 1..<Int(stretch.last.rawValue)
+            return count + oracle.committed[indexes.clamped(to: oracle.committed.indices)].count { $0 == stretch.term.rawValue }
+        }
+    }
+
+    /// Flips bits in each newest snapshot, wherever another copy has no flip within a chunk's length.
+    private func decaySnapshots(of voters: [SimulatedMember]) {
+        let reach = plan.replicaLimits.snapshotChunkBytes + SnapshotFormat.chunkHeadBytes
+        var flips = voters.map { _ in [Int]() }
+        for (place, member) in voters.enumerated() {
+            guard let file = member.disk.newestSnapshot else { continue }
+            let others = voters.indices.filter { $0 != place && voters[$0].disk.newestSnapshot == file }
+            member.disk.damage(file) { bytes in
+                for _ in 0..<4 {
+                    let offset = Int(member.diskRandom.next(below: UInt64(bytes.count)))
+                    guard others.contains(where: { flips[$0].allSatisfy { abs($0 - offset) >= reach } }) else { continue }
+                    bytes[offset] ^= 0x10
+                    flips[place].append(offset)
+                }
+            }
+        }
+    }
+}

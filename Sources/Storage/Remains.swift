@@ -1,0 +1,159 @@
+import Base
+import Consensus
+import LogFormat
+
+/// A damaged data directory: what can still be read of it, and how a whole snapshot and a whole log take its place. Blocking.
+///
+/// Nothing is written over. New files get their names when they are durable, and damaged ones go after that, so a crash at any point
+/// leaves at least as much as there was.
+public struct Remains {
+    public let identity: Identity
+    public let bootstrap: Configuration?
+    public let log: LogRemains
+    /// Ascending. The header is nil when it is damaged, or when the file has another length.
+    public private(set) var snapshots: [(index: Index, header: SnapshotHeader?)]
+
+    private let directory: any DirectoryImage
+    private let limits: StorageLimits
+    private let segments: [UInt64]
+    private var state: StateSlot
+
+    /// Throws when the directory has lost what no other member can give: identity, term or vote. Nil for a directory without a
+    /// member, and for one of several groups.
+    public init?(_ directory: some DirectoryImage, limits: StorageLimits = StorageLimits()) throws(RecoveryFailure) {
+        let reader = try RecoveryReader(directory, limits)
+        guard let identity = try reader.readIdentity(), reader.files.allSatisfy({ $0.file.group == 0 }) else { return nil }
+        self.identity = identity
+        self.directory = directory
+        self.limits = limits
+        bootstrap = try reader.bootstrap(identity)
+        state = try reader.readState(of: identity.member).slot
+        log = try LogRemains(reader, member: identity.member, salt: state.salt)
+        segments = reader.segments.map(\.number)
+        snapshots = reader.snapshots(of: 0).map { ($0.index, try? reader.snapshotHeader($0.index, size: $0.bytes, of: identity.member)) }
+        try state.check(lastTerm: max(log.stretches.last?.term ?? 0, snapshots.last?.header?.term ?? 0), in: .state)
+    }
+
+    public var term: Term { state.term }
+
+    /// Everything up to this index is known to be committed, and none of it has a later term.
+    public var commitHint: LogPosition {
+        var hint = log.commitHint
+        if let (index, header) = snapshots.last, index > hint.index { hint = LogPosition(index: index, term: header?.term ?? 0) }
+        return LogPosition(index: hint.index, term: hint.term > 0 ? hint.term : term)
+    }
+
+    /// A piece of a snapshot's content as it is, damaged or not; empty when there is no such snapshot.
+    public func readSnapshot(_ index: Index, offset: Int) throws(DiskError) -> Bytes {
+        guard snapshots.contains(where: { $0.index == index }) else { return Bytes() }
+        return try directory.readAroundErrors(
+            .snapshot(index.rawValue), offset: SnapshotHeader.contentStart + offset, count: Fetch.pieceBytes)
+    }
+
+    // MARK: Writing
+
+    /// Adds checked content to the draft of a snapshot. Offset 0 begins the draft.
+    public func draftSnapshot(_ index: Index, _ bytes: Bytes, at offset: Int) throws(DiskError) {
+        let draft = DiskFile.snapshotDraft(index.rawValue)
+        if offset == 0 { try directory.perform(try removalOfDrafts() + [.create(draft, size: 0)]) }
+        try directory.perform([.write(draft, offset: SnapshotHeader.contentStart + offset, slices: [bytes])])
+    }
+
+    public mutating func finishSnapshot(_ position: LogPosition, length: Int) throws(DiskError) {
+        try enter(position.term)
+        let header = SnapshotHeader(index: position.index, term: position.term, member: identity.member, length: length)
+        let (draft, file) = (DiskFile.snapshotDraft(position.index.rawValue), DiskFile.snapshot(position.index.rawValue))
+        try directory.perform([.write(draft, offset: 0, slices: [header.encode()]), .sync(draft), .rename(draft, to: file), .syncDirectory])
+        snapshots.removeAll { $0.index == position.index }
+        snapshots.insert((position.index, header), at: snapshots.count { $0.index < position.index })
+    }
+
+    /// Leaves nothing in the directory but the snapshot at `base` and these entries behind it. They go into one segment of any size,
+    /// so that one rename brings them all.
+    public mutating func replaceLog(behind base: LogPosition, with entries: [Entry]) throws(DiskError) {
+        try enter(entries.last?.term ?? 0)
+        let number = (segments.last ?? 0) + 1
+        let frames = frames(of: entries, behind: base, in: number)
+        try makeRoom(keepingSnapshotsFrom: base.index)
+        let used = frames.reduce(Format.framesStart) { $0 + $1.bytes.count }
+        let size = (used + min(limits.leastSegmentBytes, limits.segmentBytes) / 2) / Format.blockBytes * Format.blockBytes
+        let last = frames[frames.count - 1]
+        let draft = DiskFile.segmentDraft(number)
+        var steps: [DiskStep] = [
+            .create(draft, size: size), .write(draft, offset: Format.framesStart, slices: frames.map(\.bytes)),
+            .write(draft, offset: 0, slices: [SegmentHeader(segment: number, member: identity.member, size: size).encode()]),
+            .sync(draft), .rename(draft, to: .segment(number)), .syncDirectory,
+        ]
+        steps += StateFile.steps(renewing: .state, state, Witness(last.header, at: used - last.bytes.count))
+        steps += segments.map { .remove(.segment($0)) }
+        steps += snapshots.filter { $0.index > base.index }.map { .remove(.snapshot($0.index.rawValue)) }
+        try directory.perform(steps + [.syncDirectory])
+    }
+
+    public mutating func makeRoom(keepingSnapshotsFrom oldest: Index) throws(DiskError) {
+        try directory.perform(try removalOfDrafts() + snapshots.filter { $0.index < oldest }.map { .remove(.snapshot($0.index.rawValue)) })
+        snapshots.removeAll { $0.index < oldest }
+    }
+
+    /// At least one. The first says that the log begins anew.
+    private func frames(of entries: [Entry], behind base: LogPosition, in segment: UInt64) -> [(bytes: Bytes, header: FrameHeader)] {
+        var frames: [(bytes: Bytes, header: FrameHeader)] = []
+        let committed = commitHint.index
+        var (rest, previous) = (entries[...], base)
+        repeat {
+            var (count, bytes) = (0, 0)
+            for entry in rest {
+                guard count == 0 || bytes + Frame.size(of: entry) <= min(limits.readBytes, limits.maxFrameBytes) else { break }
+                (count, bytes) = (count + 1, bytes + Frame.size(of: entry))
+            }
+            frames.append(
+                Frame.encode(
+                    segment: segment, sequence: log.sequence + 1 + UInt64(frames.count), firstIndex: previous.index.next,
+                    entries: rest.prefix(count), payloadBytes: bytes, member: identity.member, restarts: frames.isEmpty,
+                    previousTerm: previous.term, committed: committed, salt: state.salt))
+            previous = rest.prefix(count).last?.position ?? previous
+            rest.removeFirst(count)
+        } while !rest.isEmpty
+        return frames
+    }
+
+    /// A term is durable before any entry of it.
+    private mutating func enter(_ term: Term) throws(DiskError) {
+        guard term > state.term else { return }
+        state = StateSlot(number: state.number + 1, member: identity.member, term: term, votedFor: nil, salt: state.salt)
+        try directory.perform(StateFile.steps(renewing: .state, state, log.stateWitness))
+    }
+
+    private func removalOfDrafts() throws(DiskError) -> [DiskStep] { try directory.list().filter(\.file.isDraft).map { .remove($0.file) } }
+}
+
+extension DirectoryImage {
+    /// Like `read`, but a block that the disk cannot read comes back filled with ones: damage like any other.
+    func readAroundErrors(_ file: DiskFile, offset: Int, count: Int) throws(DiskError) -> Bytes {
+        do {
+            return try read(file, offset: offset, count: count)
+        } catch {
+            guard error.isUnreadable else { throw error }
+        }
+        var bytes = ByteWriter(capacity: count)
+        while bytes.count < count {
+            let start = offset + bytes.count
+            let wanted = min(count - bytes.count, Format.blockBytes - start % Format.blockBytes)
+            do {
+                let block = try read(file, offset: start, count: wanted)
+                bytes.write(block)
+                if block.count < wanted { break }
+            } catch {
+                guard error.isUnreadable else { throw error }
+                bytes.write(Bytes(repeatElement(0xff, count: wanted)))
+            }
+        }
+        return bytes.finish()
+    }
+
+    /// Removes all snapshots, as their content is wrong. The next start replays the log, or fetches a snapshot.
+    public func removeSnapshots() throws(DiskError) {
+        for case (.snapshot(let index), _) in try list() { try perform([.remove(.snapshot(index))]) }
+        try perform([.syncDirectory])
+    }
+}

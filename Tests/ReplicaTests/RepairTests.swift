@@ -1,0 +1,120 @@
+import Base
+import Consensus
+import LogFormat
+import Node
+import Storage
+import Testing
+import VirtualDisk
+
+/// The rules of a repair, on logs that are written by hand. The simulator and Tests/python/healing.py have whole clusters.
+@Suite("Repair") struct RepairTests {
+    private static let configuration = Configuration(members: (1...3).map { .init(id: MemberID($0), name: "n\($0)", address: "h:\($0)") })
+    private let limits = {
+        var limits = StorageLimits()
+        (limits.segmentBytes, limits.leastSegmentBytes) = (24 << 10, 24 << 10)
+        return limits
+    }()
+
+    /// A member's disk with one entry for each of `terms`, in one frame. Those at the indexes `damaged` have a flipped bit.
+    private func disk(_ member: MemberID, _ terms: [Term], committed: Index, damaged: [Int] = []) throws -> VirtualDisk {
+        let disk = VirtualDisk()
+        let identity = Identity(member: member, name: "n", cluster: 9, configuration: Self.configuration.encode())
+        let entries = zip(1..., terms).map { Entry(term: $1, index: Index($0), kind: .noOperation, timeMs: 1, data: Bytes()) }
+        _ = try Storage.rewrite(try Storage.make(identity, in: disk, limits: limits), in: disk, limits: limits) {
+            $0.note(committed: committed)
+            $0.write(token: 1, hardState: HardState(term: 5), truncateFrom: nil, entries: entries)
+        }
+        for index in damaged {
+            disk.damage(.segment(1)) { $0[Format.framesStart + Format.frameHeaderBytes + index * Frame.size(of: entries[0]) - 1] ^= 1 }
+        }
+        return disk
+    }
+
+    /// Lets the first member repair for ten seconds. The others answer from their disks; members without one are silent.
+    private func repair(_ own: some DirectoryImage, _ others: VirtualDisk...) throws -> Repair {
+        let failure = RecoveryFailure.damaged(Damage(.segment(1), at: 0, ""))
+        var repair = try Repair(failure, in: own, storageLimits: limits, now: .zero)
+        var others = try others.map { try Repair(failure, in: $0, storageLimits: limits, now: .zero) }
+        for now in (0..<100).map({ Instant.zero + .milliseconds(100 * $0) }) {
+            for question in repair.questions(now: now) {
+                let place = others.firstIndex { $0.identity.member == question.peer.id }
+                repair.heard(try place.map { try others[$0].answer(question.fetch) }, to: question.call, now: now)
+            }
+        }
+        return repair
+    }
+
+    /// Nil when a start finds damage.
+    private func terms(on disk: VirtualDisk) -> [Term]? {
+        guard case .member(let recovered) = try? Storage.recover(from: disk, limits: limits) else { return nil }
+        return recovered.tail.map(\.term)
+    }
+
+    @Test("Each entry comes from whoever has it whole, though every copy of its frame is damaged")
+    func recordByRecord() throws {
+        let own = try disk(1, [1, 1, 2, 2], committed: 4, damaged: [2, 3])
+        let done = try repair(
+            own, disk(2, [1, 1, 2, 2], committed: 4, damaged: [1, 2, 4]), disk(3, [1, 1, 2, 2], committed: 4, damaged: [3]))
+        #expect(try done.result?.get().fetchedEntries == 2 && terms(on: own) == [1, 1, 2, 2])
+    }
+
+    @Test("An entry of the same index and another term is no substitute: the repair waits for the silent member")
+    func otherTerm() throws {
+        let (own, stale) = (try disk(1, [1, 2, 4], committed: 1, damaged: [2]), try disk(2, [1, 3], committed: 1))
+        let waiting = try repair(own, stale)
+        #expect(waiting.result == nil && waiting.obstacle == "waiting for a leader, or for n3")
+        _ = try repair(own, stale, disk(3, [1, 2], committed: 1))
+        #expect(terms(on: own) == [1, 2, 4])
+    }
+
+    @Test("An entry that nobody holds is dropped above every commit hint, and stops the member at or below one", arguments: [2, 3])
+    func nobodyHoldsIt(hint: UInt64) throws {
+        let own = try disk(1, [1, 1, 1, 1], committed: 2, damaged: [3])
+        let done = try repair(own, disk(2, [1, 1, 1], committed: Index(hint), damaged: [3]), disk(3, [1], committed: 1))
+        #expect(terms(on: own) == (hint == 2 ? [1, 1] : nil))
+        if hint == 3 { #expect(done.result == .failure(.lost(Loss(entries: [3...3], behind: nil, snapshots: [], isAlone: false)))) }
+    }
+
+    @Test("A member whose last frame is known to be its last needs only the damaged entries, not every voter")
+    func knownEnd() throws {
+        let own = try disk(1, [1, 1, 1], committed: 1, damaged: [2])
+        _ = try repair(own, disk(2, [1, 1], committed: 1))
+        #expect(terms(on: own) == [1, 1, 1])
+    }
+
+    @Test("A member that lost the end of its log waits for every voter, as it cannot know what it acknowledged")
+    func unknownEnd() throws {
+        let (own, behind) = (try disk(1, [1, 1, 1], committed: 1), try disk(2, [1], committed: 1))
+        try own.perform([.remove(.segment(1))])
+        #expect(try repair(own, behind).result == nil)
+        _ = try repair(own, behind, disk(3, [1, 1, 1], committed: 1))
+        #expect(terms(on: own) == [1, 1, 1])
+    }
+
+    @Test("A power failure at any step of a repair loses no entry that only this member holds", arguments: 0..<14)
+    func interrupted(steps: Int) throws {
+        let own = try disk(1, [1, 1, 1], committed: 3, damaged: [2])
+        let others = try [2, 3].map { try disk($0, [1, 1, 1], committed: 3, damaged: [1, 3]) }
+        _ = try repair(FailingDisk(own, after: steps), others[0], others[1])
+        var random = SplitMix64(seed: UInt64(steps))
+        own.crash(.someSectors, &random)
+        if terms(on: own) == nil { _ = try repair(own, others[0], others[1]) }
+        #expect(terms(on: own) == [1, 1, 1])
+    }
+}
+
+private final class FailingDisk: DirectoryImage {
+    private let disk: VirtualDisk
+    private var stepsLeft: Int
+
+    init(_ disk: VirtualDisk, after steps: Int) { (self.disk, stepsLeft) = (disk, steps) }
+
+    func list() throws(DiskError) -> [(file: DiskFile, size: Int)] { try disk.list() }
+    func read(_ file: DiskFile, offset: Int, count: Int) throws(DiskError) -> Bytes { try disk.read(file, offset: offset, count: count) }
+
+    func perform(_ steps: [DiskStep]) throws(DiskError) {
+        try disk.perform(Array(steps.prefix(stepsLeft)))
+        guard steps.count <= stepsLeft else { throw DiskError(call: "pwrite", file: nil, code: 5, message: "", isFull: false) }
+        stepsLeft -= steps.count
+    }
+}
