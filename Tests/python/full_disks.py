@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+"""Small disks, full disks, and system calls that fail, under real members. It mounts a tmpfs, in a mount namespace of its own.
+
+    full_disks.py .build/release                                    a sample
+    full_disks.py .build/release --overwrites 1000000 --faults 0    every fault, as docs/DISK-FAULTS.md reports it
+"""
+
+import argparse
+import collections
+import contextlib
+import errno
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import time
+import unittest.mock
+
+if "SWIFTWATER_TEST_MOUNTS" not in os.environ:
+    os.environ["SWIFTWATER_TEST_MOUNTS"] = "own"
+    os.execvp("unshare", ["unshare", "--mount", *(["--map-root-user"] if os.geteuid() else []), sys.executable, *sys.argv])
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+
+from cluster import generate_stubs  # noqa: E402
+
+STUBS = generate_stubs()
+
+import grpc  # noqa: E402
+from disks import Store  # noqa: E402
+from expect import equal, true  # noqa: E402
+from fleet import bench, wait_for  # noqa: E402
+from runner import Runner, checks_of  # noqa: E402
+from swiftwater.v1 import kv_pb2  # noqa: E402
+
+
+@contextlib.contextmanager
+def small_disk(store, member):
+    """Gives the member a disk of 100 MB, and the caller the path of a foreign file on it."""
+    disk = store.scratch / "disk"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100000000", "tmpfs", disk], check=True)
+    member.data = disk / "data"
+    try:
+        yield disk / "foreign"
+    finally:
+        subprocess.run(["umount", "--lazy", disk], check=True)
+
+
+def fill_and_write(foreign, member):
+    """Takes all space, also what the member has given back, and then writes. Gives the status of that write."""
+    with open(foreign, "ab", buffering=0) as file, contextlib.suppress(OSError):
+        while True:
+            file.write(bytes(1 << 16))
+    try:
+        member.kv.Set(kv_pb2.SetRequest(key=b"large", value=kv_pb2.Value(data=bytes(50_000))), timeout=20)
+    except grpc.RpcError as error:
+        return error.code()
+    return grpc.StatusCode.OK
+
+
+def check_a_disk_of_100_mb_carries_20_mb_through_any_number_of_overwrites_and_a_foreign_file(options):
+    with Store(options.binaries, 1) as store, small_disk(store, store["n1"]) as foreign:
+        member = store["n1"]
+        store.start()
+        store.write("k", 100)
+        load = ["--keys", 74_000, "--reads", 0, "--seconds", 2, "--timeout", "30s"]
+        equal(bench(options.binaries, member.endpoint, *load, "--fill")["errors"], 0)
+        while member.status(20).applied_index < 74_000 + options.overwrites:
+            equal(bench(options.binaries, member.endpoint, *load, "--seed", time.time_ns())["errors"], 0)
+        wait_for("writes are refused", lambda: fill_and_write(foreign, member) == grpc.StatusCode.RESOURCE_EXHAUSTED, pause=0)
+        foreign.unlink()
+        began = time.monotonic()
+        store.wait_for_leader(seconds=5)
+        print(f"      {member.status(20).applied_index} entries; writes went on {time.monotonic() - began:.1f} s after the file was gone")
+        store.verify()
+
+
+def check_a_leader_with_a_full_disk_hands_over_and_catches_up_when_there_is_room(options):
+    with Store(options.binaries, 3) as store, small_disk(store, store["n1"]) as foreign:
+        member = store["n1"]
+        store.start()
+        store.transfer(member)
+        wait_for("another member leads", lambda: fill_and_write(foreign, member) and store.find_leader() not in (None, member), pause=0)
+        store.write("k", 100)
+        foreign.unlink()
+        store.verify(member, seconds=5)
+
+
+def live_with(store, library, name="", nth=0, code=0):
+    """n3 starts behind the others, installs a snapshot, rotates its log and takes snapshots. Gives how often it made each call."""
+    member, calls = store["n3"], store.scratch / "calls"
+    calls.write_text("")
+    for _ in range(4):
+        store.write("k", 20, size=100_000)
+    # A leader keeps its log for a member that has just gone. The other one has cut its own.
+    store.transfer(store["n2" if store.wait_for_leader().name == "n1" else "n1"])
+    settings = {"LD_PRELOAD": library, "DISK_CALLS": calls, "DISK_FAIL": name, "DISK_FAIL_NTH": nth, "DISK_FAIL_WITH": code}
+    with unittest.mock.patch.dict(os.environ, {key: str(value) for key, value in settings.items()}):
+        store.start(member)
+    for _ in range(5):
+        wanted = store.wait_for_leader().status().commit_index
+        wait_for("n3 is in step, or has ended", lambda: not member.runs or member.status().applied_index >= wanted, pause=0.01)
+        store.write("k", 20, size=100_000)
+    true(member.process.poll() in (None, 74), f"it ended with {member.process.poll()}: {member.last_words()}")
+    member.kill()
+    return collections.Counter(calls.read_text().splitlines())
+
+
+def check_the_next_start_is_clean_whichever_system_call_fails(options):
+    with Store(options.binaries, 3, "--snapshot-after", "1MiB") as store:
+        library, member = store.scratch / "failing_disk.so", store["n3"]
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("failing_disk.c")], check=True)
+        store.start()
+        store.transfer(store["n1"])
+        equal(store.run("--endpoints", store.endpoints(), "history", "--bytes", "1MiB").returncode, 0)
+        member.stop()
+        calls = live_with(store, library)
+        true("a snapshot from the leader is installed" in member.log.read_text(), "no snapshot was installed")
+        faults = [(name, nth, code) for name, count in sorted(calls.items()) for nth in sorted({1, min(2, count), -(-count // 2), count})
+                  for code in ([errno.EIO] if name.startswith("pread") else [errno.ENOSPC, errno.EIO, errno.EDQUOT])]
+        chosen, struck = random.sample(faults, options.faults or len(faults)), 0
+        for name, nth, code in chosen:
+            struck += live_with(store, library, name, nth, code)[name] >= nth
+            member.log.unlink()
+            store.start(member)
+            store.verify(member)
+            true("damaged" not in member.log.read_text(), f"{name}, call {nth}, errno {code}: {member.log.read_text()}")
+            member.stop()
+        true(struck > 0, "no fault struck")
+        print(f"      {len(calls)} kinds of calls, {len(chosen)} faults, of which {struck} struck")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("binaries")
+    parser.add_argument("--overwrites", type=int, default=300_000)
+    parser.add_argument("--faults", type=int, default=8, help="how many are drawn; 0 for all")
+    parser.add_argument("--only", default="", help="the checks with these words in their names")
+    options, runner = parser.parse_args(), Runner()
+    for title, check in checks_of(sys.modules[__name__]):
+        if options.only in title:
+            runner.check(title, check, options)
+    return runner.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,319 @@
+#!/usr/bin/env python3
+"""Disks that lie, under real members: each case ends by itself where some member has the data, and else with what to do.
+
+    healing.py .build/release                                        a few seeds of each
+    healing.py .build/release --flips 200 --seeds 50 --keys 100000   as docs/DISK-FAULTS.md reports it
+"""
+
+import argparse
+import pathlib
+import random
+import shutil
+import struct
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+
+from cluster import free_ports, generate_stubs  # noqa: E402
+
+STUBS = generate_stubs()
+
+from disks import BLOCK, Store, ends, find, flip, http, overwrite, says, segments, snapshots  # noqa: E402
+from expect import equal, true  # noqa: E402
+from fleet import wait_for  # noqa: E402
+from runner import Runner, checks_of  # noqa: E402
+
+SMALL_LOG = ("--snapshot-after", "1MiB")
+
+
+def settle(store):
+    """Waits until all members have the same newest snapshot, and write no other."""
+    store.verify()
+
+    def same():
+        drafts = [path for member in store.members for path in member.data.glob("snapshot-*.new")]
+        return not drafts and all(map(snapshots, store.members)) and len({snapshots(member)[-1].name for member in store.members}) == 1
+    wait_for("all have the same snapshot", same)
+
+
+def check_a_member_keeps_and_names_committed_entries_that_the_others_went_on_without(options):
+    with Store(options.binaries, 3, *SMALL_LOG) as store:
+        leader, restored, away = store.members
+        store.start()
+        store.transfer(leader)
+        store.verify()
+        restored.stop()
+        put_back = store.keep(restored)
+        store.start(restored)
+        store.verify()
+        away.stop()
+        store.write("only-here", 100)
+        store.write("last", 1)
+        store.kill()
+        put_back()
+        store.start(restored, away)
+        store.wait_for_leader()
+        store.start(leader)
+        ends(leader, "went on without entries", "keeps those entries", "replace this member")
+        # Nor does their snapshot replace them, nor a repair.
+        wait_for("their logs are cut", lambda: store.write("k", 20, size=100_000) or store.wait_for_leader().status().first_log_index > 150)
+        store.start(leader)
+        ends(leader, "went on without entries")
+        flip(*find(segments(leader), "last/000000"))
+        store.start(leader)
+        ends(leader, "went on without entries")
+        equal(sum("only-here/" in line for line in store.run("inspect", leader.data, "--records").stdout.splitlines()), 100)
+
+
+def check_a_member_whose_old_copy_is_put_back_is_told_by_its_leader_and_heals(options):
+    with Store(options.binaries, 3) as store:
+        store.start()
+        store.transfer(store["n1"])
+        store.verify()
+        store["n3"].stop()
+        put_back = store.keep(store["n3"])
+        store.start(store["n3"])
+        store.write("k", 100)
+        store.verify()
+        store["n3"].stop()
+        put_back()
+        store.start(store["n3"])
+        says(store["n3"], "this member lost entries that it had acknowledged")
+        store.verify()
+
+
+def check_a_leader_outlives_a_flipped_byte_in_an_old_entry_that_a_follower_needs(options):
+    with Store(options.binaries, 3) as store:
+        leader, _, lagging = store.members
+        store.start()
+        store.transfer(leader)
+        store.verify()
+        lagging.stop()
+        store.write("k", 120, size=100_000)
+        flip(*find(segments(leader), "k/000003"))
+        store.start(lagging)
+        store.verify()
+        says(leader, "the data directory is damaged", "the damaged data is replaced")
+        leader.kill()
+        store.start(leader)
+        store.verify()
+
+
+def lose_last_segment(store, member):
+    store.start()
+    store.write("k", 31, size=100_000)
+    store.verify()
+    member.kill()
+    for path in segments(member)[1:]:
+        path.unlink()
+    found = store.run("inspect", member.data)
+    true(found.returncode == 65 and "the end of the log is gone" in found.stdout, found.stdout)
+    store.start(member)
+    return found.stdout
+
+
+def check_a_vanished_last_segment_comes_back_from_the_others(options):
+    with Store(options.binaries, 3) as store:
+        true("repairs itself" in lose_last_segment(store, store["n2"]), "inspect does not say what a start does")
+        says(store["n2"], "the data directory is repaired")
+        store.verify()
+
+
+def check_the_only_member_misses_its_last_segment_and_says_what_to_do(options):
+    with Store(options.binaries, 1) as store:
+        true("only member" in lose_last_segment(store, store["n1"]), "inspect does not say that nobody can help")
+        ends(store["n1"], "whatever followed entry", "swiftwater restore")
+
+
+def check_the_only_member_starts_with_a_destroyed_spare_segment(options):
+    with Store(options.binaries, 1) as store:
+        store.start()
+        store.write("k", 50)
+        wait_for("a spare", lambda: len(segments(store["n1"])) == 2)
+        store.kill()
+        overwrite(segments(store["n1"])[-1], 0, random.Random(1).randbytes(8 * BLOCK))
+        store.start()
+        store.verify()
+
+
+def check_a_copy_does_not_start_beside_its_original_nor_a_new_member_among_foreign_files(options):
+    with Store(options.binaries, 3) as store:
+        store.start()
+        store.verify()
+        store["n2"].stop()
+        copy = shutil.copytree(store["n2"].data, store.scratch / "copy")
+        store.start(store["n2"])
+        store.verify()
+        address = f"127.0.0.1:{free_ports(1)[0]}"
+        for words, text in ([copy], "runs already"), ([copy, "--advertise", address], "runs already"), ([store.scratch], "other files"):
+            done = subprocess.run([store.binaries / "swiftwaterd", "--listen", address, "--data-dir", *words],
+                                  capture_output=True, text=True, timeout=60, check=False)
+            true(done.returncode == 65 and text in done.stderr, done.stderr)
+        store.verify()
+
+
+def check_a_repair_waits_for_the_member_with_the_last_copy_and_says_so_everywhere(options):
+    with Store(options.binaries, 3) as store:
+        store.start()
+        store.write("k", 50)
+        store.verify()
+        store.kill()
+        for member in store.members[:2]:
+            flip(*find(segments(member), "k/000020"))
+            store.start(member)
+        first = store["n1"]
+        says(first, "waiting for a leader, or for n3")
+        equal(http(first, "/livez")[0], 200)
+        status, text = http(first, "/readyz")
+        true(status == 503 and "repairs" in text, text)
+        true("\nswiftwater_disk_repairing 1" in http(first, "/metrics")[1], "the metrics do not say it")
+        told = store.run("--endpoints", first.endpoint, "--timeout", "1s", "status")
+        true("repairs" in told.stdout + told.stderr, told)
+        store.start(store["n3"])
+        store.verify()
+        says(first, "fetched_entries=1 ")
+
+
+def check_an_entry_that_is_damaged_everywhere_stops_all_members_and_is_named(options):
+    with Store(options.binaries, 3) as store:
+        store.start()
+        store.write("k", 50)
+        store.verify()
+        store.kill()
+        index = next(line.split()[0] for line in store.run("inspect", store["n1"].data, "--records").stdout.splitlines() if "k/000020" in line)
+        for member in store.members:
+            flip(*find(segments(member), "k/000020"))
+        before = [path.read_bytes() for path in segments(store["n1"])]
+        store.start()
+        for member in store.members:
+            ends(member, f"no member has a whole copy of entry {index}.")
+        true([path.read_bytes() for path in segments(store["n1"])] == before, "the directory has changed")
+
+
+def check_a_member_that_lost_both_copies_of_its_vote_does_not_run_again(options):
+    with Store(options.binaries, 3) as store:
+        store.start()
+        store.verify()
+        store["n3"].kill()
+        for offset in 24, BLOCK + 24:
+            flip(store["n3"].data / "state", offset)
+        store.start(store["n3"])
+        ends(store["n3"], "term and vote", "must not vote again", "empty data directory")
+
+
+def check_the_scrubber_finds_and_replaces_damage_before_anybody_needs_the_data(options):
+    with Store(options.binaries, 1, "--scrub-period", "1s") as store:
+        member = store["n1"]
+        store.start()
+        store.write("k", 500)
+        for count, files in (1, segments), (2, snapshots):
+            flip(*find(reversed(files(member)), "k/000100"))
+            wait_for("mended", lambda: member.log.read_text().count("the damaged data is replaced") == count)
+        true("\nswiftwater_disk_damage_found_total 2" in http(member, "/metrics")[1], "the metrics do not count it")
+        store.kill()
+        store.start()
+        store.verify()
+
+
+def crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc ^ 0xFFFFFFFF
+
+
+def check_a_member_whose_store_differs_steps_aside_and_takes_that_of_the_others(options):
+    with Store(options.binaries, 3, "--scrub-period", "4s") as store:
+        store.start()
+        store.write("k", 20)
+        settle(store)
+        member = store["n3"]
+        wait_for("a snapshot of the keys", lambda: b"<k/000007>" in snapshots(member)[-1].read_bytes())
+        member.stop()
+        # As bad memory would leave it: another value under checksums that hold.
+        data, offset, crc = bytearray(snapshots(member)[-1].read_bytes().replace(b"<k/000007>", b"<changed!>")), BLOCK, 0
+        while offset < len(data):
+            end = offset + 16 + struct.unpack_from("<I", data, offset + 8)[0]
+            crc = crc32c(struct.pack("<I", crc) + data[offset:offset + 12] + data[offset + 16:end])
+            struct.pack_into("<I", data, offset + 12, crc)
+            offset = end
+        snapshots(member)[-1].write_bytes(data)
+        store.start(member)
+        store.write("more", 1)
+        says(member, "store differs from that of most others")
+        store.verify()
+
+
+def check_a_flipped_byte_anywhere_in_one_member_never_keeps_it_from_starting(options):
+    with Store(options.binaries, 3, *SMALL_LOG) as store:
+        store.start()
+        for _ in range(2):
+            store.write("k", 3_000)
+        settle(store)
+        dice, slowest = random.Random(3), 0
+        for number in range(options.flips):
+            store.write(f"round-{number % 10}", 100)
+            member = store.members[number % 3]
+            member.stop()
+            # Each file as often as another, and mostly where it holds something.
+            path = dice.choice([path for path in sorted(member.data.iterdir()) if path.suffix != ".new"])
+            data = path.read_bytes()
+            offset, wants_content = dice.randrange(len(data)), dice.random() < 0.9
+            while wants_content and not data[offset]:
+                offset = dice.randrange(len(data))
+            flip(path, offset)
+            began = time.monotonic()
+            store.start(member)
+            store.wait_until_caught_up(member, seconds=10)
+            slowest = max(slowest, time.monotonic() - began)
+            store.verify(member)
+        repairs = sum(member.log.read_text().count("is repaired") for member in store.members)
+        print(f"      {options.flips} starts, {repairs} of them with a repair; the slowest was in step after {slowest:.2f} s")
+
+
+def check_five_members_heal_each_other_when_a_hundredth_of_all_their_blocks_is_destroyed(options):
+    with Store(options.binaries, 5, "--snapshot-after", f"{max(1, options.keys * 400 >> 20)}MiB") as store:
+        store.start()
+        for _ in range(2):
+            store.write("k", options.keys)
+        settle(store)
+        store.kill()
+        copies, slowest, destroyed = [store.keep(member) for member in store.members], 0, 0
+        for seed in range(options.seeds):
+            dice = random.Random(seed)
+            for member, put_back in zip(store.members, copies):
+                put_back()
+                blocks = [(path, offset) for path in segments(member) + snapshots(member) for offset in range(0, path.stat().st_size, BLOCK)]
+                for path, offset in dice.sample(blocks, len(blocks) // 100):
+                    size = min(BLOCK, path.stat().st_size - offset)
+                    overwrite(path, offset, dice.randbytes(size) if dice.random() < 0.5 else bytes(size))
+                    destroyed += 1
+            began = time.monotonic()
+            store.start()
+            store.wait_for_leader()
+            slowest = max(slowest, time.monotonic() - began)
+            store.verify()
+            store.kill()
+        print(f"      {options.seeds} seeds, {destroyed} blocks; the slowest cluster took writes after {slowest:.1f} s")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("binaries")
+    parser.add_argument("--flips", type=int, default=15)
+    parser.add_argument("--seeds", type=int, default=3)
+    parser.add_argument("--keys", type=int, default=10_000)
+    parser.add_argument("--only", default="", help="the checks with these words in their names")
+    options, runner = parser.parse_args(), Runner()
+    for title, check in checks_of(sys.modules[__name__]):
+        if options.only in title:
+            runner.check(title, check, options)
+    return runner.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
