@@ -67,6 +67,10 @@ def link(archives):
     run("swift", "build", "-c", "release", "--scratch-path", SCRATCH, "--pkg-config-path", LIBRARIES, "--static-swift-stdlib",
         "-debug-info-format", "none", "--disable-local-rpath", "-Xcc", f"-ffile-prefix-map={ROOT}=.",
         "-Xlinker", LIBRARIES / "jemalloc.o", "-Xlinker", "-z", "-Xlinker", "now", "-Xlinker", "-z", "-Xlinker", "noexecstack",
+        # The archive of FoundationEssentials needs these two, and does not say so.
+        "-Xlinker", "-l_FoundationCollections", "-Xlinker", "-l_FoundationCShims",
+        # Swift exports every symbol of a static program, which keeps the linker from dropping unused code.
+        "-Xlinker", "--no-export-dynamic",
         SWIFT_DETERMINISTIC_HASHING="1")
     return SCRATCH / "release"
 
