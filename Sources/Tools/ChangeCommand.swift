@@ -24,7 +24,7 @@ struct ChangeCommand: Sendable {
         var variables: [(String, [UInt8])] = [
             ("REVISION", Array("\(change.revision)".utf8)), ("TYPE", Array((change.now == nil ? "del" : "set").utf8)),
         ]
-        if !change.key.array.contains(0) { variables.append(("KEY", change.key.array)) }
+        if !change.key.array.contains(0) { variables.append(("CHANGED_KEY", change.key.array)) }
         if change.now != nil, input.count <= Self.longestVariable, !input.contains(0), String(validating: input, as: UTF8.self) != nil {
             variables.append(("VALUE", input))
         }

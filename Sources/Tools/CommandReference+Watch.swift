@@ -5,7 +5,7 @@ extension CommandReference {
             "Of keys that begin with PREFIX; of all, without one. It goes on by itself when the member is lost that it listens to.",
             "A line is REVISION set K V, or REVISION del K; keys and values are written as one would type them.",
             "With --exec, sh -c runs COMMAND for each change, one after the other, and no line is printed. Its standard input is the value.",
-            "It finds SWIFTWATER_REVISION, SWIFTWATER_TYPE (set or del), SWIFTWATER_KEY and SWIFTWATER_VALUE in its environment; no",
+            "It finds SWIFTWATER_REVISION, SWIFTWATER_TYPE (set or del), SWIFTWATER_CHANGED_KEY and SWIFTWATER_VALUE in its environment; no",
             "SWIFTWATER_VALUE when the value is no text, or longer than 100,000 bytes.",
         ],
         options: [

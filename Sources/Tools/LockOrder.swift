@@ -36,7 +36,7 @@ extension CommandReference {
             name: "lock", chapter: .keys, synopsis: ["NAME -- COMMAND…", "NAME"], summary: "run a command while nobody else holds the lock",
             details: [
                 "Waits for its turn, in the order of arrival. The exit code is the command's.",
-                "When the lock is lost, the command gets SIGTERM, and the exit code is 2. SWIFTWATER_TOKEN in its environment grows from holder",
+                "When the lock is lost, the command gets SIGTERM, and the exit code is 2. SWIFTWATER_LOCK_TOKEN in its environment grows from holder",
                 "to holder: whoever the command writes to can refuse a smaller one than it has seen.",
                 "Without a command: prints the token, and holds the lock until Ctrl-C.",
             ],
@@ -87,7 +87,7 @@ extension Runner {
 
     private func run(_ command: [Bytes], holding lock: HeldLock) async throws -> ExitCode {
         let ending = BlockingBox<ChildProcess.Ending>()
-        let environment = [Bytes(utf8: "SWIFTWATER_TOKEN=\(lock.token)"), Bytes(utf8: "SWIFTWATER_KEY=").appending(lock.key)]
+        let environment = [Bytes(utf8: "SWIFTWATER_LOCK_TOKEN=\(lock.token)"), Bytes(utf8: "SWIFTWATER_LOCK_KEY=").appending(lock.key)]
         let child = try ChildProcess(inForeground: command, environment: environment) { ending.put($0) }
         return switch await child.ended(ending) {
         case .exited(let code): ExitCode(rawValue: code)

@@ -85,7 +85,7 @@ struct WatchingTests {
             try await ChangeCommand(command, change).run()
         }
         let small =
-            #"test "$SWIFTWATER_REVISION $SWIFTWATER_TYPE $SWIFTWATER_KEY $SWIFTWATER_VALUE" = "7 set k a b" && test "$(cat)" = "a b""#
+            #"test "$SWIFTWATER_REVISION $SWIFTWATER_TYPE $SWIFTWATER_CHANGED_KEY $SWIFTWATER_VALUE" = "7 set k a b" && test "$(cat)" = "a b""#
         #expect(try await ending(Bytes(utf8: small), Self.change("k", .data("a b"))) == .exited(0))
         let gone = #"test "$SWIFTWATER_TYPE${SWIFTWATER_VALUE-none}" = delnone && test -z "$(cat)""#
         #expect(try await ending(Bytes(utf8: gone), Self.change("k", nil)) == .exited(0))

@@ -89,7 +89,7 @@ def check_a_lock_has_one_holder_at_a_time_and_ascending_tokens_though_the_leader
     start(own)
     counter, tokens = own.directory / "counter", own.directory / "tokens"
     counter.write_text("0")
-    work = f"n=$(cat {counter}); sleep 0.2; echo $((n + 1)) > {counter}; echo $SWIFTWATER_TOKEN >> {tokens}"
+    work = f"n=$(cat {counter}); sleep 0.2; echo $((n + 1)) > {counter}; echo $SWIFTWATER_LOCK_TOKEN >> {tokens}"
     workers = [lock(own, "--ttl", f"{TTL}s", "counter", "--", "sh", "-c", work) for _ in range(12)]
     try:
         own.wait(lambda: counter.read_text().strip() not in ("", "0", "1"), lambda: "nobody gets the lock")

@@ -106,7 +106,7 @@ def check_a_command_for_each_change(shell):
     large = "x" * 120_000
     shell.run("set", "run/b", large)
     shell.run("del", "run/a")
-    command = 'echo "$SWIFTWATER_REVISION $SWIFTWATER_TYPE $SWIFTWATER_KEY ${#SWIFTWATER_VALUE} $(wc -c)"'
+    command = 'echo "$SWIFTWATER_REVISION $SWIFTWATER_TYPE $SWIFTWATER_CHANGED_KEY ${#SWIFTWATER_VALUE} $(wc -c)"'
     with shell.watch("watch", "run/", "--from", str(first), "--exec", command) as watch:
         eventually(lambda: len(watch.lines) == 3, "three commands have run")
         equal(watch.lines, [f"{first} set run/a 7 7\n", f"{first + 1} set run/b 0 120000\n", f"{first + 2} del run/a 0 0\n"])
