@@ -76,6 +76,8 @@ public struct Holdings: Sendable, Equatable {
     /// Ascending.
     public var stretches: [Stretch]
     public var digest: StoreDigest?
+    /// A damaged member's log once reached at least so far, as its witnesses say.
+    public var witnessed = LogPosition.start
     /// Where terms began that are no longer in its log, as far as it remembers. Ascending.
     public var compactedStarts: [LogPosition] = []
 

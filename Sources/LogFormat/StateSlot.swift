@@ -9,6 +9,8 @@ public struct StateSlot: Sendable, Equatable {
     public var votedFor: MemberID?
     /// A secret of the directory, for `EntryRecord`. 0 until a member starts there.
     public var salt: UInt32
+    /// An entry has given the member other voters. Its first configuration may name none.
+    public var hasPeers = false
     /// False in format 1, where the other slot holds the state before or after this one.
     public private(set) var hasTwin = true
 
@@ -31,6 +33,7 @@ public struct StateSlot: Sendable, Equatable {
             bytes.put(votedFor?.rawValue ?? 0, 32)
             bytes.put(votedFor == nil ? 0 : 1 as UInt32, 40)
             bytes.put(salt, 44)
+            bytes[48] = hasPeers ? 1 : 0
             Self.envelope.seal(bytes, member: member)
             return bytes.count
         }
@@ -47,6 +50,7 @@ public struct StateSlot: Sendable, Equatable {
                 number: bytes.number(8), member: member, term: Term(bytes.number(24, UInt64.self)),
                 votedFor: hasVoted == 1 ? MemberID(bytes.number(32, UInt64.self)) : nil, salt: bytes.number(44))
             slot.hasTwin = bytes.number(4, UInt16.self) > 1
+            slot.hasPeers = bytes[48] != 0
             return slot
         }
     }

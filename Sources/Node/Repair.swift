@@ -75,6 +75,7 @@ public struct Repair {
         own = Holdings(
             .repairing, term: remains.term, committed: remains.commitHint.index, configuration: .init(index: 0, configuration: first),
             snapshots: [], stretches: remains.log.stretches)
+        own.witnessed = remains.log.witnessedEntry
         var configurations = [own.configuration, remains.log.configuration].compactMap { $0 }
         for (index, header) in remains.snapshots {
             let head: SnapshotHead?
@@ -90,7 +91,7 @@ public struct Repair {
     public var identity: Identity { remains.identity }
     public var configuration: Configuration { own.configuration.configuration }
     /// No other voter holds what this member acknowledged.
-    public var isAlone: Bool { configuration.voters == [identity.member] }
+    public var isAlone: Bool { configuration.voters == [identity.member] && !remains.hasPeers }
 
     /// Takes in a configuration that another member has told of.
     public mutating func learn(_ placed: PlacedConfiguration) {
@@ -160,7 +161,8 @@ public struct Repair {
         }
     }
 
-    private var hasHeardAll: Bool { silentVoters.isEmpty && !configuration.voters.isEmpty }
+    /// False while the member knows none of its peers: the entries that named them may be destroyed.
+    private var hasHeardAll: Bool { isAlone || silentVoters.isEmpty && !answers.isEmpty }
 
     mutating func decide() {
         unanswered = []
@@ -184,7 +186,7 @@ public struct Repair {
         // Leader completeness (3.6.3).
         var ends = [leadersEnd, leader?.end].compactMap { $0 }.map { ($0, own.committed) }
         // Each committed entry is whole on some voter, and the most up-to-date log holds them all (3.6.1).
-        if hasHeardAll, !isAlone { ends.append((inventory.bestEnd(droppingAbove: inventory.committed), inventory.committed)) }
+        if hasHeardAll, !isAlone { ends.append((inventory.bestEnd(droppingAbove: inventory.committed), mayBeCommitted(inventory))) }
         // The log that it had. This trusts the damaged disk to have kept its last frame, so the other voters get some time first.
         if let end = remains.log.end, isAlone || remains.log.isEndWitnessed && now >= began + limits.repairPatience {
             ends.append((end, own.committed))
@@ -192,12 +194,19 @@ public struct Repair {
         return ends
     }
 
+    /// Commit hints can vanish with the end of a log. An entry that a quorum has witnessed may be committed all the same.
+    private func mayBeCommitted(_ inventory: Inventory) -> Index {
+        let best = inventory.bestEnd(droppingAbove: inventory.committed)
+        let beyond = ([own] + answers.map(\.holdings)).map(\.witnessed).filter { $0 > best }.map(\.index).sorted(by: >)
+        return max(inventory.committed, beyond.dropFirst(configuration.quorum - 1).first ?? 0)
+    }
+
     /// No plan. It gives up only when every voter has answered for a while, and then answers a little longer: the others
     /// need it for the same verdict.
     private mutating func wait(_ inventory: Inventory) {
-        let last = isAlone ? max(inventory.committed, own.end.index, remains.log.end?.index ?? 0) : inventory.committed
+        let last = isAlone ? max(inventory.committed, own.end.index, remains.log.end?.index ?? 0) : mayBeCommitted(inventory)
         let loss = Loss(
-            entries: inventory.missing(through: last), behind: isAlone && remains.log.end == nil ? last : nil,
+            entries: inventory.missing(through: last), behind: remains.log.end == nil ? last : nil,
             snapshots: unusableSnapshots, isAlone: isAlone)
         // A running member has its store in memory, and replaces a damaged snapshot by itself.
         let hasHope = answers.contains {

@@ -259,6 +259,7 @@ public struct Replica: ~Copyable {
     /// Adds what is to be written to the log's next write.
     public mutating func gather(into log: inout WriteAheadLog) {
         storage.note(committed: raft.commitIndex)
+        storage.note(hasPeers: raft.configurationIndex > 0 && raft.hasOtherVoters)
         storage.gather(into: &log)
     }
 

@@ -40,10 +40,7 @@ public final class DiskExecutor: Sendable {
         var reads: [Bytes] = []
         do {
             for step in operation.steps {
-                // A scrub is to see the disk, not the page cache. This is advice: its failure changes nothing.
-                if operation.lane == .background, case .read(let file, let offset, let count) = step {
-                    posix_fadvise(try open(file).number, off_t(offset), off_t(count), POSIX_FADV_DONTNEED)
-                }
+                if operation.lane == .background, case .read(let file, let offset, let count) = step { try evict(file, offset, count) }
                 try perform(step, &reads)
             }
             return .done(reads: reads, free: operation.lane == .background ? space?.free : nil)
@@ -69,6 +66,7 @@ public final class DiskExecutor: Sendable {
             guard ftruncate(try open(file).number, off_t(size)) == 0 else { throw failure("ftruncate", file) }
         case .sync(let file):
             guard fdatasync(try open(file).number) == 0 else { throw failure("fdatasync", file) }
+            try checkName(of: file)
         case .rename(let file, let target):
             forget([file, target])
             guard renameat(directory.number, file.name, directory.number, target.name) == 0 else {
@@ -83,6 +81,7 @@ public final class DiskExecutor: Sendable {
         case .syncDirectory:
             guard fsync(directory.number) == 0 else { throw failure("fsync", nil) }
         case .read(let file, let offset, let count):
+            try checkName(of: file)
             reads.append(try readPiece(of: file, offset: offset, count: count))
         }
     }
@@ -98,6 +97,16 @@ public final class DiskExecutor: Sendable {
             files[file] = opened
         }
         return opened
+    }
+
+    /// An open file works on when somebody has removed it, and is gone at the next start.
+    private func checkName(of file: DiskFile) throws(DiskError) {
+        guard faccessat(directory.number, file.name, F_OK, 0) == 0 else { throw failure("access", file) }
+    }
+
+    /// A scrub is to see the disk, not the page cache. This is advice to the kernel: its failure changes nothing.
+    private func evict(_ file: DiskFile, _ offset: Int, _ count: Int) throws(DiskError) {
+        posix_fadvise(try open(file).number, off_t(offset), off_t(count), POSIX_FADV_DONTNEED)
     }
 
     private func forget(_ names: [DiskFile]) {

@@ -120,7 +120,7 @@ extension Startup {
     /// Until the member knows its cluster it says who it is, and that everything else must wait.
     private func serveHello(_ own: Hello, on server: GRPCServer, _ faults: Faults?) {
         let codec = Wire.Codec()
-        server.unknownMethod = Status(.unavailable, "this member does not know its cluster yet")
+        server.unknownMethod = Status(.unavailable, "this member does not know its cluster yet: it waits for the others")
         server.register(reading: Wire.Path.raftHello) { call, span throws(Wire.DecodeFailure) in
             var answer = own
             let peer = try codec.decodeHello(span)

@@ -38,8 +38,10 @@ extension World {
     /// nobody owes an answer.
     func demandAgreement() {
         // A leader may have written a moment ago without being asked, as a lease has ended or time must go on: the others hear of the
-        // commit with the next heartbeat.
-        let isNews = members.contains { $0.isUp && Int($0.process?.node.replica.appliedIndex.rawValue ?? 0) + 1 == oracle.committed.count }
+        // commit with the next heartbeat. A snapshot mark may follow that entry.
+        let isNews = members.contains {
+            $0.isUp && 1...2 ~= oracle.committed.count - Int($0.process?.node.replica.appliedIndex.rawValue ?? 0)
+        }
         if isNews, putOffs < 4 {
             putOffs += 1
             return queue.add(.end, at: now + 500_000_000)

@@ -48,7 +48,7 @@ extension World {
 
     // MARK: On all members at once
 
-    /// Kills all members and damages every voter's log and snapshots. Each committed entry and each chunk stays whole on some voter.
+    /// Kills all members and damages every voter's log and snapshots. Each entry and each chunk stays whole on some voter.
     func decay(down: Interval) {
         let voters = oracle.inForce.voters.members.map { members[$0 - 1] }
         let isSettled = members.allSatisfy { $0.configurations.allSatisfy { $0.index <= oracle.inForce.index } }
@@ -58,12 +58,12 @@ extension World {
         else { return }
         for member in members { crash(member, nil, down: down + .milliseconds(member.dice.next(below: 500))) }
         var held = voters.map(entries(of:))
-        let needed = countCommitted(in: held)
+        let needed = countEntries(in: held)
         for (place, member) in voters.enumerated() {
             oracle.decayed.insert(member.number)
             let (before, originals) = (held[place], destroySectors(of: member))
             held[place] = entries(of: member)
-            guard countCommitted(in: held) < needed else { continue }
+            guard countEntries(in: held) < needed else { continue }
             held[place] = before
             for (file, bytes) in originals.reversed() { member.disk.damage(file) { $0.copyBytes(from: bytes) } }
         }
@@ -94,11 +94,8 @@ extension World {
         (try? Remains(member.disk, limits: plan.storageLimits))?.log.stretches ?? []
     }
 
-    private func countCommitted(in held: [[Stretch]]) -> Int {
-        Stretch.merging(held.flatMap { $0 }).reduce(0) { count, stretch in
-            let indexes = Int(stretch.first.rawValue) - 1..<Int(stretch.last.rawValue)
-            return count + oracle.committed[indexes.clamped(to: oracle.committed.indices)].count { $0 == stretch.term.rawValue }
-        }
+    private func countEntries(in held: [[Stretch]]) -> Int {
+        Stretch.merging(held.flatMap { $0 }).reduce(0) { $0 + $1.first.distance(to: $1.last) + 1 }
     }
 
     /// Flips bits in each newest snapshot, wherever another copy has no flip within a chunk's length.

@@ -13,6 +13,8 @@ public struct LogRemains {
     let stateWitness: Witness?
     /// The end of the last frame, unless something shows or hides a later frame.
     public private(set) var end: LogPosition?
+    /// The log once reached at least so far.
+    public private(set) var witnessedEntry = LogPosition.start
     /// The log fell quiet after that frame.
     public var isEndWitnessed: Bool { witnessed == lastFrame?.sequence }
 
@@ -62,6 +64,7 @@ public struct LogRemains {
 
     private mutating func note(_ witness: Witness) {
         witnessed = max(witnessed, witness.sequence)
+        witnessedEntry = max(witnessedEntry, LogPosition(index: witness.firstIndex, term: witness.lastTerm))
         if witness.committed > commitHint.index { commitHint = LogPosition(index: witness.committed, term: witness.lastTerm) }
     }
 

@@ -61,8 +61,7 @@ public struct RecoveredGroup: Sendable {
     public internal(set) var configurations: [PlacedConfiguration]
     /// The last entries, without gaps, through `lastIndex`.
     public internal(set) var tail: [Entry]
-    var stateNumber: UInt64
-    var salt: UInt32
+    var slot: StateSlot
     var positions: Positions
 }
 

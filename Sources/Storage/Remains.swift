@@ -35,11 +35,12 @@ public struct Remains {
     }
 
     public var term: Term { state.term }
+    public var hasPeers: Bool { state.hasPeers }
 
     /// Everything up to this index is known to be committed, and none of it has a later term.
     public var commitHint: LogPosition {
         var hint = log.commitHint
-        if let (index, header) = snapshots.last, index > hint.index { hint = LogPosition(index: index, term: header?.term ?? 0) }
+        for case (let index, let header?) in snapshots where index > hint.index { hint = LogPosition(index: index, term: header.term) }
         return LogPosition(index: hint.index, term: hint.term > 0 ? hint.term : term)
     }
 
@@ -120,7 +121,7 @@ public struct Remains {
     /// A term is durable before any entry of it.
     private mutating func enter(_ term: Term) throws(DiskError) {
         guard term > state.term else { return }
-        state = StateSlot(number: state.number + 1, member: identity.member, term: term, votedFor: nil, salt: state.salt)
+        (state.number, state.term, state.votedFor) = (state.number + 1, term, nil)
         try directory.perform(StateFile.steps(renewing: .state, state, log.stateWitness))
     }
 

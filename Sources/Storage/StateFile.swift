@@ -19,7 +19,7 @@ enum StateFile {
         return blocks.map { .write(file, offset: $0, slices: [block]) } + [.sync(file)]
     }
 
-    /// The frame must be durable, and a sync must follow.
+    /// The frame must be durable.
     static func steps(writing witness: Witness, member: MemberID) -> [DiskStep] {
         let bytes = witness.encode(member: member)
         return blocks.map { .write(.state, offset: $0 + Format.sectorBytes, slices: [bytes]) }
@@ -30,7 +30,7 @@ extension RecoveryReader {
     /// The newer copy of term and vote, and the damage to the other one, if any.
     func readState(of member: MemberID?, group: UInt64 = 0) throws(RecoveryFailure) -> (slot: StateSlot, damage: Damage?) {
         let file = DiskFile.state.of(group)
-        guard size(of: file) == Format.stateBytes else { throw .damaged(file, at: 0, "the file is missing or has another size") }
+        guard size(of: file) != nil else { throw .damaged(file, at: 0, "the file is missing") }
         var slots: [StateSlot] = []
         var damage: Damage?
         for place in StateFile.blocks {
@@ -60,7 +60,9 @@ extension RecoveryReader {
         let copies = try StateFile.blocks.map { (block) throws(RecoveryFailure) in
             try bytes(.state, block + Format.sectorBytes, Format.sectorBytes)
         }
-        return copies.compactMap { try? Witness(decoding: $0, member: member) }.max { $0.sequence < $1.sequence }
+        return copies.compactMap { try? Witness(decoding: $0, member: member) }.max {
+            ($0.sequence, $0.committed) < ($1.sequence, $1.committed)
+        }
     }
 
     private func latestTerm(of member: MemberID) throws(RecoveryFailure) -> Term {

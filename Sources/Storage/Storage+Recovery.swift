@@ -160,8 +160,7 @@ struct RecoveryReader<Image: DirectoryImage> {
             snapshot: files.snapshot, staleSnapshots: files.olderSnapshots, restarts: start.restarts, spans: scan.spans,
             lastIndex: start.lastIndex, committed: start.restarts ? covered : min(max(covered, committed), start.lastIndex),
             configurations: start.restarts ? [] : scan.configurations.filter { $0.index >= start.firstIndex },
-            tail: start.restarts ? [] : scan.ownTail.filter { $0.index >= start.firstIndex }, stateNumber: files.state.number,
-            salt: files.state.salt,
+            tail: start.restarts ? [] : scan.ownTail.filter { $0.index >= start.firstIndex }, slot: files.state,
             positions: scan.positions)
     }
 
@@ -169,8 +168,13 @@ struct RecoveryReader<Image: DirectoryImage> {
     private func repairs(after log: LogReader<Image>, _ groups: [GroupFiles]) -> [DiskStep] {
         var steps = [DiskStep.sync(.segment(log.current.number))]
         if let last = log.lastFrame, last.segment != log.current.number { steps.append(.sync(.segment(last.segment))) }
+        var witness = log.lastFrame
+        witness?.committed = log.committed
         for found in groups {
-            steps += StateFile.steps(renewing: .state.of(found.group), found.state, found.group == 0 ? log.lastFrame : nil)
+            let (file, draft) = (DiskFile.state.of(found.group), DiskFile.stateDraft.of(found.group))
+            let isWhole = size(of: file) == Format.stateBytes
+            let renewal = StateFile.steps(renewing: isWhole ? file : draft, found.state, found.group == 0 ? witness : nil)
+            steps += isWhole ? renewal : [.create(draft, size: Format.stateBytes)] + renewal + [.rename(draft, to: file)]
         }
         for (file, _) in files where file.isDraft { steps.append(.remove(file)) }
         steps.append(.syncDirectory)

@@ -56,6 +56,13 @@ extension Storage {
     /// Writes both copies of term and vote anew, whatever has become of them.
     public mutating func rewriteHardState() { backlog.hardState = hardState }
 
+    /// Lets a repair know that there are others to wait for, though the entries that name them are destroyed.
+    public mutating func note(hasPeers: Bool) {
+        guard hasPeers != slot.hasPeers else { return }
+        slot.hasPeers = hasPeers
+        rewriteHardState()
+    }
+
     /// Replaces the identity, as one of the writes: the cluster and first configuration become known.
     public mutating func write(token: UInt64, identity: Identity) {
         precondition(identity.member == member, "a member does not change its id")
@@ -87,12 +94,10 @@ extension Storage {
         let (newHardState, newIdentity) = backlog.takeState()
         if let newIdentity { log.batch.states += Self.steps(replacing: newIdentity) }
         if let newHardState {
-            stateNumber += 1
-            let slot = StateSlot(
-                number: stateNumber, member: member, term: newHardState.term, votedFor: newHardState.votedFor, salt: salt)
+            (slot.number, slot.term, slot.votedFor) = (slot.number + 1, newHardState.term, newHardState.votedFor)
             let file = DiskFile.state.of(group)
             let copies = StateFile.steps(writing: slot, to: file)
-            log.batch.states += limits.sabotage == .olderStateSlot ? [copies[Int(stateNumber & 1)]] : copies
+            log.batch.states += limits.sabotage == .olderStateSlot ? [copies[Int(slot.number & 1)]] : copies
             if limits.sabotage != .stateNotSynced { log.batch.states.append(.sync(file)) }
         }
         let frame = takeFrame(&log)
@@ -116,7 +121,7 @@ extension Storage {
         let (bytes, header) = Frame.encode(
             segment: log.segment.number, sequence: log.sequence + 1, firstIndex: first, entries: entries,
             payloadBytes: plan.payloadBytes, member: member, group: group, restarts: restarts,
-            previousTerm: runs.last { $0.first < first }?.term ?? 0, committed: committed, salt: salt)
+            previousTerm: runs.last { $0.first < first }?.term ?? 0, committed: committed, salt: slot.salt)
         precondition(
             restarts || first <= lastWritten.next || limits.sabotage == .gapAfterRestart, "a gap between the frames of the log")
         log.batch.frames.append((bytes, header))

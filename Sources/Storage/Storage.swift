@@ -34,9 +34,8 @@ public struct Storage: ~Copyable {
     var runs: [LogShape.Run]
     /// The newest hard state handed in.
     var hardState: HardState
-    /// The number of the slot that was last written.
-    var stateNumber: UInt64
-    let salt: UInt32
+    /// The slot that was last written.
+    var slot: StateSlot
     var lastToken: UInt64 = 0
     /// What is known to be committed.
     var committed: Index
@@ -83,8 +82,7 @@ public struct Storage: ~Copyable {
         nextIndex = found.lastIndex.next
         runs = [LogShape.Run(first: found.firstIndex.previous, term: found.baseTerm)] + found.runs
         hardState = found.hardState
-        stateNumber = found.stateNumber
-        salt = found.salt
+        slot = found.slot
         committed = found.committed
         positions = found.positions
         snapshot = found.snapshot

@@ -19,7 +19,7 @@ extension WriteAheadLog {
         let id = newID()
         let witness = nextWitness(of: lastFrame)
         job = (id, .witness(witness))
-        return DiskOperation(id: id, lane: .log, steps: [step(writing: witness), .sync(.segment(lastFrame.segment))])
+        return DiskOperation(id: id, lane: .log, steps: steps(writing: witness) + [.sync(.segment(lastFrame.segment))])
     }
 
     /// While the log is never quiet, a witness of the frame before shares a new frame's sync now and then.
@@ -28,7 +28,7 @@ extension WriteAheadLog {
             now >= witnessedAt + limits.witnessPause
         else { return nil }
         let witness = nextWitness(of: lastFrame)
-        steps.append(step(writing: witness))
+        steps += self.steps(writing: witness)
         return witness
     }
 
@@ -40,8 +40,10 @@ extension WriteAheadLog {
         return witness
     }
 
-    private func step(writing witness: Witness) -> DiskStep {
-        .write(.segment(witness.segment), offset: Witness.place(turn: witnessTurn), slices: [witness.encode(member: member)])
+    /// One copy in `state` keeps the commit hint should the segment vanish. It is true whenever it reaches the disk, and gets no sync.
+    private func steps(writing witness: Witness) -> [DiskStep] {
+        [.write(.segment(witness.segment), offset: Witness.place(turn: witnessTurn), slices: [witness.encode(member: member)])]
+            + StateFile.steps(writing: witness, member: member).suffix(1)
     }
 
     mutating func wasWritten(_ witness: Witness) {

@@ -76,6 +76,7 @@ extension Wire.Codec {
         (message.pointee.n_snapshots, message.pointee.snapshots) = build(holdings.snapshots.map { build($0) })
         (message.pointee.n_stretches, message.pointee.stretches) = build(holdings.stretches.map { build($0) })
         (message.pointee.n_compacted_starts, message.pointee.compacted_starts) = build(holdings.compactedStarts.map { build($0) })
+        if holdings.witnessed.index > 0 { message.pointee.witnessed = build(holdings.witnessed) }
         message.pointee.digest_index = holdings.digest?.index.rawValue ?? 0
         message.pointee.digest = holdings.digest?.checksum ?? 0
         return message
@@ -102,6 +103,7 @@ extension Swiftwater__V1__Holdings {
             for case let snapshot? in UnsafeBufferPointer(start: snapshots, count: n_snapshots) {
                 holdings.snapshots.append(try snapshot.pointee.checked)
             }
+            holdings.witnessed = try witnessed?.pointee.checked ?? .start
             for case let start? in UnsafeBufferPointer(start: compacted_starts, count: n_compacted_starts) {
                 holdings.compactedStarts.append(try start.pointee.checked)
             }

@@ -197,7 +197,7 @@ import VirtualDisk
         rig.begin()
         #expect(
             words(rig.running[0].operation.steps) == [
-                "write segment-0000000000000001.log", "sync segment-0000000000000001.log",
+                "write segment-0000000000000001.log", "write state", "sync segment-0000000000000001.log",
             ])
         rig.settle()
         #expect(rig.deadline == .never)

@@ -15,9 +15,9 @@ BLOCK = 4096
 
 
 class Store(Fleet):
-    def __init__(self, binaries, members, *more):
+    def __init__(self, binaries, members, *more, newcomers=0):
         self.scratch = pathlib.Path(tempfile.mkdtemp(prefix="swiftwater-disks-"))
-        super().__init__(self.scratch / "cluster", members, more=more)
+        super().__init__(self.scratch / "cluster", members, newcomers, more)
         self.binaries, self.written = pathlib.Path(binaries).resolve(), {}
 
     def __exit__(self, kind, *rest):

@@ -127,6 +127,44 @@ def check_the_only_member_misses_its_last_segment_and_says_what_to_do(options):
         ends(store["n1"], "whatever followed entry", "swiftwater restore")
 
 
+def check_members_that_all_lose_their_last_segments_stop_rather_than_serve_less(options):
+    with Store(options.binaries, 3) as store:
+        store.start()
+        store.write("k", 31, size=100_000)
+        store.verify()
+        store.kill()
+        for member in store.members:
+            for path in segments(member)[1:]:
+                path.unlink()
+        store.start()
+        for member in store.members:
+            ends(member, "no member has a whole copy of")
+
+
+def check_no_write_is_acknowledged_into_a_segment_that_was_removed(options):
+    with Store(options.binaries, 1) as store:
+        store.start()
+        store.write("k", 1)
+        segments(store["n1"])[0].unlink()
+        true(store.run("--endpoints", store.endpoints(), "--timeout", "1s", "set", "k", "v").returncode != 0, "it was acknowledged")
+        equal(store["n1"].process.wait(60), 74)
+
+
+def check_a_founder_that_lost_the_names_of_its_peers_waits_for_their_call(options):
+    with Store(options.binaries, 1, newcomers=2) as store:
+        founder, *others = store.members
+        store.start()
+        store.wait_for_voters(["n1", "n2", "n3"])
+        store.write("k", 10)
+        store.verify()
+        store.kill()
+        segments(founder)[0].unlink()
+        store.start(founder)
+        says(founder, "waiting for another member to call")
+        store.start(*others)
+        store.verify()
+
+
 def check_the_only_member_starts_with_a_destroyed_spare_segment(options):
     with Store(options.binaries, 1) as store:
         store.start()

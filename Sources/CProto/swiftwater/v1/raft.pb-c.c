@@ -3615,7 +3615,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__fetch_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__fetch_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__holdings__field_descriptors[10] =
+static const ProtobufCFieldDescriptor swiftwater__v1__holdings__field_descriptors[11] =
 {
   {
     "repairing",
@@ -3737,6 +3737,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__holdings__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "witnessed",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Holdings, witnessed),
+    &swiftwater__v1__log_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__holdings__field_indices_by_name[] = {
   3,   /* field[3] = commit_index */
@@ -3749,11 +3761,12 @@ static const unsigned swiftwater__v1__holdings__field_indices_by_name[] = {
   5,   /* field[5] = snapshots */
   6,   /* field[6] = stretches */
   2,   /* field[2] = term */
+  10,   /* field[10] = witnessed */
 };
 static const ProtobufCIntRange swiftwater__v1__holdings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__holdings__descriptor =
 {
@@ -3763,7 +3776,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__holdings__descriptor =
   "Swiftwater__V1__Holdings",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Holdings),
-  10,
+  11,
   swiftwater__v1__holdings__field_descriptors,
   swiftwater__v1__holdings__field_indices_by_name,
   1,  swiftwater__v1__holdings__number_ranges,

@@ -691,10 +691,14 @@ struct  Swiftwater__V1__Holdings
    */
   size_t n_compacted_starts;
   Swiftwater__V1__LogPosition **compacted_starts;
+  /*
+   * A damaged member's log once reached at least so far.
+   */
+  Swiftwater__V1__LogPosition *witnessed;
 };
 #define SWIFTWATER__V1__HOLDINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__holdings__descriptor) \
-    , 0, 0, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, NULL }
 
 
 /*
