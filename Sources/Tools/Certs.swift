@@ -100,12 +100,25 @@ struct CertificateDirectory {
         guard name != "ca" else { throw Failure("'ca' is the authority's own name here") }
         let own = try ownPair()
         let pair = try convert { () throws(TLSFailure) in try CertificateMaker(own).sign(name, for: purpose, days: days) }
+        if let old = try text(certificate(name)) {
+            try makeDirectory("\(path)/replaced")
+            try writeSmallFile(replaced(name, try replacedCertificates(of: name).count + 1), old)
+        }
         try write(pair, self.certificate(name), self.key(name))
         let program = if case .client = purpose { "swiftwater" } else { "swiftwaterd" }
         return [
             "\(self.certificate(name)) and \(self.key(name)) are good for \(days) days. Use them with:",
             "  \(program) --ca \(authority) --cert \(self.certificate(name)) --key \(self.key(name)) …",
         ]
+    }
+
+    private func replaced(_ name: String, _ number: Int) -> String { "\(path)/replaced/\(name).\(number).crt" }
+
+    /// A renewal leaves the certificates before it valid: they are kept so that they can be revoked.
+    private func replacedCertificates(of name: String) throws(Failure) -> [String] {
+        var found: [String] = []
+        while let old = try text(replaced(name, found.count + 1)) { found.append(old) }
+        return found
     }
 
     func revoke(_ name: String) throws(Failure) -> [String] {
@@ -116,8 +129,12 @@ struct CertificateDirectory {
         guard earlier?.split(separator: "\n").count(where: { $0.hasPrefix("-----BEGIN") }) ?? 1 == 1 else {
             throw Failure("\(revocations) is for this authority's list alone: join it with others in the file that members read")
         }
-        try writeRevocations(earlier, adding: revoked)
-        return ["\(certificate(name)) is revoked. Copy \(revocations) over the file that each member was given with --crl"]
+        for certificate in try replacedCertificates(of: name) + [revoked] {
+            try writeRevocations(try text(revocations), adding: certificate)
+        }
+        return [
+            "\(certificate(name)) is revoked, and all that it replaced. Copy \(revocations) over the file that each member was given with --crl"
+        ]
     }
 
     private func writeRevocations(_ earlier: String?, adding revoked: String?) throws(Failure) {
