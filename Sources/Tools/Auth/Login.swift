@@ -1,3 +1,4 @@
+import GRPC
 import ArgumentParser
 import Base
 import Client
@@ -37,7 +38,12 @@ struct LogoutArguments: Tool {
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         guard let token = try program.token(before) else { throw UsageError("nobody is signed in at these endpoints") }
         let printed = try program.ask(before) { client throws(ClientError) in
-            try await client.signOut()
+            do throws(ClientError) {
+                try await client.signOut()
+            } catch {
+                // The token has ended already.
+                guard case .rejected(let status) = error.kind, status.code == .unauthenticated else { throw error }
+            }
             return Printed(line: before.output == .json ? "{}" : "signed out")
         }
         return printed.code == .noAnswer ? printed : TokenFile(program).keep(token, for: []) ?? printed
