@@ -294,6 +294,8 @@ def check_dates_and_revocation(cluster, certificates):
     certificates.make("client", "fired")
     with certificates.channel(cluster.endpoints[0], "fired") as channel:
         get_key(kv_of(channel), b"a")
+        # The connection has the certificate from before this renewal.
+        certificates.make("client", "fired")
         certificates.make("revoke", "fired")
         patiently(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), 15)
     for name, reason in [("late", "has expired"), ("early", "is not yet valid"), ("fired", "is revoked")]:
