@@ -40,7 +40,6 @@ public struct Repair {
     var phase = Phase.pausing(until: .zero)
     var report = Report()
     var now: Instant
-    let sabotage: Sabotage?
     private let limits: NodeLimits
     private let began: Instant
 
@@ -71,7 +70,6 @@ public struct Repair {
         self.now = now
         began = now
         rejectedSnapshot = if case .damaged(let damage) = failure, damage.offset >= SnapshotHeader.contentStart { damage.file } else { nil }
-        sabotage = storageLimits.sabotage
         own = Holdings(
             .repairing, term: remains.term, committed: remains.commitHint.index, configuration: .init(index: 0, configuration: first),
             snapshots: [], stretches: remains.log.stretches)
@@ -88,6 +86,7 @@ public struct Repair {
         learn(configurations.max { $0.index < $1.index } ?? own.configuration)
     }
 
+    var sabotage: Sabotage? { limits.sabotage }
     public var identity: Identity { remains.identity }
     public var configuration: Configuration { own.configuration.configuration }
     /// No other voter holds what this member acknowledged.

@@ -17,7 +17,8 @@ extension World {
             report("liveness", "no write succeeded within \(plan.liveness.shown) after the calm began")
         }
         demandEntriesOfStorm()
-        begin(errand: [.handOver])
+        // A hand-over gets one election timeout (3.10): where a single sync may take as long, it succeeds only by luck.
+        if plan.syncsTake ?? .zero < plan.parameters.electionTimeout.upperBound { begin(errand: [.handOver]) }
     }
 
     /// A member that is up has what was committed before the calm, without a change of leader: the next one would ask each how

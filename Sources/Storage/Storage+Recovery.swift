@@ -169,7 +169,7 @@ struct RecoveryReader<Image: DirectoryImage> {
         var steps = [DiskStep.sync(.segment(log.current.number))]
         if let last = log.lastFrame, last.segment != log.current.number { steps.append(.sync(.segment(last.segment))) }
         var witness = log.lastFrame
-        witness?.committed = log.committed
+        witness.update { $0.committed = log.committed }
         for found in groups {
             let (file, draft) = (DiskFile.state.of(found.group), DiskFile.stateDraft.of(found.group))
             let isWhole = size(of: file) == Format.stateBytes

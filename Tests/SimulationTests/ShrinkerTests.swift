@@ -70,9 +70,11 @@ struct ShrinkerTests {
         #expect(run(shrinker.recipe) == shrinker.violation && shrinker.violation.checker == violation.checker)
     }
 
-    @Test("A recipe without anything is the plan of its seed, and numbers that no fault has stand for none")
+    @Test("A recipe without anything is the plan of its seed with damaged disks, and numbers that no fault has stand for none")
     func recipes() {
-        #expect(Recipe(seed: 4).plan.faults == Plan(seed: 4).faults)
+        let (faults, drawn) = (Recipe(seed: 4).plan.faults, Plan(seed: 4).faults)
+        #expect(faults.filter { drawn.contains($0) } == drawn)
+        #expect(faults.filter { !drawn.contains($0) }.map(\.fault.kind) == [.decay, .decay, .damage, .damage])
         #expect(Recipe(seed: 4, groups: FaultGroups.none).faultNumbers == [])
         let some = Recipe(seed: 4, storm: .seconds(3), onlyFaults: [1, 999])
         #expect(some.faultNumbers == [1] && some.plan.faults == [Plan(seed: 4).faults[0]])

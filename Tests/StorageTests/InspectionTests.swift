@@ -83,7 +83,7 @@ private struct Untouched: DirectoryImage {
         let places = inspect(disk).failures.compactMap { failure -> String? in
             if case .damaged(let damage) = failure { "\(damage.file.name)@\(damage.offset)" } else { nil }
         }
-        #expect(places == ["state@0", "segment-0000000000000001.log@\(Format.framesStart)"])
+        #expect(places == ["segment-0000000000000001.log@\(Format.framesStart)", "state@0"])
     }
 
     @Test("A torn tail is no damage, and is still there afterwards")
