@@ -2,7 +2,7 @@
 """Small disks, full disks, and system calls that fail, under real members. It mounts a tmpfs, in a mount namespace of its own.
 
     full_disks.py .build/release                                    a sample
-    full_disks.py .build/release --overwrites 1000000 --faults 0    every fault, as docs/DISK-FAULTS.md reports it
+    full_disks.py .build/release --overwrites 1000000 --faults 0    every fault
 """
 
 import argparse

@@ -2,10 +2,11 @@
 """Disks that lie, under real members: each case ends by itself where some member has the data, and else with what to do.
 
     healing.py .build/release                                        a few seeds of each
-    healing.py .build/release --flips 200 --seeds 50 --keys 100000   as docs/DISK-FAULTS.md reports it
+    healing.py .build/release --flips 200 --seeds 50 --keys 100000   the long run
 """
 
 import argparse
+import contextlib
 import pathlib
 import random
 import shutil
@@ -22,7 +23,7 @@ STUBS = generate_stubs()
 
 from disks import BLOCK, Store, ends, find, flip, http, overwrite, says, segments, snapshots  # noqa: E402
 from expect import equal, true  # noqa: E402
-from fleet import wait_for  # noqa: E402
+from fleet import Wrong, bench, wait_for  # noqa: E402
 from runner import Runner, checks_of  # noqa: E402
 
 SMALL_LOG = ("--snapshot-after", "1MiB")
@@ -35,7 +36,12 @@ def settle(store):
     def same():
         drafts = [path for member in store.members for path in member.data.glob("snapshot-*.new")]
         return not drafts and all(map(snapshots, store.members)) and len({snapshots(member)[-1].name for member in store.members}) == 1
-    wait_for("all have the same snapshot", same)
+    # A member that lagged may have taken one of its own: then the next mark brings them together.
+    for _ in range(20):
+        with contextlib.suppress(Wrong):
+            return wait_for("all have the same snapshot", same, seconds=5)
+        store.write("filler", 2_000)
+    raise Wrong("the members never have the same snapshot")
 
 
 def check_a_member_keeps_and_names_committed_entries_that_the_others_went_on_without(options):
@@ -314,10 +320,13 @@ def check_a_flipped_byte_anywhere_in_one_member_never_keeps_it_from_starting(opt
 
 
 def check_five_members_heal_each_other_when_a_hundredth_of_all_their_blocks_is_destroyed(options):
-    with Store(options.binaries, 5, "--snapshot-after", f"{max(1, options.keys * 400 >> 20)}MiB") as store:
+    with Store(options.binaries, 5, *SMALL_LOG) as store:
         store.start()
-        for _ in range(2):
-            store.write("k", options.keys)
+        store.write("k", options.keys)
+        # A store that only grows has no snapshot for long.
+        while not snapshots(store["n1"]):
+            bench(options.binaries, store.endpoints(), "--reads", 0, "--seconds", 0.3)
+        store.write("behind-the-snapshot", options.keys // 10)
         settle(store)
         store.kill()
         copies, slowest, destroyed = [store.keep(member) for member in store.members], 0, 0
