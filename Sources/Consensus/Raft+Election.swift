@@ -253,7 +253,7 @@ extension Raft {
     private func isUpToDate(_ request: RequestVote) -> Bool {
         if sabotage == .voteForShorterLog { return true }
         if sabotage == .voteByLength { return request.lastLogIndex >= log.lastIndex }
-        let own = max(LogPosition(index: log.lastIndex, term: log.lastTerm), acknowledgedOnce)
+        let own = max(LogPosition(index: log.lastIndex, term: log.lastTerm), hardState.lostThrough)
         return LogPosition(index: request.lastLogIndex, term: request.lastLogTerm) >= own
     }
 
@@ -307,7 +307,7 @@ extension Raft {
     /// Figure 3.1: a term is entered without a vote.
     private mutating func setTerm(_ new: Term) {
         precondition(new > term, "terms only rise")
-        hardState = HardState(term: new)
+        hardState = HardState(term: new, lostThrough: unmendedLoss)
         hardStateChanged = true
         votes = Ballot()
         mayWin = false

@@ -27,12 +27,21 @@ extension Raft {
 
     /// Whether this member knows that its log ends before what it acknowledged. It does not campaign then, and it votes as if it still
     /// had those entries.
-    public var hasLostEntries: Bool { LogPosition(index: log.lastIndex, term: log.lastTerm) < acknowledgedOnce }
+    public var hasLostEntries: Bool { LogPosition(index: log.lastIndex, term: log.lastTerm) < hardState.lostThrough }
 
+    /// The news goes to the disk with term and vote: after a restart the short log would look whole.
     mutating func learnLoss(through index: Index, into effects: inout Effects) {
-        let knew = hasLostEntries
-        acknowledgedOnce = max(acknowledgedOnce, LogPosition(index: index, term: term))
+        let (told, knew) = (LogPosition(index: index, term: term), hasLostEntries)
+        guard told > hardState.lostThrough else { return }
+        hardState.lostThrough = told
+        hardStateChanged = true
         if hasLostEntries, !knew { effects.note(.toldOfLoss(through: index)) }
+    }
+
+    /// The loss that a new term inherits: none once the entries are durable again.
+    var unmendedLoss: LogPosition {
+        let durable = LogPosition(index: durability.durableIndex, term: log.term(at: durability.durableIndex) ?? 0)
+        return durable < hardState.lostThrough ? hardState.lostThrough : .start
     }
 
     /// Whether what a follower acknowledges is what it has now. Settles doubts, and ends the loss when nothing is missing.

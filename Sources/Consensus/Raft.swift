@@ -61,8 +61,6 @@ public struct Raft: ~Copyable {
     public private(set) var snapshotIndex: Index
 
     var following = Following()
-    /// A leader has said that this member once acknowledged so much.
-    var acknowledgedOnce = LogPosition.start
     /// The answers to its newest question whether it would be elected.
     var preVotes = Ballot()
     /// The votes of this term, while it may win by them.

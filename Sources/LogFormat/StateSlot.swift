@@ -11,6 +11,9 @@ public struct StateSlot: Sendable, Equatable {
     public var salt: UInt32
     /// An entry has given the member other voters. Its first configuration may name none.
     public var hasPeers = false
+    /// How far the member had acknowledged entries that it lost, and in which term; 0 when it knows of no loss.
+    public var lostIndex: Index = 0
+    public var lostTerm: Term = 0
     /// False in format 1, where the other slot holds the state before or after this one.
     public private(set) var hasTwin = true
 
@@ -33,7 +36,10 @@ public struct StateSlot: Sendable, Equatable {
             bytes.put(votedFor?.rawValue ?? 0, 32)
             bytes.put(votedFor == nil ? 0 : 1 as UInt32, 40)
             bytes.put(salt, 44)
-            bytes[48] = hasPeers ? 1 : 0
+            // Three bytes are left for the loss's term, so it is counted back from `term`. A later one would only refuse more votes.
+            let termsSinceLoss = lostIndex == 0 ? 0 : UInt32(min(term.rawValue - lostTerm.rawValue, 0xff_ffff))
+            bytes.put(termsSinceLoss << 8 | (hasPeers ? 1 : 0), 48)
+            bytes.put(lostIndex.rawValue, 52)
             Self.envelope.seal(bytes, member: member)
             return bytes.count
         }
@@ -51,6 +57,9 @@ public struct StateSlot: Sendable, Equatable {
                 votedFor: hasVoted == 1 ? MemberID(bytes.number(32, UInt64.self)) : nil, salt: bytes.number(44))
             slot.hasTwin = bytes.number(4, UInt16.self) > 1
             slot.hasPeers = bytes[48] != 0
+            slot.lostIndex = Index(bytes.number(52, UInt64.self))
+            let termsSinceLoss = min(UInt64(bytes.number(48, UInt32.self) >> 8), slot.term.rawValue)
+            if slot.lostIndex > 0 { slot.lostTerm = Term(slot.term.rawValue - termsSinceLoss) }
             return slot
         }
     }

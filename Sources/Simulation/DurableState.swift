@@ -29,8 +29,7 @@ struct DurableState {
         case .write(.state, let offset, let slices) where offset.isMultiple(of: Format.blockBytes):
             guard let bytes = slices.first else { return }
             do throws(RecordFault) {
-                let slot = try StateSlot(decoding: bytes)
-                nextHardState = HardState(term: slot.term, votedFor: slot.votedFor)
+                nextHardState = try StateSlot(decoding: bytes).hardState
             } catch {
                 preconditionFailure("a member wrote a slot that cannot be read: \(error)")
             }
@@ -95,6 +94,9 @@ struct DurableState {
         if let snapshot, index <= snapshot.index { return true }
         return isContinuous && index <= frames.count && (frames[index - 1] == term || frames[index - 1] == Self.covered)
     }
+
+    /// By the other's last entry: log matching gives the rest.
+    func holdsAll(of other: DurableState) -> Bool { other.terms.last.map { holds(other.count, $0) } ?? true }
 
     static let covered = UInt64.max
 

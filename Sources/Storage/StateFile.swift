@@ -71,7 +71,13 @@ extension RecoveryReader {
 }
 
 extension StateSlot {
-    var hardState: HardState { HardState(term: term, votedFor: votedFor) }
+    package var hardState: HardState {
+        get { HardState(term: term, votedFor: votedFor, lostThrough: LogPosition(index: lostIndex, term: lostTerm)) }
+        set {
+            (term, votedFor) = (newValue.term, newValue.votedFor)
+            (lostIndex, lostTerm) = (newValue.lostThrough.index, newValue.lostThrough.term)
+        }
+    }
 
     /// A term is durable before any entry of it: a slot with an earlier term is an old one.
     func check(lastTerm: Term, in file: DiskFile) throws(RecoveryFailure) {

@@ -94,7 +94,7 @@ extension Storage {
         let (newHardState, newIdentity) = backlog.takeState()
         if let newIdentity { log.batch.states += Self.steps(replacing: newIdentity) }
         if let newHardState {
-            (slot.number, slot.term, slot.votedFor) = (slot.number + 1, newHardState.term, newHardState.votedFor)
+            (slot.number, slot.hardState) = (slot.number + 1, newHardState)
             let file = DiskFile.state.of(group)
             let copies = StateFile.steps(writing: slot, to: file)
             log.batch.states += limits.sabotage == .olderStateSlot ? [copies[Int(slot.number & 1)]] : copies

@@ -37,6 +37,39 @@ struct LossTests {
         #expect(cluster.oracle.breaches.isEmpty)
     }
 
+    @Test("a member that was told of its loss elects nobody who lacks those entries, also after a restart", arguments: [false, true])
+    func told(restarts: Bool) {
+        let cluster = cluster()
+        let (leader, behind, follower) = (cluster.members[0], cluster.members[1], cluster.members[2])
+        cluster.cut = [TestCluster.Link(from: leader.id, to: behind.id)]
+        cluster.propose(leader, ["only here and at the follower"])
+        cluster.settle()
+        restart(follower, forgetting: 2, in: cluster)
+        // The news arrives, and the entries do not.
+        while !follower.raft.hasLostEntries, !cluster.network.isEmpty {
+            var message = cluster.network.removeFirst()
+            if case .appendEntries(var request) = message.body {
+                request.entries = []
+                message.body = .appendEntries(request)
+            }
+            cluster.deliver([message])
+        }
+        leader.crash()
+        cluster.network = []
+        if restarts {
+            follower.crash()
+            cluster.restart(follower)
+        }
+        cluster.run(.seconds(5))
+        #expect(follower.raft.hasLostEntries && cluster.leader == nil && follower.raft.term == 1)
+
+        cluster.cut = []
+        cluster.restart(leader)
+        cluster.run(.seconds(5))
+        #expect(cluster.leader != nil && !follower.raft.hasLostEntries && follower.log.count == leader.log.count)
+        #expect(cluster.oracle.breaches.isEmpty)
+    }
+
     @Test("a restart that loses nothing is no loss")
     func nothingLost() throws {
         let cluster = cluster()

@@ -123,6 +123,9 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
             let slot = StateSlot(number: 5, member: 7, term: 8, votedFor: vote)
             #expect(try StateSlot(decoding: slot.encode()) == slot)
         }
+        var lossy = StateSlot(number: 5, member: 7, term: 70_008, votedFor: nil)
+        (lossy.hasPeers, lossy.lostIndex, lossy.lostTerm) = (true, Index(1 << 60), 6)
+        #expect(try StateSlot(decoding: lossy.encode()) == lossy)
         let witness = Witness(frame(entries([3])).header, at: 12_800)
         #expect(try Witness(decoding: witness.encode(member: 7), member: 7) == witness)
         #expect(throws: RecordFault.self) { try Witness(decoding: witness.encode(member: 7), member: 8) }
