@@ -42,6 +42,18 @@ extension Plan {
         }
     }
 
+    /// Directories that are put back to older copies.
+    mutating func drawOldCopies() {
+        guard groups.contains(.disk) else { return }
+        var dice = SplitMix64(seed: Stream.faults.seed(of: seed, 2))
+        for _ in 0..<8 {
+            guard let member = (1...members).randomly(&dice) else { return }
+            let at = Interval.milliseconds(20_000 + dice.next(below: 100_000))
+            let fault = Fault.putBack(member, lasting: .milliseconds(200 + dice.next(below: 1_800)))
+            if at < storm { faults.insert(PlannedFault(at: at, fault: fault), at: faults.count { $0.at <= at }) }
+        }
+    }
+
     /// In one run of twelve every disk is slow for good: each sync takes up to a quarter of a second, also in the calm.
     mutating func drawDisks() {
         var dice = SplitMix64(seed: Stream.limits.seed(of: seed, 1))

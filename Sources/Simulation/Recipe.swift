@@ -56,6 +56,7 @@ public struct Recipe: Sendable, Equatable {
         var plan = Plan(seed: seed, members: members, groups: groups ?? .all, storm: storm ?? .seconds(120))
         plan.drawDisks()
         plan.drawDamage()
+        plan.drawOldCopies()
         return plan
     }
 

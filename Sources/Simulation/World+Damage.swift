@@ -46,6 +46,20 @@ extension World {
         return Format.framesStart..<max(Format.framesStart, end)
     }
 
+    /// Puts the copy of a directory back, unless no algorithm could make up for that: the member would forget a term or a vote, or an
+    /// entry that the quorum of the other voters lacks.
+    func putBack(_ member: SimulatedMember) {
+        guard let (disk, old) = member.copy.take(), member.process != nil else { return }
+        crash(member, nil, down: .milliseconds(300))
+        let (voters, present) = (oracle.inForce.voters, member.durable)
+        let holders = voters.members.count { $0 != member.number && members[$0 - 1].durable.holdsAll(of: present) }
+        guard old.hardState == present.hardState, holders > voters.count / 2 else { return }
+        note(member.number, turningPoint: true, "has its old directory again")
+        let capacity = member.disk.capacity
+        (member.disk, member.durable) = (disk, old)
+        member.disk.capacity = capacity
+    }
+
     // MARK: On all members at once
 
     /// Kills all members and damages every voter's log and snapshots. Each entry and each chunk stays whole on some voter.

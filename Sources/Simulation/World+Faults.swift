@@ -247,7 +247,7 @@ extension World {
             guard mayLose(number) else { return }
             wipe(members[number - 1])
         case .putBack(let number, _):
-            guard mayLose(number) else { return }
+            guard members[number - 1].process != nil, mayLose(number) else { return }
             oracle.mayBeLost.insert(number)
             members[number - 1].copy = (members[number - 1].disk.copy(), members[number - 1].durable)
         case .damage(let number, let place, let down):
@@ -278,11 +278,7 @@ extension World {
         case .hang(let number, _):
             members[number - 1].hangs -= 1
             if members[number - 1].hangs == 0 { releaseDisk(members[number - 1]) }
-        case .putBack(let number, _):
-            guard let copy = members[number - 1].copy else { return }
-            crash(members[number - 1], nil, down: .milliseconds(300))
-            members[number - 1].copy = nil
-            (members[number - 1].disk, members[number - 1].durable) = copy
+        case .putBack(let number, _): putBack(members[number - 1])
         default: break
         }
     }
