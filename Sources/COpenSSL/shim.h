@@ -26,6 +26,12 @@ static inline void swiftwater_tls_name_server(SSL *connection, const char *name)
     SSL_set_tlsext_host_name(connection, name);
 }
 
+static inline STACK_OF(X509) *swiftwater_tls_intermediates(SSL_CTX *context) {
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(context, &chain);
+    return chain;
+}
+
 static inline void swiftwater_bio_clear_retry(BIO *bio) { BIO_clear_retry_flags(bio); }
 static inline void swiftwater_bio_retry_read(BIO *bio) { BIO_set_retry_read(bio); }
 

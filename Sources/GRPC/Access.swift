@@ -6,7 +6,7 @@ public enum Access: UInt8, Comparable, Sendable {
     /// Over TLS, and without a certificate.
     case stranger
     case client
-    /// Another member, whose certificate says that it may serve.
+    /// Another member: its certificate may serve, and is for this cluster.
     case member
 
     public static func < (a: Access, b: Access) -> Bool { a.rawValue < b.rawValue }
@@ -17,7 +17,7 @@ public enum Access: UInt8, Comparable, Sendable {
             self = .member
             return
         }
-        self = filter.peer.map { $0.mayServe ? .member : .client } ?? .stranger
+        self = filter.peer == nil ? .stranger : filter.isPeerMember ? .member : .client
     }
 }
 
@@ -46,6 +46,8 @@ extension Status {
     static func refused(_ access: Access) -> Status {
         access == .stranger
             ? Status(.unauthenticated, "show a certificate that this cluster's authority has signed")
-            : Status(.permissionDenied, "only members of the cluster may call this, whose certificates say that they may serve")
+            : Status(
+                .permissionDenied,
+                "only members of the cluster may call this, whose certificates may serve, and name this cluster if ours does")
     }
 }

@@ -38,7 +38,7 @@ public final class Channel: @unchecked Sendable {
     /// other addresses.
     private var silentAddress: SocketAddress?
     /// The connection that new calls go to, once its server's settings have come.
-    private var current: SessionLink?
+    private(set) var current: SessionLink?
     /// Earlier connections with calls still in flight.
     private var departing: [ObjectIdentifier: SessionLink] = [:]
     private var queue = Deque<ClientStream>()
@@ -208,7 +208,7 @@ extension Channel {
             let link = SessionLink(tcp: tcp, session: session, buffer: core.buffer)
             tcp.isReadFirst = options.isReadFirst
             if let credentials = options.credentials, !speaksPlain, connectWithin == nil {
-                let filter = TLSFilter.client(credentials(), to: host, after: lastFilter, on: loop)
+                let filter = TLSFilter.client(credentials(), to: host, as: options.server, after: lastFilter, on: loop)
                 lastFilter = filter
                 tcp.use(filter)
             }

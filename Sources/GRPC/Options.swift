@@ -91,6 +91,8 @@ public struct ChannelOptions: Sendable {
     public var staysConnected = false
     /// What new connections are made with; nil: without TLS.
     public var credentials: (@Sendable () -> Credentials)?
+    /// Whose certificate the server must show, beside one for its host.
+    public var server = TLSFilter.Server.any
     /// A server that does not speak TLS is tried without: for the time in which a cluster changes over.
     public var allowsPlain = false
     /// Sent with every call, as `authorization: Bearer TOKEN`.

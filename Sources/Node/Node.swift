@@ -159,14 +159,17 @@ public struct Node: ~Copyable {
     }
 
     /// Why a message is not for this process; nil when it is. `certified`: who sent it, where a certificate says so.
-    public func objection(to header: Header, from certified: String? = nil) -> String? {
+    public func objection(to header: Header, from certified: String?, now: Instant) -> String? {
         if header.cluster != identity.cluster { return "this member belongs to cluster \(identity.cluster), not to \(header.cluster)" }
         if header.group >= groups.count { return "there is no group \(header.group) here" }
         if header.to != identity.member { return "this is member \(identity.member), not \(header.to): was its disk replaced?" }
-        if let certified, let sender = replica.configuration[header.from], sender.name != certified {
-            return "this message says that it is \(sender.name)'s, and its certificate that it is \(certified)'s"
+        guard let certified else { return nil }
+        if let name = peers.first(where: { $0.id == header.from })?.name ?? replica.configuration[header.from]?.name {
+            return name == certified ? nil : "this message says that it is \(name)'s, and its certificate that it is \(certified)'s"
         }
-        return nil
+        // A member that lags must listen to a leader that its configuration does not name yet (dissertation 4.1), but not while it has one.
+        guard replica.leader != header.from, replica.hearsLeader(at: now) else { return nil }
+        return "\(certified) is no member of this cluster"
     }
 
     /// Whether a message that begins an exchange may leave: the peer has said who it is. Answers go back the way the question came.

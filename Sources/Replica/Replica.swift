@@ -343,6 +343,8 @@ public struct Replica: ~Copyable {
     public var isDiskFull: Bool { storage.isFull && !(now < makingRoomUntil && storage.hasRoomInHand) }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
+    /// Whether it leads, or has heard a leader within the shortest election timeout.
+    public func hearsLeader(at now: Instant) -> Bool { raft.leaderHeard(before: now).map { $0 < electionTimeout.lowerBound } ?? false }
     /// Its log ends before what it acknowledged, as its leader has said.
     public var hasLostEntries: Bool { raft.hasLostEntries }
     /// Members that were removed and that this leader still speaks to.

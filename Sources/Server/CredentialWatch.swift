@@ -49,9 +49,9 @@ final class CredentialWatch {
         warnAt = loop.now + .seconds(UInt64(own.secondsLeft < 0 ? 3600 : min(own.secondsLeft + 1, 3600)))
         let file = store.files.certificate ?? ""
         if own.secondsLeft < 0 {
-            log.error("this member's certificate has ended: nobody connects to it. Replace \(file); it is read without a restart")
+            log.error("this member's certificate has ended, or its authority: nobody connects. Replace \(file); no restart is needed")
         } else {
-            log.warning("this member's certificate ends in \(days) days: replace \(file), which is read without a restart")
+            log.warning("this member's certificate ends in \(days) days, or its authority: replace \(file); no restart is needed")
         }
     }
 }

@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import EventLoop
 import GRPC
 import LogFormat
 import Logging
@@ -76,6 +77,7 @@ extension Member {
         server.register(reading: Wire.Path.raftFetch) { [unowned self] call, span throws(Wire.DecodeFailure) in
             let (header, fetch) = try codec.decodeFetch(span)
             guard accepts(header, call) else { return }
+            guard fetch.isAllowed(to: call, in: node.replica.configuration) else { return call.fail(.noMember) }
             guard fetchCalls.count < Self.maxFetches, call.hasRoom else {
                 return call.fail(Status(.resourceExhausted, "too many fetches are under way"))
             }
@@ -86,7 +88,7 @@ extension Member {
     /// Whether a message is meant for this member; otherwise the call is refused and the message not looked at. (What a
     /// fault drops is not even refused.)
     func accepts(_ header: Header, _ call: ServerCall) -> Bool {
-        guard let reason = node.objection(to: header, from: call.certificate?.name) else { return hears(header.from) }
+        guard let reason = node.objection(to: header, from: call.certificate?.name, now: loop.now) else { return hears(header.from) }
         log.warning("a peer was refused: \(reason)", metadata: ["peer": "\(call.peerAddress)"])
         call.fail(Status(.failedPrecondition, reason), trailers: .notApplied)
         return false

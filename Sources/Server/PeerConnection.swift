@@ -29,7 +29,7 @@ final class PeerConnection: @unchecked Sendable {
         self.id = id
         self.address = address
         self.member = member
-        channel = Channel(to: address, staysConnected: true, of: member)
+        channel = Channel(to: id, at: address, staysConnected: true, of: member)
         connect()
     }
 
@@ -58,7 +58,7 @@ final class PeerConnection: @unchecked Sendable {
         let old = channel
         old.onStateChange = nil
         stateChanged(.transientFailure, member)
-        channel = Channel(to: address, staysConnected: true, of: member)
+        channel = Channel(to: id, at: address, staysConnected: true, of: member)
         old.close()
         connect()
     }
@@ -125,7 +125,9 @@ final class PeerConnection: @unchecked Sendable {
     private func receive(_ member: isolated Member, _ decode: () throws(Wire.DecodeFailure) -> Message?) {
         guard member.hears(id) else { return }
         do throws(Wire.DecodeFailure) {
-            if let message = try decode() { member.input.turn.messages.append(message) }
+            guard let message = try decode() else { return }
+            guard message.from == id else { return member.log.warning("\(member.name(of: id)) answered in another member's name") }
+            member.input.turn.messages.append(message)
         } catch {
             member.log.warning("\(member.name(of: id)) sent an unreadable answer: \(error.message)")
             stream?.cancel()
@@ -147,7 +149,7 @@ final class TransferConnection: @unchecked Sendable {
         self.number = number
         to = id
         self.member = member
-        channel = Channel(to: address, staysConnected: false, of: member)
+        channel = Channel(to: id, at: address, staysConnected: false, of: member)
         let stream = channel.stream(.installSnapshot)
         self.stream = stream
         stream.onMessage = { [unowned self] span in self.member.assumeIsolated { answered(span, $0) } }
@@ -181,7 +183,7 @@ final class TransferConnection: @unchecked Sendable {
 
 extension Channel {
     /// To another member.
-    fileprivate convenience init(to address: String, staysConnected: Bool, of member: isolated Member) {
+    fileprivate convenience init(to id: MemberID, at address: String, staysConnected: Bool, of member: isolated Member) {
         var options = ChannelOptions()
         options.staysConnected = staysConnected
         options.isReadFirst = staysConnected
@@ -194,7 +196,7 @@ extension Channel {
         options.maxMessageBytes = 80 << 20
         options.maxInboundBytes = 512 << 20
         options.userAgent = "swiftwaterd"
-        options.secure(by: member.options)
+        options.secure(by: member.options, to: member.node.peer(id)?.name)
         options.seed = member.node.identity.member.rawValue
         let target = HostPort(address) ?? HostPort(host: address, port: 0)
         self.init(loop: member.loop, host: target.host, port: target.port, options: options)

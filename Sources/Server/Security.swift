@@ -1,4 +1,5 @@
 import Base
+import Consensus
 import EventLoop
 import GRPC
 import Logging
@@ -19,10 +20,22 @@ extension MemberOptions {
     }
 }
 
+extension Fetch {
+    /// Entries and snapshots go only to members of the configuration, also while there is no leader.
+    func isAllowed(to call: ServerCall, in configuration: Configuration?) -> Bool {
+        !isForData || call.certificate.map { configuration?[name: $0.name] != nil } ?? true
+    }
+}
+
+extension Status {
+    static let noMember = Status(.permissionDenied, "this certificate is no member's")
+}
+
 extension ChannelOptions {
-    /// To another member.
-    mutating func secure(by options: MemberOptions) {
+    /// To another member, whose name may be known.
+    mutating func secure(by options: MemberOptions, to name: String? = nil) {
         guard let store = options.credentials else { return }
+        server = .member(named: name)
         credentials = { store.current }
         allowsPlain = options.isInsecure
     }

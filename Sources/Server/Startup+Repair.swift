@@ -78,11 +78,7 @@ extension Startup {
     }
 
     private func answer(_ fetch: Fetch, to call: ServerCall) {
-        // Data goes only to members of the configuration, as at a running member's gate.
-        let isStranger = call.certificate.map { repair?.configuration[name: $0.name] == nil } ?? false
-        guard !isStranger || !fetch.isForData else {
-            return call.fail(Status(.permissionDenied, "this certificate is no member's"))
-        }
+        guard fetch.isAllowed(to: call, in: repair?.configuration) else { return call.fail(.noMember) }
         do {
             guard let answer = try repair?.answer(fetch) else { return call.fail(Status(.unavailable, "this member is starting")) }
             call.reply(Wire.Codec().encode(answer))

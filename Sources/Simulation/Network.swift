@@ -213,6 +213,11 @@ extension World {
         switch posted.letter {
         case .hello: return
         case .message(let message):
+            // As over TLS, where each sender has a certificate.
+            let (name, time) = (members[connection.from - 1].name, receiver.clock.instant(at: now))
+            if posted.isForth, let objection = receiver.process?.node.objection(to: Header(message), from: name, now: time) {
+                return trace(posted.letter, on: posted.connection, posted.isForth, objection)
+            }
             if case .appendEntries = message.body { receiver.lastWord = (message.from, message.term) }
             receiver.input.turn.messages.append(message)
         case .greeting(let hello): receiver.input.heard.append(.greeted(sender, .success(hello)))

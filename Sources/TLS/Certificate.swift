@@ -8,21 +8,25 @@ public struct Certificate: Hashable, Sendable {
     public let name: String
     /// Whether the authority says that its owner may serve (extended key usage, RFC 5280, 4.2.1.12). Members' say so, and clients' do not.
     public let mayServe: Bool
+    /// The cluster that it is for, by a URI `swiftwater://NAME` among its alternative names. Nil: any cluster of its authority.
+    public let cluster: String?
     /// The user that it names: its SPIFFE ID, else its common name.
     public let user: Bytes
     /// Its issuer and its serial number, by which it is revoked.
     public let id: String
-    private let endsAt: Int
+    private var endsAt: Int
 
     /// Seconds until it ends; negative: it has ended.
     public var secondsLeft: Int { endsAt - time(nil) }
     /// From here on its end is worth a warning.
     public static let warnedSeconds = 30 * 86_400
+    static let clusterScheme = "swiftwater://"
 
     init(_ certificate: OpaquePointer) {
         name = Self.commonName(X509_get_subject_name(certificate))
-        let workload = Self.spiffeID(of: certificate)
+        let workload = Self.uri("spiffe://", of: certificate)
         user = workload ?? Bytes(utf8: name)
+        cluster = Self.uri(Self.clusterScheme, of: certificate).map { "\($0[Self.clusterScheme.utf8.count..<$0.count])" }
         id = Self.id(X509_get_issuer_name(certificate), X509_get0_serialNumber(certificate))
         // Without the extension all uses are said to be allowed: that is not enough to be taken for a member.
         let uses = X509_get_extended_key_usage(certificate)
@@ -33,18 +37,26 @@ public struct Certificate: Hashable, Sendable {
         endsAt = time(nil) + Int(days) * 86_400 + Int(seconds)
     }
 
+    /// A certificate is of no use once an authority above it has ended.
+    mutating func end(with authority: Certificate) { endsAt = min(endsAt, authority.endsAt) }
+
+    /// Of a stack of OpenSSL's.
+    static func all(in chain: OpaquePointer?) -> [Certificate] {
+        (0..<max(OPENSSL_sk_num(chain), 0)).map { Certificate(OpaquePointer(OPENSSL_sk_value(chain, $0))) }
+    }
+
     static func id(_ issuer: OpaquePointer?, _ serial: UnsafePointer<ASN1_INTEGER>?) -> String {
         "\(commonName(issuer))/\(CertificateMaker.writing { i2a_ASN1_INTEGER($0, serial) })"
     }
 
-    private static func spiffeID(of certificate: OpaquePointer) -> Bytes? {
+    private static func uri(_ scheme: String, of certificate: OpaquePointer) -> Bytes? {
         guard let names = OpaquePointer(X509_get_ext_d2i(certificate, NID_subject_alt_name, nil, nil)) else { return nil }
         defer { GENERAL_NAMES_free(names) }
         for place in 0..<OPENSSL_sk_num(names) {
             let name = OPENSSL_sk_value(names, place).assumingMemoryBound(to: GENERAL_NAME.self).pointee
             guard name.type == GEN_URI, let text = name.d.uniformResourceIdentifier?.pointee else { continue }
             let uri = Bytes(copying: UnsafeRawBufferPointer(start: text.data, count: Int(text.length)))
-            if uri.hasPrefix("spiffe://") { return uri }
+            if uri.hasPrefix(Bytes(utf8: scheme)) { return uri }
         }
         return nil
     }

@@ -11,8 +11,8 @@ public struct CertificateMaker: ~Copyable {
     }
 
     public enum Purpose: Sendable {
-        /// May serve at these hosts, names or addresses, and speak for the member that it names.
-        case member(hosts: [String])
+        /// May serve at these hosts, names or addresses, and speak for the member that it names, perhaps in one cluster alone.
+        case member(hosts: [String], cluster: String? = nil)
         case client
     }
 
@@ -55,9 +55,11 @@ public struct CertificateMaker: ~Copyable {
         ]
         switch purpose {
         case .client: extensions.append((NID_ext_key_usage, "clientAuth"))
-        case .member(let hosts):
+        case .member(let hosts, let cluster):
+            let names = hosts.map { "\(Self.isAddress($0) ? "IP" : "DNS"):\($0)" }
+            let binding = cluster.map { ["URI:\(Certificate.clusterScheme)\($0)"] } ?? []
             extensions.append((NID_ext_key_usage, "serverAuth,clientAuth"))
-            extensions.append((NID_subject_alt_name, hosts.map { "\(Self.isAddress($0) ? "IP" : "DNS"):\($0)" }.joined(separator: ",")))
+            extensions.append((NID_subject_alt_name, (names + binding).joined(separator: ",")))
         }
         return try Self.make(name, days: days, extensions: extensions, issuer: (certificate, key))
     }

@@ -20,6 +20,7 @@ public struct CredentialFiles: Sendable, Hashable {
 public final class Credentials: @unchecked Sendable {
     /// OpenSSL counts who uses it, from any thread.
     let context: OpaquePointer
+    /// It ends with the first to end of its chain.
     public let own: Certificate?
     /// By `Certificate.id`.
     public let revoked: Set<String>
@@ -92,7 +93,22 @@ public final class Credentials: @unchecked Sendable {
         guard SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) == 1, SSL_CTX_check_private_key(context) == 1 else {
             throw .ofOpenSSL("no key that fits \(certificate) can be read from \(key)")
         }
-        return SSL_CTX_get0_certificate(context).map(Certificate.init)
+        guard let shown = SSL_CTX_get0_certificate(context) else { return nil }
+        var own = Certificate(shown)
+        for link in chain(of: shown, context) { own.end(with: link) }
+        return own
+    }
+
+    /// The chain that a peer with the same authorities builds, as far as it can be built. Whether it is valid is for the peer to judge.
+    private static func chain(of certificate: OpaquePointer, _ context: OpaquePointer) -> [Certificate] {
+        let check = X509_STORE_CTX_new()
+        defer {
+            X509_STORE_CTX_free(check)
+            ERR_clear_error()
+        }
+        X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), certificate, swiftwater_tls_intermediates(context))
+        X509_verify_cert(check)
+        return Certificate.all(in: X509_STORE_CTX_get0_chain(check))
     }
 }
 

@@ -7,6 +7,13 @@ public import EventLoop
 ///
 /// Confined to the connection's loop.
 public final class TLSFilter: ByteFilter {
+    /// Whom a client expects.
+    public enum Server: Sendable {
+        case any
+        /// A member of the client's own cluster, whose name may be known.
+        case member(named: String?)
+    }
+
     public var toWire: ((RawSpan) -> Void)?
     public private(set) var hasEnded = false
     /// Who the peer is; nil until that is known, and for one without a certificate.
@@ -16,6 +23,9 @@ public final class TLSFilter: ByteFilter {
     /// Whether the peer may speak without TLS, and does.
     public private(set) var isPlain = false
 
+    /// Whether the peer's certificate is that of a member of our own cluster.
+    public var isPeerMember: Bool { peer?.mayServe == true && peer?.cluster == credentials.own?.cluster }
+
     public var isResumed: Bool { SSL_session_reused(connection) == 1 }
 
     private let connection: OpaquePointer
@@ -24,6 +34,7 @@ public final class TLSFilter: ByteFilter {
     private let ledger: TLSLedger
     /// The ids of the peer's certificate, and of the authorities above it.
     private var chain: [String] = []
+    private var server = Server.any
     private var hasFailed = false
     private let isServer: Bool
     private let takesPlain: Bool
@@ -43,8 +54,11 @@ public final class TLSFilter: ByteFilter {
     }
 
     /// A client's end, which insists on a certificate of `host`'s. `earlier`: one to the same server, whose session it resumes.
-    public static func client(_ credentials: Credentials, to host: String, after earlier: TLSFilter? = nil, on loop: Loop) -> TLSFilter {
+    public static func client(
+        _ credentials: Credentials, to host: String, as server: Server = .any, after earlier: TLSFilter? = nil, on loop: Loop
+    ) -> TLSFilter {
         let filter = TLSFilter(credentials, isServer: false, takesPlain: false, loop)
+        filter.server = server
         filter.expect(host)
         if let earlier, earlier.credentials === credentials, earlier.isReady, !earlier.hasFailed,
             let last = SSL_get_session(earlier.connection)
@@ -173,10 +187,13 @@ public final class TLSFilter: ByteFilter {
     private func meetPeer() -> String? {
         guard let shown = SSL_get0_peer_certificate(connection) else { return nil }
         let (certificate, issuer) = (Certificate(shown), X509_issuer_name_hash(shown))
-        let verified = SSL_get0_verified_chain(connection)
-        var authorities = (1..<max(OPENSSL_sk_num(verified), 1)).map { Certificate(OpaquePointer(OPENSSL_sk_value(verified, $0))).id }
+        var authorities = Certificate.all(in: SSL_get0_verified_chain(connection)).dropFirst().map(\.id)
         if isResumed { authorities = ledger.authorities[issuer] ?? [] } else { ledger.authorities[issuer] = authorities }
         (peer, chain) = (certificate, [certificate.id] + authorities)
+        if case .member(let name) = server {
+            guard isPeerMember else { return "is not for a member of this cluster" }
+            guard name == nil || name == certificate.name else { return "is another member's" }
+        }
         // A session that is resumed may have outlived its certificate.
         return chain.contains(where: credentials.revoked.contains) ? "is revoked" : certificate.secondsLeft < 0 ? "has expired" : nil
     }

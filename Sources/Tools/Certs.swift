@@ -28,6 +28,8 @@ struct CertsArguments: ParsableCommand {
     @Argument(help: "A name, and a member's hosts; or files to show.") var words: [String] = []
     @Option(help: ArgumentHelp("Where the certificates lie.", valueName: "DIR")) var dir = "certs"
     @Option(help: "For how long they are good: 3650 days for an authority, 365 for others.") var days: Int?
+    @Option(help: ArgumentHelp("Binds a member's to this cluster, where one authority signs for several.", valueName: "NAME"))
+    var cluster: String?
 }
 
 extension CertsArguments: Tool {
@@ -38,7 +40,8 @@ extension CertsArguments: Tool {
             let lines =
                 switch action {
                 case .ca: try directory.makeAuthority(words.first ?? "swiftwater", days: days ?? 3650)
-                case .member: try directory.make(words[0], for: .member(hosts: Array(words.dropFirst())), days: days ?? 365)
+                case .member:
+                    try directory.make(words[0], for: .member(hosts: Array(words.dropFirst()), cluster: cluster), days: days ?? 365)
                 case .client: try directory.make(words[0], for: .client, days: days ?? 365)
                 case .revoke: try directory.revoke(words[0])
                 case .show: try directory.show(words)
@@ -60,6 +63,7 @@ extension CertsArguments: Tool {
         case .member where words.count < 2: throw refuse("certs member takes the member's name and the hosts by which it is reached")
         case .ca, .member, .client, .revoke, .show: break
         }
+        if let cluster, action != .member || !Self.isPlain(cluster) { throw refuse("--cluster takes a plain name, with certs member") }
         guard action != .show else { return }
         for word in words where !Self.isPlain(word) { throw refuse("'\(word)' is no name for a certificate") }
     }

@@ -9,6 +9,7 @@ authority are exchanged under load without a failed request, and a cluster witho
 """
 
 import contextlib
+import copy
 import json
 import os
 import pathlib
@@ -36,9 +37,9 @@ from runner import Runner
 class Certificates:
     """What `swiftwater certs` makes, in a directory."""
 
-    def __init__(self, binaries, directory):
+    def __init__(self, binaries, directory, **options):
         self.program, self.directory = pathlib.Path(binaries).resolve() / "swiftwater", pathlib.Path(directory)
-        self.make("ca")
+        self.make("ca", **options)
 
     def make(self, *words, **options):
         more = [word for name, value in options.items() for word in (f"--{name}", str(value))]
@@ -276,15 +277,60 @@ def check_members_alone_speak_raft(cluster, certificates):
         equal(refusal(lambda: raft_pb2_grpc.RaftStub(channel).RequestVote(request, timeout=5)), grpc.StatusCode.FAILED_PRECONDITION)
 
 
+def check_outsiders_who_may_serve(cluster, certificates):
+    """The authority has signed for n9, which is no member, and for the n2 of another cluster."""
+    from swiftwater.v1 import raft_pb2, raft_pb2_grpc
+    certificates.member("n9")
+    with certificates.channel(cluster.endpoints[0], "n9") as channel:
+        raft = raft_pb2_grpc.RaftStub(channel)
+        hello = raft.Hello(raft_pb2.HelloRequest(), timeout=5)
+        head = {"cluster": hello.cluster, "to": getattr(hello, "from"), "from": 9, "term": 1000}
+        fetch = raft_pb2.FetchRequest(**head, first_entry={"index": 1, "term": 1}, last_index=9)
+        equal(refusal(lambda: raft.Fetch(fetch, timeout=5)), grpc.StatusCode.FAILED_PRECONDITION)
+        equal(refusal(lambda: raft.Propose(raft_pb2.ProposeRequest(**head), timeout=5)), grpc.StatusCode.FAILED_PRECONDITION)
+        entries = raft.AppendEntries(iter([raft_pb2.AppendEntriesRequest(**head)]), timeout=5)
+        equal(refusal(lambda: list(entries)), grpc.StatusCode.FAILED_PRECONDITION)
+    elsewhere = cluster.directory / "elsewhere"
+    shutil.copytree(certificates.directory, elsewhere)
+    other = copy.copy(certificates)
+    other.directory = elsewhere
+    other.make("member", "n2", "127.0.0.1", cluster="other")
+    with other.channel(cluster.endpoints[0], "n2") as channel:
+        equal(refusal(lambda: channel.unary_unary("/swiftwater.v1.Raft/Hello")(b"")), grpc.StatusCode.PERMISSION_DENIED)
+
+
 def check_others_certificates(cluster, certificates):
-    """Another authority's, and one that has ended: the door stays shut."""
+    """Another authority's, and one that has ended: every method and every route stays shut."""
     other = Certificates(cluster.binaries, cluster.directory / "other")
     other.make("client", "eve")
     shutil.copy(certificates.file("ca.crt"), other.file("ca.crt"))
-    with other.channel(cluster.endpoints[0], "eve") as channel:
-        equal(refusal(lambda: get_key(kv_of(channel), b"a", timeout=3)), grpc.StatusCode.UNAVAILABLE)
-    answer, error = curl(other, f"https://{cluster.endpoints[0]}/livez", name="eve")
-    true(error and not answer, f"{answer} {error}")
+    certificates.forge("ended", "extendedKeyUsage=clientAuth", ends=-30)
+    known, paths = methods(certificates, cluster.endpoints[0]), routes(certificates, cluster.endpoints[0])
+    for own, name in [(other, "eve"), (certificates, "ended")]:
+        with own.channel(cluster.endpoints[0], name) as channel:
+            for method in known:
+                equal((method, refusal(lambda: list(channel.stream_stream(method)(iter([b""]), timeout=5)))), (method, grpc.StatusCode.UNAVAILABLE))
+        for method, words in [("GET", []), ("POST", ["-d", "{}"])]:
+            *urls, last = [f"https://{cluster.endpoints[0]}{path}" for kind, path in paths if kind == method]
+            equal(curl(own, last, *words, *urls, "-w", "%{http_code}", name=name)[0], "000" * (len(urls) + 1))
+
+
+def check_members_bound_to_a_cluster(binaries, directory):
+    """Certificates that name the cluster make one. Their authority ends before they do, and the members warn of that."""
+    class Bound(Certificates):
+        def member(self, name):
+            self.make("member", name, "127.0.0.1", cluster="other" if name == "n3" and not self.is_right else "own")
+
+    certificates = Bound(binaries, directory, days=20)
+    certificates.is_right = False
+    certificates.make("client", "ann")
+    with SecureCluster(binaries, certificates) as cluster, certificates.channel(cluster.endpoints[0], "ann") as channel:
+        log = cluster.directory / "n1.log"
+        patiently(lambda: true("is not for a member of this cluster" in log.read_text(), log.read_text()), 20)
+        certificates.is_right = True
+        certificates.member("n3")
+        patiently(lambda: set_key(kv_of(channel), b"a"), 20)
+        patiently(lambda: true("certificate ends in 19 days" in log.read_text(), log.read_text()), 20)
 
 
 def check_dates_and_revocation(cluster, certificates):
@@ -367,7 +413,8 @@ def check_versions_and_ciphers(cluster, _):
         done = subprocess.run(["openssl", "s_client", word, "-cipher", "ALL:@SECLEVEL=0", "-connect", f"{host}:{port}"],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         true("Cipher is (NONE)" in done.stdout or done.returncode, done.stdout)
-    for cipher in ("AES128-SHA", "AES256-GCM-SHA384", "ECDHE-ECDSA-AES128-SHA"):
+    # All that this OpenSSL knows, but for those with forward secrecy and authenticated encryption.
+    for cipher in ("ALL:COMPLEMENTOFALL:!AESGCM:!CHACHA20", "ALL:COMPLEMENTOFALL:!ECDHE"):
         done = subprocess.run(["openssl", "s_client", "-tls1_2", "-cipher", f"{cipher}:@SECLEVEL=0", "-connect", f"{host}:{port}"],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         true("Cipher is (NONE)" in done.stdout or done.returncode, f"{cipher}: {done.stdout}")
@@ -612,7 +659,8 @@ def main():
                     ("etcdctl is served, and an etcd with TLS moves here", check_etcd),
                     ("without one no method and no route answers, but for probes", check_strangers),
                     ("only members speak Raft, each for itself", check_members_alone_speak_raft),
-                    ("another authority's certificate is refused", check_others_certificates),
+                    ("a certificate that may serve makes no member by itself", check_outsiders_who_may_serve),
+                    ("another authority's certificate opens no method and no route, nor does one that has ended", check_others_certificates),
                     ("no version before 1.2, no weak cipher, no compression", check_versions_and_ciphers),
                     ("plain text and endless greetings harm nobody else", check_wrong_protocol),
                     ("a key that does not fit changes nothing", check_half_written),
@@ -626,6 +674,7 @@ def main():
                     print(cluster.logs())
         runner.check("greetings at the HTTP port are bounded", check_greetings_at_the_http_port, binaries, certificates)
         runner.check("unfinished handshakes drop no connection between members", check_unfinished_handshakes, binaries, certificates)
+        runner.check("members whose certificates name a cluster keep to it", check_members_bound_to_a_cluster, binaries, directory + "/bound")
         runner.check("a revoked intermediate takes its certificates along", check_revoked_intermediate, binaries, directory + "/chain")
         runner.check("a cluster without TLS gets it member by member", check_changeover, binaries, directory + "/changeover")
     del stubs
