@@ -222,16 +222,18 @@ def check_the_page_signs_in_and_shows_what_one_may_see(world):
 
 
 def check_the_audit_trail_tells_who_did_what_and_no_secret(world):
+    from swiftwater.v1 import cluster_pb2
     user, token = world.user("audited")
     set_key(user.kv, b"audited/a", b"a-secret-value")
     refusal(lambda: set_key(user.kv, b"other"))
     with contextlib.suppress(PermissionError):
         user.watch(b"other", b"")
+    world.root.raw("/swiftwater.v1.Cluster/SetHistory", cluster_pb2.SetHistoryRequest(age_ms=3_600_000).SerializeToString())
     trail = lambda name: [(line["user"], line["what"], line["outcome"])  # noqa: E731
                           for line in map(json.loads, (world.directory / f"{name}.audit").read_text().split("\n")[:-1])]
     for name, line in [("n1", ("root", ['grant role "audited" to "audited"'], "OK")), ("n3", ("audited", ['sign in as "audited"'], "OK")),
                        ("n2", ("audited", ['write "audited/a"'], "OK")), ("n2", ("audited", ['write "other"'], "PERMISSION_DENIED")),
-                       ("n2", ("audited", ['watch "other"'], "PERMISSION_DENIED"))]:
+                       ("n2", ("audited", ['watch "other"'], "PERMISSION_DENIED")), ("n1", ("root", ["keep history for 3600000 ms"], "OK"))]:
         eventually(lambda name=name, line=line: line in trail(name), line)
     for path in world.directory.rglob("*"):
         secrets = [PASSWORD, token] + ["a-secret-value"] * (path.suffix == ".audit" or path.parent == world.directory)

@@ -1,7 +1,7 @@
 public import Base
 import Consensus
 import GRPC
-import Keyspace
+public import Keyspace
 import Replica
 import TLS
 
@@ -46,6 +46,13 @@ public final class Visit: @unchecked Sendable {
     func note(_ subject: String) { if !notes.contains(subject) { notes.append(subject) } }
 
     func note(_ body: Request.Body) { if request == nil, clearance == .data { request = body } }
+
+    public func note(compactionTo revision: UInt64) { note("compact to revision \(revision)") }
+
+    public func note(_ change: HistoryChange) {
+        if let age = change.ageMs { note("keep history for \(age) ms") }
+        if let bytes = change.bytes { note("keep \(bytes) bytes of history") }
+    }
 
     /// What was asked for: keys and names, never a value. Of very many the first, writes before reads.
     func subjects(most: Int) -> [String] {

@@ -36,6 +36,7 @@ extension Member {
         server.register(etcd: "/etcdserverpb.KV/Compact", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let revision = try codec.decodeEtcdCompaction(message)
             guard revision >= 0 else { return call.fail(EtcdStatus.compacted) }
+            call.visit?.note(compactionTo: UInt64(revision))
             ask(.compact(to: UInt64(revision), isOnce: true), by: call, for: .etcdWrite(call))
         }
     }
