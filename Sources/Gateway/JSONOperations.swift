@@ -125,10 +125,10 @@ private struct JSONRequestID: Decodable {
     var value: Wire.RequestID
 
     init(from decoder: any Decoder) throws {
-        let fields = try Fields(decoder, ["session_id", "sequence"])
+        let fields = try Fields(decoder, ["session_id", "sequence", "lowest_awaited"])
         value = Wire.RequestID(
             sessionID: try fields.get("session_id", as: JSONIdentity.self).value,
-            sequence: try fields.get("sequence", as: UInt64.self))
+            sequence: try fields.get("sequence", as: UInt64.self), lowestAwaited: try fields.find("lowest_awaited") ?? 0)
         guard value.sessionID > 0 else { throw fields.fail("session_id", "from open-session; never 0") }
         guard value.sequence > 0 else { throw fields.fail("sequence", "from 1 on") }
     }

@@ -25,11 +25,12 @@ enum KVAPI {
         _ request: JSONRequest, _ member: Member, _ limits: GatewayLimits
     ) async throws(Failure) -> (OperationResult, revision: UInt64, LocalAge?) {
         let command = Command.single(request.operation)
-        let id = request.requestID
+        let id = request.requestID ?? Wire.RequestID(sessionID: 0, sequence: 0)
+        let level = id.lowestAwaited > 0 ? await member.featureLevel : .first
         let asked: LocalRequest =
             command.isReadOnly
             ? .read(command, request.freshness)
-            : .write(command.encode(), session: id?.sessionID ?? 0, sequence: id?.sequence ?? 0)
+            : .write(command.encode(), session: id.sessionID, sequence: id.sequence, awaited: id.lowestAwaited, at: level)
         let answer = await member.submitted(asked, within: limits.patience)
         var isTransaction = false
         if case .transact = request.operation { isTransaction = true }

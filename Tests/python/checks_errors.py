@@ -179,6 +179,15 @@ def check_session_applies_once(member):
     equal(member.get(key).value.data, b"xxx")
 
 
+def check_a_write_that_was_given_up_is_not_applied_late(member):
+    key = member.key()
+    session = member.cluster.OpenSession(cluster_pb2.OpenSessionRequest(), timeout=10).session_id
+    member.set(key, b"new", request_id=kv_pb2.RequestId(session_id=session, sequence=2, lowest_awaited=2))
+    late = kv_pb2.RequestId(session_id=session, sequence=1, lowest_awaited=1)
+    fails(lambda: member.set(key, b"given-up", request_id=late), StatusCode.FAILED_PRECONDITION)
+    equal(member.get(key).value.data, b"new")
+
+
 def check_unknown_method_and_service(member):
     for path in ("/swiftwater.v1.KV/Increment", "/swiftwater.v2.KV/Get", "/no.such.Service/Call", "/x"):
         fails(lambda path=path: member.raw(path, b""), StatusCode.UNIMPLEMENTED)

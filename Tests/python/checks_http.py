@@ -236,6 +236,17 @@ def check_a_session_makes_a_retry_harmless(member):
     refused(member.v1("kv/set", {"key": key, "value": {"data": "y"}, "request_id": second}), 409, "FAILED_PRECONDITION", True)
 
 
+def check_a_write_that_was_given_up_is_not_applied_late(member):
+    session, key = member.v1("cluster/open-session").json()["session_id"], member.key()
+
+    def write(value, sequence):
+        identity = {"session_id": session, "sequence": sequence, "lowest_awaited": sequence}
+        return member.v1("kv/set", {"key": key, "value": {"data": value}, "request_id": identity})
+    equal(write("new", 2).status_code, 200)
+    refused(write("given-up", 1), 409, "FAILED_PRECONDITION", False)
+    equal(member.v1("kv/get", {"key": key}).json()["value"], {"data": "new"})
+
+
 def check_bad_bodies(member):
     for name, bodies in {
         "kv/get": ["", "[]", "null", "{}", '{"key":""}', '{"key":1}', '{"key":null}', '{"key":["a"]}', '{"key":"a","x":1}',
