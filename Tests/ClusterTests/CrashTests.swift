@@ -30,6 +30,8 @@ extension ClusterTests {
                 print(
                     "kill -9 of the leader, \(times.count) times: median \(Int(times[times.count / 2])) ms to the next acknowledged write, worst \(Int(times.last!)) ms; \(keys.count) writes kept"
                 )
+                let logs = try cluster.names.map { try String(contentsOf: cluster.log(of: $0), encoding: .utf8) }
+                #expect(logs.contains { $0.contains("the leader, has closed its connection") })
                 // The project asks for 1.5 s at worst on a quiet machine; a busy one gets a multiple.
                 #expect(times.last! < 5_000)
             }

@@ -61,6 +61,35 @@ struct FailureTests {
         await harness.stop()
     }
 
+    /// A connection on which the peer's kernel acknowledges nothing.
+    private final class SilentCarrier: SessionCarrier, @unchecked Sendable {
+        var link: SessionLink?
+        var handshakeWaitedUntil: Instant? { nil }
+        func flush() { link?.flush() }
+        func isSilent(for interval: Interval) -> Bool { true }
+        func readFirst() {}
+    }
+
+    @Test("A silent connection is reset when a call on it is given up, so that the kernel does not deliver the call later")
+    func givenUp() async throws {
+        let harness = try await Harness()
+        var options = ChannelOptions()
+        options.resetsSilentConnections = true
+        let (channel, carrier) = (await harness.channel(options), SilentCarrier())
+        #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK)
+        let call = await harness.onClient {
+            carrier.link = channel.current
+            carrier.link?.session.carrier = carrier
+            return channel.unary("/t.T/Never", message: "x") { _ in }
+        }
+        #expect(await harness.eventually { await harness.onServer { harness.server.openCallCount } == 1 })
+        await harness.onClient { call.cancel() }
+        #expect(await harness.onClient { carrier.link?.session.mustReset == true })
+        #expect(await harness.eventually { await harness.onServer { harness.server.connectionCount } == 0 })
+        await harness.stop()
+        withExtendedLifetime(carrier) {}
+    }
+
     @Test("A channel that waits for its server answers once it is there")
     func waitForReady() async throws {
         let harness = try await Harness()

@@ -79,7 +79,7 @@ def check_a_silent_first_endpoint_costs_less_than_a_second_and_is_tried_once(own
     with socket.create_server(("127.0.0.1", 0), backlog=0) as silent, socket.create_connection(silent.getsockname()):
         def script():
             began = time.monotonic()
-            ask(own, given=b"ping\n" * 20, endpoints=f"127.0.0.1:{silent.getsockname()[1]},{own.endpoints[0]}")
+            ask(own, given=b"ping\n" * 100, endpoints=f"127.0.0.1:{silent.getsockname()[1]},{own.endpoints[0]}")
             return time.monotonic() - began
         true((seconds := min(script() for _ in range(5))) < 0.9, f"{seconds:.1f} s")
 

@@ -152,12 +152,18 @@ def check_requests_that_would_keep_a_member_busy(world):
     """Each is refused for its size or at its first mistake, by every member, and no leader loses its place."""
     from grpc import StatusCode
     from member import fails
+    from swiftwater.v1 import raft_pb2
     terms = [member.status().term for member in world.members]
     for path, body in (("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", b"\x3a\x00" * 4_500_000),
                        ("/swiftwater.v1.Raft/Propose", b"\x32\x00" * 50_000), ("/swiftwater.v1.Raft/Propose", b"\x32\x00" * 5_000_000),
                        ("/swiftwater.v1.Raft/AppendEntries", b"\x52\x00" * 5_000_000)):
         for member in world.members:
             fails(lambda: member.raw(path, body), StatusCode.RESOURCE_EXHAUSTED, StatusCode.INVALID_ARGUMENT, StatusCode.FAILED_PRECONDITION)
+    # The same in another member's name, so that the proposals are looked at.
+    hellos = [raft_pb2.HelloResponse.FromString(member.raw("/swiftwater.v1.Raft/Hello", b"")) for member in world.members]
+    for member, own, other in zip(world.members, hellos, hellos[1:] + hellos):
+        head = raft_pb2.ProposeRequest(cluster=own.cluster, to=getattr(own, "from"), **{"from": getattr(other, "from")})
+        fails(lambda: member.raw("/swiftwater.v1.Raft/Propose", head.SerializeToString() + b"\x32\x00" * 50_000), StatusCode.INVALID_ARGUMENT)
     world.honest()
     if terms != (now := [member.status().term for member in world.members]):
         raise AssertionError(f"terms were {terms} and are {now}")

@@ -193,7 +193,8 @@ def check_clients_that_send_or_read_nothing_more_keep_nobody_out(cluster, member
     while still := {name: look for name, look in still.items() if look()}:
         probe(member)
         equal(member.v1("kv/get", {"key": "done"}).status_code, 200)
-        true(time.monotonic() - waited < 120, f"still there: {list(still)}")
+        # Less than the 60 s after which any idle connection ends.
+        true(time.monotonic() - waited < 55, f"still there: {list(still)}")
         time.sleep(0.5)
     print(f"      after {time.monotonic() - waited:.0f} s all of them are gone")
     for connection in silent:
