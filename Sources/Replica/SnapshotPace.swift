@@ -45,7 +45,7 @@ extension Replica {
     /// has to read it, though. A small store may have more than p times its size: D - q (S + f L), and so
     /// L <= (D - (q + 2) S - R) / (1 + (q + 1) f).
     var allowedLogBytes: Int {
-        let most = max(limits.snapshotLogBytes, limits.growingLogBytes, snapshotBytes)
+        let most = max(limits.snapshotLogBytes, limits.growingLogBytes, snapshotBytes + pastInSnapshot)
         let rest = 2 * snapshotBytes + keptLogBytes + 3 * storage.usualSegmentBytes
         let fresh = freshPerMille
         let weight = 1_000 - fresh * (limits.diskPercent - 100) / 100
