@@ -48,18 +48,19 @@ public struct ByteReader {
 
     @inlinable
     public mutating func readVarint() throws(Failure) -> UInt64 {
-        var number: UInt64 = 0
-        var shift: UInt64 = 0
         let first = position
-        while true {
-            guard position < bytes.count else { throw .truncated(at: first) }
-            let byte = bytes[position]
-            position += 1
-            if shift == 63, byte > 1 { throw .varintTooLong(at: first) }
-            number |= UInt64(byte & 0x7f) << shift
-            if byte < 0x80 { return number }
-            shift += 7
+        let (number, end) = try bytes.withUnsafeBytes { (bytes) throws(Failure) in
+            var (number, shift): (UInt64, UInt64) = (0, 0)
+            for place in first..<bytes.count {
+                if shift == 63, bytes[place] > 1 { throw .varintTooLong(at: first) }
+                number |= UInt64(bytes[place] & 0x7f) &<< shift
+                if bytes[place] < 0x80 { return (number, place + 1) }
+                shift &+= 7
+            }
+            throw .truncated(at: first)
         }
+        position = end
+        return number
     }
 
     /// A protobuf tag: the field's number and how its value is written.

@@ -148,10 +148,12 @@ public struct SnapshotDecoder: ~Copyable {
         case .leases:
             while fields.remaining > 0 { try leases.restore(from: &fields) }
         case .keys:
-            while fields.remaining > 0 { try readKey(&fields, format) }
+            let revision = head?.revision ?? 0
+            while fields.remaining > 0 { try readKey(&fields, format, upTo: revision) }
         case .history:
             if builds, map == nil { map = builder.finish() }
-            while fields.remaining > 0 { try history.restore(from: &fields, &map, upTo: head?.revision ?? 0) }
+            let revision = head?.revision ?? 0
+            while fields.remaining > 0 { try history.restore(from: &fields, &map, upTo: revision) }
         case .end:
             let counts = (try fields.number(), try fields.number())
             let length = try fields.fixedNumber()
@@ -162,14 +164,12 @@ public struct SnapshotDecoder: ~Copyable {
         guard fields.remaining == 0 else { throw .tooLong(at: fields.offset) }
     }
 
-    private mutating func readKey(_ fields: inout FieldReader, _ format: Int) throws(Command.Failure) {
+    private mutating func readKey(_ fields: inout FieldReader, _ format: Int, upTo revision: UInt64) throws(Command.Failure) {
         let at = fields.offset
         let record = try Record(from: &fields, format)
         let key = record.key
         if let lastKey, key <= lastKey { throw .tooLong(at: at) }
-        guard let head, record.created <= record.modified, record.modified <= head.revision, record.version > 0 else {
-            throw .tooLong(at: at)
-        }
+        guard record.created <= record.modified, record.modified <= revision, record.version > 0 else { throw .tooLong(at: at) }
         if record.lease != 0 {
             guard leases.terms(of: record.lease) != nil else { throw .tooLong(at: at) }
             if builds { leases.attach(key, to: record.lease) }

@@ -38,10 +38,8 @@ struct Backlog {
         if let restartAfter { restart(at: restartAfter.next) }
         if let truncateFrom { truncate(from: truncateFrom) }
         if let entry = new.first, first == nil { first = entry.index }
-        for entry in new {
-            entries.append(entry)
-            bytes += Frame.size(of: entry)
-        }
+        entries.append(contentsOf: new)
+        bytes += Self.size(of: new)
         end += UInt64(new.count)
         marks.append(Mark(token: token, place: end))
     }
@@ -75,6 +73,13 @@ struct Backlog {
         while let mark = marks.last, mark.place > end { marks.removeLast() }
     }
 
+    private static func size(of entries: [Entry]) -> Int {
+        let entries = entries.span
+        var bytes = 0
+        for place in entries.indices { bytes += Frame.size(of: entries[place]) }
+        return bytes
+    }
+
     private mutating func dropLast() {
         bytes -= Frame.size(of: entries.removeLast())
         end -= 1
@@ -90,7 +95,7 @@ struct Backlog {
     mutating func take(_ count: Int) -> [Entry] {
         let taken = Array(entries.prefix(count))
         entries.removeFirst(count)
-        for entry in taken { bytes -= Frame.size(of: entry) }
+        bytes -= Self.size(of: taken)
         written += UInt64(count) + (truncates ? 1 : 0)
         truncates = false
         restarts = false
