@@ -28,6 +28,7 @@ extension Raft {
     /// Whether this member knows that its log ends before what it acknowledged. It does not campaign then, and it votes as if it still
     /// had those entries.
     public var hasLostEntries: Bool { LogPosition(index: log.lastIndex, term: log.lastTerm) < hardState.lostThrough }
+    public var lostThrough: Index { hardState.lostThrough.index }
 
     /// The news goes to the disk with term and vote: after a restart the short log would look whole.
     mutating func learnLoss(through index: Index, into effects: inout Effects) {

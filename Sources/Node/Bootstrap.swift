@@ -40,6 +40,9 @@ public struct Bootstrap: Sendable {
 
     /// Before the same member is asked again.
     static let pause = Interval.milliseconds(100)
+    /// How long a founder waits for the others before it says why they do not answer.
+    private static let patience = Interval.seconds(5)
+    private var patientUntil = Instant.never
 
     private let identity: Identity
     private let address: HostPort
@@ -85,6 +88,9 @@ public struct Bootstrap: Sendable {
     public mutating func heard(_ answer: Result<Hello, CallFailure>, from place: Int, now: Instant) -> String? {
         guard result == nil else { return nil }
         contacts[place].askAt = now + Self.pause
+        patientUntil = min(patientUntil, now + Self.patience)
+        // That others start a little later is no news. A wrong address or certificate looks the same, and lasts.
+        if case .failure(let failure) = answer, failure.isUndone, contacts[place].name != nil, now < patientUntil { return nil }
         let complaint = if let name = contacts[place].name { meet(answer, place, name) } else { join(answer) }
         guard let complaint, complaint != contacts[place].complaint else { return nil }
         contacts[place].complaint = complaint
@@ -97,8 +103,7 @@ public struct Bootstrap: Sendable {
         let hello: Hello
         switch answer {
         case .success(let answer): hello = answer
-        // That others start later is no news.
-        case .failure(let failure): return failure.isUndone ? nil : "does not say who it is: \(failure.reason)"
+        case .failure(let failure): return "\(failure.isUndone ? "cannot be reached yet" : "does not say who it is"): \(failure.reason)"
         }
         guard hello.name == name else { return "is '\(hello.name)', not '\(name)': check --initial-cluster on both" }
         if let known = hello.configuration?.configuration {

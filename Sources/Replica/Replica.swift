@@ -347,6 +347,7 @@ public struct Replica: ~Copyable {
     public func hearsLeader(at now: Instant) -> Bool { raft.leaderHeard(before: now).map { $0 < electionTimeout.lowerBound } ?? false }
     /// Its log ends before what it acknowledged, as its leader has said.
     public var hasLostEntries: Bool { raft.hasLostEntries }
+    public var lostThrough: Index { raft.lostThrough }
     /// Members that were removed and that this leader still speaks to.
     public var departing: [MemberID] { raft.departing }
     /// Whether a committed configuration has taken this member out.

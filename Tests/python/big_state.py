@@ -174,12 +174,13 @@ class Swiftwater(Store):
     def write_body(number, value):
         return field(1, b"writers/%d" % number) + field(2, field(1, value))
 
-    def start(self, i):
+    def start(self, i, *more):
         names = ",".join(f"n{j}=127.0.0.1:{self.ports[j]}" for j in range(3))
         way = ["--join", f"127.0.0.1:{self.ports[0]}"] if i == 3 else ["--initial-cluster", names]
         self.spawn(i, [
             str(self.chosen.binaries / "swiftwaterd"), "--name", f"n{i}", "--data-dir", str(self.directory / f"n{i}"),
-            "--listen", f"127.0.0.1:{self.ports[i]}", "--http", f"127.0.0.1:{self.ports[4 + i]}", *way, *(["--snapshot-after", self.chosen.snapshot_after] if self.chosen.snapshot_after else [])])
+            "--listen", f"127.0.0.1:{self.ports[i]}", "--http", f"127.0.0.1:{self.ports[4 + i]}", *way, *more,
+            *(["--snapshot-after", self.chosen.snapshot_after] if self.chosen.snapshot_after else [])])
 
     def status(self, i):
         return parse(self.call(i, "/swiftwater.v1.Cluster/Status", b"", 1))
@@ -222,10 +223,29 @@ class Swiftwater(Store):
         process.kill()
         process.wait()
 
+    def metrics(self, i):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.ports[4 + i]}/metrics", timeout=5) as answer:
+            return answer.read().decode().splitlines()
+
+    def scrub(self):
+        """(bytes, seconds of a processor) of one reading of a follower's disk, with all else that it does in these ten seconds."""
+        follower = next(i for i in range(3) if i != self.leader())
+        self.processes[follower].kill()
+        self.processes[follower].wait()
+        self.start(follower, "--scrub-period", "20s")
+        wait_for("served by the follower", lambda: self.has_last_key(follower))
+
+        def after(scrubs):
+            def figures():
+                return {line.split()[0]: float(line.split()[1]) for line in self.metrics(follower) if line.startswith(("swiftwater_scrub", "process_cpu"))}
+            found = wait_for("scrubbed", lambda: (now := figures())["swiftwater_scrubs_total"] >= scrubs and now, pause=0.5)
+            return found["swiftwater_scrubbed_bytes_total"], found["process_cpu_seconds_total"]
+        first, second = after(1), after(2)
+        return second[0] - first[0], second[1] - first[1]
+
     def turns(self, i):
         """How many turns of the member's loop took longer than each bound, in seconds."""
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.ports[4 + i]}/metrics", timeout=5) as answer:
-            lines = answer.read().decode().splitlines()
+        lines = self.metrics(i)
         name = 'swiftwater_loop_turn_seconds_bucket{le="'
         within = {line[len(name):].split('"')[0]: int(line.split()[-1]) for line in lines if line.startswith(name)}
         return {0.0: within["+Inf"], **{float(bound): within["+Inf"] - count for bound, count in within.items() if bound != "+Inf"}}
@@ -336,6 +356,8 @@ def measure(store, chosen):
     if isinstance(store, Swiftwater):
         store.dismiss(3)
         found["per_second"], found["snapshot_seconds"], found["turns"], found["still_ms"] = store.through_snapshots(chosen.seconds)
+        if chosen.scrub:
+            found["scrub_bytes"], found["scrub_cpu_s"] = store.scrub()
     return found
 
 
@@ -346,6 +368,7 @@ def main():
     parser.add_argument("--value-size", type=int, default=256)
     parser.add_argument("--seconds", type=int, default=30, help="of the load through snapshots")
     parser.add_argument("--snapshot-after", default=None, help="what Swiftwater's members are told: with few keys, 4MiB shows snapshots")
+    parser.add_argument("--scrub", action="store_true", help="also measure what one reading of a member's whole disk costs")
     parser.add_argument("--stores", default="swiftwater,etcd")
     parser.add_argument("--directory", type=pathlib.Path, default=None, help="where data goes: on a real disk")
     parser.add_argument("--json", type=pathlib.Path, default=None)
@@ -389,6 +412,10 @@ def report(results):
             print(f"  n{i} {turns[0]:37}" + "".join(f"{turns[bound]:11}" for bound in bounds[1:]))
         if (still := found["still_ms"]) is not None:
             print("processors that stood still for more than 10 ms, by themselves: " + (", ".join(f"{ms} ms" for ms in still) or "none"))
+        if "scrub_cpu_s" in found:
+            # The default period is a week, with two readings in it.
+            print(f"\none scrub of {found['scrub_bytes'] / 2**20:.0f} MiB took {found['scrub_cpu_s']:.2f} s of a processor: "
+                  f"{found['scrub_cpu_s'] / (3.5 * 86_400):.5%} of one by default")
 
 
 if __name__ == "__main__":
