@@ -26,11 +26,10 @@ enum KVAPI {
     ) async throws(Failure) -> (OperationResult, revision: UInt64, LocalAge?) {
         let command = Command.single(request.operation)
         let id = request.requestID ?? Wire.RequestID(sessionID: 0, sequence: 0)
-        let level = id.lowestAwaited > 0 ? await member.featureLevel : .first
         let asked: LocalRequest =
             command.isReadOnly
             ? .read(command, request.freshness)
-            : .write(command.encode(), session: id.sessionID, sequence: id.sequence, awaited: id.lowestAwaited, at: level)
+            : .write(command.encode(), session: id.sessionID, sequence: id.sequence, awaited: id.lowestAwaited)
         let answer = await member.submitted(asked, within: limits.patience)
         var isTransaction = false
         if case .transact = request.operation { isTransaction = true }

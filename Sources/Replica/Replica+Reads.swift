@@ -59,7 +59,7 @@ extension Replica {
                 pauseDispatch()
                 for waiting in round.requests {
                     if waiting.request.body.isForwarded {
-                        self.answer(waiting.request.id, size: 0, .failed(.notLeader), into: &effects)
+                        self.answer(waiting.request.id, size: waiting.request.body.size, .failed(.notLeader), into: &effects)
                     } else {
                         hold(waiting.request, until: waiting.expiry)
                     }
@@ -76,10 +76,12 @@ extension Replica {
             guard isApplied || round.expiry <= now else { return }
             confirmed.removeFirst()
             for waiting in round.requests {
-                if isApplied {
-                    answerRead(waiting.request, into: &effects)
+                if !isApplied {
+                    answer(waiting.request.id, size: waiting.request.body.size, .failed(.behind), into: &effects)
+                } else if case .propose = waiting.request.body {
+                    resumeWrite(waiting, into: &effects)
                 } else {
-                    answer(waiting.request.id, size: 0, .failed(.behind), into: &effects)
+                    answerRead(waiting.request, into: &effects)
                 }
             }
         }
@@ -123,7 +125,7 @@ extension Replica {
         case .lease(let question, _):
             answerLease(question, request, into: &effects)
         case .propose, .log, .changeMembers, .transferLeadership:
-            preconditionFailure("only reads are gathered into rounds")
+            preconditionFailure("only reads are answered from the store")
         }
     }
 }

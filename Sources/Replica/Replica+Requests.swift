@@ -68,6 +68,8 @@ extension Replica {
     private mutating func dispatchWrite(
         _ request: Request, _ proposal: Proposal, _ expiry: Instant, into effects: inout ReplicaEffects
     ) {
+        // A member that has just started or joined may not have applied the cluster's feature level: it catches up as for a read.
+        if isAwaitedUnknown(proposal) { return gather(request, expiry) }
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > keyspace.featureLevel {
             let failure: Failure =
@@ -100,6 +102,23 @@ extension Replica {
         } else {
             forward(proposal, of: request, expiry, into: &effects)
         }
+    }
+
+    private func isAwaitedUnknown(_ proposal: Proposal) -> Bool {
+        keyspace.featureLevel < .awaited && proposal.kind == .command && proposal.version == Command.awaitingVersion
+    }
+
+    /// This member has caught up. If some member still could not read which answers the client awaits, the write goes without that.
+    mutating func resumeWrite(_ waiting: HeldRequest, into effects: inout ReplicaEffects) {
+        var (request, proposal) = (waiting.request, waiting.request.body.proposal)
+        if isAwaitedUnknown(proposal) {
+            // What cannot be unfolded stays as it is, and the leader refuses it.
+            proposal.data = (try? Command.unfold(proposal.data, version: proposal.version).command) ?? proposal.data
+            proposal.version = Command.version
+            requestBytes -= request.body.size - proposal.data.count
+            request.body = .propose(proposal, isForwarded: request.body.isForwarded)
+        }
+        dispatch(request, expiry: waiting.expiry, into: &effects)
     }
 
     /// Passes a request on to the leader, as soon as there is one.

@@ -62,16 +62,13 @@ extension Request.Body {
     }
 
     /// A client's write, in a session or without, in the version that it needs. `awaited`: the lowest sequence whose answer the client
-    /// still waits for, 0 when it does not say; it is left out as long as some member of the cluster, whose feature level is `level`,
-    /// could not read it.
-    public static func write(
-        _ data: Bytes, session: UInt64, sequence: UInt64, awaited: UInt64 = 0, at level: FeatureLevel = .first
-    ) -> Request.Body {
+    /// still waits for, 0 when it does not say.
+    public static func write(_ data: Bytes, session: UInt64, sequence: UInt64, awaited: UInt64 = 0) -> Request.Body {
         let version = Command.neededVersion(data)
         if version > Command.version {
             return .write(Command.fold(data, awaited: session == 0 ? 0 : awaited), version: version, session: session, sequence: sequence)
         }
-        guard session != 0, awaited > 0, level >= .awaited else {
+        guard session != 0, awaited > 0 else {
             return .write(data, version: Command.version, session: session, sequence: sequence)
         }
         return .write(

@@ -82,9 +82,7 @@ extension Member {
                 trailers: .notApplied)
             return nil
         }
-        return .write(
-            command, session: id?.sessionID ?? 0, sequence: id?.sequence ?? 0, awaited: id?.lowestAwaited ?? 0,
-            at: node.replica.featureLevel)
+        return .write(command, session: id?.sessionID ?? 0, sequence: id?.sequence ?? 0, awaited: id?.lowestAwaited ?? 0)
     }
 
     private func list(_ content: KeyStream.Content, _ scan: KeyScan, _ consistency: Wire.Consistency, for call: ServerCall) {

@@ -35,8 +35,6 @@ extension Member {
     /// Lets a task of the gateway add to its visit's line in the audit trail.
     public func withVisit(_ note: @Sendable (Visit) -> Void) { Visit.current.map(note) }
 
-    public var featureLevel: FeatureLevel { node.replica.featureLevel }
-
     public func openSession(within patience: Interval) async -> Answer.Result {
         await submit(.openSession(SessionLimits(at: node.replica.featureLevel)), within: patience)
     }

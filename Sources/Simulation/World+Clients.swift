@@ -51,7 +51,7 @@ extension World {
     func requestArrives(_ number: Int) {
         if clients.pending[number].attempts > 1 { chooseAnother(number) }
         let member = members[clients.pending[number].member - 1]
-        guard member.isUp, let process = member.process else {
+        guard member.isUp, member.process != nil else {
             // Nobody listens there: nothing was asked.
             clients.pending[number].result = .failed(.noLeader)
             return queue.add(.answer, at: now + 100_000, number: number)
@@ -64,9 +64,7 @@ extension World {
             if command.isUnique { oracle.operations[Oracle.digest(of: data)] = Int32(number) }
             // A client has one operation at a time: what came before this one is answered, or given up.
             let sequence = clients.pending[number].sequence
-            body = .write(
-                data, session: clients.pending[number].session, sequence: sequence, awaited: sequence,
-                at: process.node.replica.featureLevel)
+            body = .write(data, session: clients.pending[number].session, sequence: sequence, awaited: sequence)
         } else {
             body = .read(command, clients.pending[number].freshness)
         }
@@ -107,7 +105,8 @@ extension World {
         let index = oracle.indexOfRevision[Int(outcome.revision) - 1]
         // By the configuration that was in force when it was committed.
         let voters = oracle.committedBy[index - 1]
-        let copies = copies(of: index, oracle.committed[index - 1], among: voters)
+        let whole = voters.without(oracle.putBack)
+        let copies = copies(of: index, oracle.committed[index - 1], among: whole) + voters.count - whole.count
         guard copies > voters.count / 2 else {
             return report(
                 "durable-quorum", member, "acknowledges entry \(index), which is durable on \(copies) of \(voters.count) voters")

@@ -41,6 +41,23 @@ struct SessionTests {
         for member in cluster.members { #expect(member.replica!.replica.revision == 3) }
     }
 
+    @Test("a write that was given up is not applied late, though the later one went to a member that had applied nothing yet")
+    func givenUpAtNewcomer() {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        let follower = cluster.members.first { $0.number != leader.number }!
+        let session = open(cluster, at: leader.number)
+        func set(_ value: Bytes, _ sequence: UInt64, at number: Int) -> Outcome.Result? {
+            let command = Command.single(.set(key: "k", value: .data(value))).encode()
+            let id = cluster.ask(number, .write(command, session: session, sequence: sequence, awaited: sequence))
+            return cluster.answer(to: id, at: number)?.outcome?.result
+        }
+        cluster.restart(follower.number)
+        #expect(follower.replica!.replica.featureLevel == .first)
+        #expect(set("new", 2, at: follower.number) == .single(.set))
+        #expect(set("given up", 1, at: leader.number) == .failed(OperationFailure(operation: 0, reason: .sequenceForgotten(sequence: 1))))
+    }
+
     @Test("a request id that was a transaction's answers no other write of a follower's client with what the transaction read")
     func otherKind() {
         let cluster = VirtualCluster(3)
