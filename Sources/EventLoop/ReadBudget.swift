@@ -46,6 +46,9 @@ struct ReadBudget {
         return true
     }
 
+    /// Whether a place is not void.
+    func holds(_ place: Place?) -> Bool { place.map { $0.asked + 1 >= turn } ?? false }
+
     /// A connection is closed, or not to be read for now.
     mutating func leave(_ place: inout Place?) { leave(&place, stays: false) }
 

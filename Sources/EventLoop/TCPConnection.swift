@@ -118,6 +118,9 @@ public final class TCPConnection: Handle {
         uv_read_stop(stream)
     }
 
+    /// It has something to read, and the last turn had no time for it.
+    public var waitsForTurn: Bool { loop.readBudget.holds(place) }
+
     /// False: later, it is asked again in the next turn.
     fileprivate func mayRead() -> Bool { isReadFirst || loop.readBudget.allows(&place, now: loop.now) }
 

@@ -11,6 +11,8 @@ protocol SessionCarrier: AnyObject {
     func readFirst()
     /// Until when the peer's TLS handshake had to wait for others.
     var handshakeWaitedUntil: Instant? { get }
+    /// The peer has sent something that no turn has had time for yet.
+    var waitsForTurn: Bool { get }
 }
 
 /// The sessions that have something to say, so that each is flushed once per turn of the loop: one write per
@@ -76,6 +78,8 @@ class HTTP2Session {
     final var inboundBytes = 0
     /// PING and SETTINGS frames of the peer whose acknowledgement has not left yet.
     var owedAcknowledgements = 0
+    /// Frames other than DATA that nghttp2 has not given out yet.
+    var queuedFrames: Int { session.map(nghttp2_session_get_outbound_queue_size) ?? 0 }
     /// Whether the peer must wait until work that it began is done.
     var isOverworked: Bool { false }
 

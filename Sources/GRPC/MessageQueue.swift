@@ -14,7 +14,12 @@ struct MessageQueue {
     private enum Message {
         case whole(Bytes)
         case source(any MessageSource)
+        /// Small messages with their prefixes, one behind the other: each by itself would take ten times the bytes that are counted.
+        case run(Bytes)
     }
+
+    private static let smallBytes = 512
+    private static let runBytes = 16 << 10
 
     /// Of the message that goes out: the bytes at hand, and how many of them are written.
     private var piece = Bytes()
@@ -36,7 +41,19 @@ struct MessageQueue {
 
     mutating func append(_ message: Bytes) {
         bufferedBytes += message.count + prefixBytes
-        if hasCurrent { waiting.append(.whole(message)) } else { begin(.whole(message)) }
+        guard hasCurrent else { return begin(.whole(message)) }
+        guard isFramed, message.count < Self.smallBytes else { return waiting.append(.whole(message)) }
+        var run = Bytes()
+        if case .run(let last) = waiting.last, last.count < Self.runBytes {
+            run = last
+            waiting.removeLast()
+        }
+        run = run.appending(Self.prefixBytes + message.count) { target in
+            target[0] = 0
+            target.storeBytes(of: UInt32(message.count).bigEndian, toByteOffset: 1, as: UInt32.self)
+            message.withUnsafeBytes { UnsafeMutableRawBufferPointer(rebasing: target[Self.prefixBytes...]).copyMemory(from: $0) }
+        }
+        waiting.append(.run(run))
     }
 
     mutating func append(_ message: any MessageSource) {
@@ -87,6 +104,9 @@ struct MessageQueue {
             self.source = source
             length = source.count
             left = length
+        case .run(let bytes):
+            piece = bytes
+            prefixWritten = prefixBytes
         }
     }
 

@@ -202,6 +202,8 @@ extension ServerCall {
         case .stream: streamData(bytes)
         case nil: break
         }
+        // It was only lent, and nobody counts it.
+        if !unpacked.isEmpty { unpacked = Bytes() }
         account(session, heldBefore: held)
     }
 

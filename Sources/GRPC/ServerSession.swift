@@ -216,6 +216,10 @@ extension ServerSession: TimeoutTarget {
     func timeoutExpired(at now: Instant) {
         guard session != nil, failure == nil else { return }
         let options = core.options
+        // The delay is ours.
+        guard carrier?.waitsForTurn != true || hasSettings && bytesReceived != bytesAtLastSign else {
+            return core.lifeSigns.schedule(lifeSign, at: now + options.handshakeTimeout)
+        }
         abortStalledCalls(at: now)
         if !hasSettings, let waited = carrier?.handshakeWaitedUntil, now < waited + options.handshakeTimeout {
             // The delay was ours.

@@ -34,6 +34,8 @@ final class SessionLink: SessionCarrier {
     static let pauseReadingAbove = 4 << 20
     /// Nor one that does not read the acknowledgements of its PING and SETTINGS frames, from so many on.
     static let maxOwedAcknowledgements = 1000
+    /// Nor one for which so many frames of any kind wait: each malformed or refused request leaves a reset behind.
+    static let maxQueuedFrames = 20_000
 
     init(tcp: TCPConnection, session: HTTP2Session, buffer: OutputBuffer, isAccepted: Bool = false) {
         self.tcp = tcp
@@ -126,7 +128,7 @@ final class SessionLink: SessionCarrier {
     private func afterFeeding() {
         if session.failure != nil {
             drop()
-        } else if session.owedAcknowledgements > Self.maxOwedAcknowledgements {
+        } else if hasManyFrames {
             // One turn may read many times.
             flush()
         }
@@ -154,10 +156,11 @@ final class SessionLink: SessionCarrier {
 
     /// Whether the peer is read from again only when it has read its answers, or when work that it gave up is done.
     private var mustWait: Bool {
-        session.isOverworked
-            || isBlocked
-                && (session.outboundBytes > Self.pauseReadingAbove
-                    || session.owedAcknowledgements > Self.maxOwedAcknowledgements)
+        session.isOverworked || isBlocked && (session.outboundBytes > Self.pauseReadingAbove || hasManyFrames)
+    }
+
+    private var hasManyFrames: Bool {
+        session.owedAcknowledgements > Self.maxOwedAcknowledgements || session.queuedFrames > Self.maxQueuedFrames
     }
 
     private func drained() {
@@ -173,6 +176,8 @@ final class SessionLink: SessionCarrier {
     }
 
     var handshakeWaitedUntil: Instant? { tcp.handshakeWaitedUntil }
+
+    var waitsForTurn: Bool { tcp.waitsForTurn || !rest.isEmpty }
 
     func readFirst() { tcp.isReadFirst = true }
 

@@ -4,7 +4,8 @@ import NIOHTTPTypes
 
 /// All connections of a gateway, so that nobody keeps others out by being connected:
 ///
-/// - While there are as many as may be, a new one takes the place of the one whose client has been silent for the longest.
+/// - While there are as many as may be, a new one takes the place of the one whose client has been silent for the longest;
+///   else that of the oldest stream that only waits for news, whose client goes on from where it was.
 /// - While all of them are being answered, a new one is *spare*: it is for probes alone, and the oldest gives way to the next.
 /// - A client that takes too long to send its request, or to read its answer, loses its connection.
 /// - So does one that sends a long body in tiny pieces.
@@ -21,7 +22,8 @@ final class Connections {
         guard all[ObjectIdentifier(newcomer)] == nil else { return }
         let ordinary = all.values.filter { !$0.isSpare }
         if ordinary.count >= limits.connections {
-            if let silent = ordinary.filter(\.waitsForClient).min(by: { $0.heardAt < $1.heardAt }) {
+            let idle = ordinary.contains(where: \.waitsForClient) ? ordinary.filter(\.waitsForClient) : ordinary.filter(\.waitsForNews)
+            if let silent = idle.min(by: { $0.heardAt < $1.heardAt }) {
                 silent.close()
             } else {
                 newcomer.isSpare = true
@@ -98,6 +100,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     init(_ connections: Connections) { self.connections = connections }
 
     fileprivate var waitsForClient: Bool { unanswered == 0 || arrivingSince != nil }
+    fileprivate var waitsForNews: Bool { isAnswering && unsent == 0 }
     fileprivate var isUnreadSince: NIODeadline? { unsent > 0 ? sentAt : nil }
     /// Not while an earlier request is being answered: then this one waits for us.
     fileprivate var isReadingSince: NIODeadline? { unanswered <= 1 ? arrivingSince : nil }

@@ -45,6 +45,8 @@ final class KeepAliveStream {
             told += 1
             call.send(message)
         }
+        // An idle stream keeps no room from a burst of questions.
+        if answers.isEmpty { answers = Deque() }
         holdOrResume()
     }
 

@@ -65,6 +65,7 @@ struct FailureTests {
     private final class SilentCarrier: SessionCarrier, @unchecked Sendable {
         var link: SessionLink?
         var handshakeWaitedUntil: Instant? { nil }
+        var waitsForTurn: Bool { false }
         func flush() { link?.flush() }
         func isSilent(for interval: Interval) -> Bool { true }
         func readFirst() {}
@@ -86,6 +87,7 @@ struct FailureTests {
         await harness.onClient { call.cancel() }
         #expect(await harness.onClient { carrier.link?.session.mustReset == true })
         #expect(await harness.eventually { await harness.onServer { harness.server.connectionCount } == 0 })
+        #expect(await harness.eventually { harness.log.all.contains { "\($0)".contains("reset") } }, "\(harness.log.all)")
         await harness.stop()
         withExtendedLifetime(carrier) {}
     }

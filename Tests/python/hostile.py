@@ -148,6 +148,42 @@ def check_floods_of_control_frames(world):
             world.honest()
 
 
+def holds_little(world, pieces, settings=b""):
+    """Sends on one connection that never reads, as long as the member takes it."""
+    before = world.memory()
+    with world.http2() as connection, contextlib.suppress(ConnectionError, TimeoutError):
+        connection.settimeout(2)
+        connection.sendall(frame(SETTINGS, 0, 0, settings))
+        for piece in pieces:
+            connection.sendall(piece)
+            if world.memory() - before > 150 << 20:
+                break
+        world.honest()
+        time.sleep(1)
+        if (grown := world.memory() - before) > 150 << 20:
+            raise AssertionError(f"one connection takes {grown >> 20} MiB")
+    world.honest()
+
+
+def check_resets_that_nobody_reads_do_not_pile_up(world):
+    holds_little(world, (b"".join(frame(HEADERS, 5, stream, b"\x83") for stream in range(first, first + 40_000, 2))
+                         for first in range(1, 8_000_000, 40_000)))
+
+
+def check_idle_streams_do_not_keep_what_they_unpacked(world):
+    packed = gzip.compress(b"\x08\x01\x9a\x06\x80\x80\x80\x02" + bytes(4 << 20))
+    head = request_headers(b"/swiftwater.v1.Lease/KeepAlive", (b"grpc-encoding", b"gzip"))
+    holds_little(world, (frame(HEADERS, 4, stream, head) + frame(DATA, 0, stream, b"\1" + struct.pack(">I", len(packed)) + packed)
+                         for stream in range(1, 160, 2)))
+
+
+def check_small_answers_that_nobody_reads_take_little_more_than_their_bytes(world):
+    questions = b"\0\0\0\0\2\x08\x01" * 2_300
+    head = request_headers(b"/swiftwater.v1.Lease/KeepAlive")
+    holds_little(world, (frame(HEADERS, 4, stream, head) + frame(DATA, 0, stream, questions) * 4 for stream in range(1, 600, 2)),
+                 settings=struct.pack(">HI", 4, 0))
+
+
 def check_requests_that_would_keep_a_member_busy(world):
     """Each is refused for its size or at its first mistake, by every member, and no leader loses its place."""
     from grpc import StatusCode

@@ -1,6 +1,7 @@
 """Clients that behave badly over HTTP: after each, and during each, others are served, and memory is bounded:
 `http_hostile.py DIRECTORY-OF-THE-PROGRAMS`."""
 
+import contextlib
 import json
 import pathlib
 import select
@@ -211,6 +212,17 @@ def check_a_client_that_offers_http2_is_answered_and_told_to_connect_anew(cluste
             while piece := connection.recv(1 << 16):
                 answer += piece
             true(answer.startswith(b"HTTP/1.1 200") and b"connection: close" in answer.lower(), f"{headers}: {answer}")
+
+
+def check_idle_watches_give_way_to_other_requests(cluster, members):
+    with contextlib.ExitStack() as stack:
+        for _ in range(540):
+            connection = stack.enter_context(connect(members[0]))
+            connection.sendall(request("POST", "/v3/watch", b'{"create_request":{"key":"YQ=="}}'))
+            true(connection.recv(12).endswith(b"200"), "a watch is refused")
+        with connect(members[0]) as connection:
+            connection.sendall(request("GET", "/v1/cluster/status"))
+            equal(connection.recv(12), b"HTTP/1.1 200")
 
 
 def check_probes_are_answered_while_all_connections_are_busy(cluster, members):
