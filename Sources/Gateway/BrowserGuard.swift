@@ -125,7 +125,7 @@ struct KnownAddresses: Sendable {
             || addresses.contains { address in
                 guard address.port == page.port else { return false }
                 // An address on the loopback is announced as such, and reached from elsewhere by the machine's own.
-                return address.host == page.host || address.isLoopback && (page.isLoopback || page.host == host.host)
+                return address.host == page.host || address.isLoopback && (page.host == "localhost" || page.host == host.host)
             }
     }
 }

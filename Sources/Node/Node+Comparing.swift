@@ -13,6 +13,9 @@ struct Comparing {
     var others: [(member: MemberID, digest: StoreDigest)] = []
     /// The last term whose leader was asked.
     var term: Term = 0
+    /// The last stranger that was asked, and from when on another one may be.
+    var stranger: MemberID?
+    var strangerAt = Instant.zero
 }
 
 // Checksums cannot tell that a disk was put back, or that memory has changed: only a comparison with other members can. A member
@@ -46,13 +49,25 @@ extension Node {
         effects.orders.append(.survey(member, address: address, placed))
     }
 
+    /// A founder whose directory is from when it was the only voter leads at once, and knows nobody to compare itself with. So it asks
+    /// a caller who names it in a later configuration, and whose committed log contradicts its own.
+    mutating func greeted(by hello: Hello, into effects: inout NodeEffects) {
+        guard replica.configuration.voters == [identity.member], hello.cluster == identity.cluster, now >= comparing.strangerAt,
+            hello.configuration?.configuration[identity.member] != nil, hello.configuration?.index ?? 0 > replica.configurationIndex,
+            replica.succession.entries(contradictedBy: hello.succession) != nil
+        else { return }
+        (comparing.stranger, comparing.strangerAt) = (hello.from, now + limits.greetingPause)
+        survey(hello.from, at: hello.address, into: &effects)
+    }
+
     /// Of two sides of a fork, the one without a quorum stops.
     mutating func note(_ member: MemberID, contradicts entries: ClosedRange<Index>?, into effects: inout NodeEffects) {
         update(member) { $0.isForked = entries != nil }
         guard let entries else { return }
         let configuration = replica.configuration
         let opponents = peers.count { $0.isForked && configuration[$0.id]?.isVoter == true }
-        if member == replica.leader || opponents >= configuration.quorum { effects.groups[0].failure = .forked(entries) }
+        guard member == replica.leader || member == comparing.stranger || opponents >= configuration.quorum else { return }
+        effects.groups[0].failure = .forked(entries)
     }
 
     mutating func surveyed(_ member: MemberID, _ holdings: Holdings, into effects: inout NodeEffects) {

@@ -13,7 +13,7 @@ extension Node {
             return refuse(newcomer, Failure(.failedPrecondition, reason), into: &effects)
         }
         guard introductions.count < limits.maxIntroductions else { return refuse(newcomer, .tooManyWaiting, into: &effects) }
-        effects.orders.append(.introduce(introductions.add(newcomer), address: newcomer.address, hello(to: 0)))
+        effects.orders.append(.introduce(introductions.add(newcomer), name: newcomer.name, address: newcomer.address, hello(to: 0)))
     }
 
     private func refuse(_ newcomer: Newcomer, _ failure: Failure, into effects: inout NodeEffects) {

@@ -45,6 +45,7 @@ public struct Node: ~Copyable {
     var enrolment: Enrolment?
 
     var comparing = Comparing()
+    let startedAt: Instant
     var now: Instant
     /// When `step` is next needed though nothing has happened.
     public private(set) var deadline = Instant.zero
@@ -73,7 +74,7 @@ public struct Node: ~Copyable {
         self.httpAddress = httpAddress
         self.version = version
         self.limits = limits
-        self.now = now
+        (startedAt, self.now) = (now, now)
     }
 
     /// One turn of the loop, from everything that happened to everything that follows from it. What follows at once is put into
@@ -124,6 +125,7 @@ public struct Node: ~Copyable {
         case .disconnected(let id): disconnected(id, &turns, into: &effects)
         case .streamEnded(let id, let reason): streamEnded(id, reason, &turns, into: &effects)
         case .greeted(let id, let answer): greeted(id, answer, &turns, into: &effects)
+        case .greetedBy(let hello): greeted(by: hello, into: &effects)
         case .forward(let call, let group, let from, let writes): take(writes, for: group, of: call, from: from, &turns, into: &effects)
         case .forwarded(let call, let answer): settle(call, answer, &turns)
         case .pieceAnswered(let transfer, let answer): pieceAnswered(transfer, answer, &turns, into: &effects)
@@ -167,9 +169,11 @@ public struct Node: ~Copyable {
         if let name = peers.first(where: { $0.id == header.from })?.name ?? replica.configuration[header.from]?.name {
             return name == certified ? nil : "this message says that it is \(name)'s, and its certificate that it is \(certified)'s"
         }
-        // A member that lags must listen to a leader that its configuration does not name yet (dissertation 4.1), but not while it has one.
-        guard replica.leader != header.from, replica.hearsLeader(at: now) else { return nil }
-        return "\(certified) is no member of this cluster"
+        // A member that lags must listen to a leader that its configuration does not name yet (dissertation 4.1). But it does so only
+        // after it has waited in vain for one that it knows, or as a newcomer that knows none.
+        let alone = min(now - startedAt, replica.leaderHeard(before: now) ?? now - startedAt)
+        guard replica.leader != header.from, !replica.configuration.members.isEmpty, alone < limits.strangerPatience else { return nil }
+        return "\(certified) is no member of this cluster, as far as this member knows"
     }
 
     /// Whether a message that begins an exchange may leave: the peer has said who it is. Answers go back the way the question came.

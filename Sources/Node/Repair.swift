@@ -169,7 +169,10 @@ public struct Repair {
         unanswered = []
         // Of two sides of a fork, the one without a quorum stops. Neither copies from the other.
         let opponents = answers.filter { replaced(by: $0.holdings) != nil }
-        let hasLeader = opponents.contains { $0.holdings.activity == .leading }
+        // The old copy of a founder leads, too, but in a configuration from before this member joined.
+        let hasLeader = opponents.contains {
+            $0.holdings.activity == .leading && $0.holdings.configuration.configuration[identity.member] != nil
+        }
         if hasLeader || opponents.count(where: \.peer.isVoter) >= configuration.quorum,
             let entries = opponents.first.flatMap({ replaced(by: $0.holdings) })
         {

@@ -23,7 +23,7 @@ public enum Order: Sendable {
     /// Close the connection of this transfer.
     case endTransfer(UInt64)
     /// Say Hello to whoever answers at an address. Answered by `Heard.introduced`.
-    case introduce(CallID, address: String, Hello)
+    case introduce(CallID, name: String, address: String, Hello)
     /// Ask a member to have this one added to its cluster. Answered by `Heard.enrolled`.
     case enrol(address: String, Enrolment.Request)
     /// Ask a member what it holds (`Fetch.holdings`). Answered by `Heard.surveyed`, or not at all.
@@ -38,6 +38,8 @@ public enum Heard: Sendable {
     /// The member does not take this one's entries any more, though the connection stands.
     case streamEnded(MemberID, String)
     case greeted(MemberID, Result<Hello, CallFailure>)
+    /// Somebody has said Hello to this member.
+    case greetedBy(Hello)
     /// A follower passes on writes. Answered by `Order.answer`.
     case forward(CallID, group: Int, from: MemberID, [Forward])
     case forwarded(CallID, Result<[ForwardResult], CallFailure>)

@@ -343,8 +343,7 @@ public struct Replica: ~Copyable {
     public var isDiskFull: Bool { storage.isFull && !(now < makingRoomUntil && storage.hasRoomInHand) }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
-    /// Whether it leads, or has heard a leader within the shortest election timeout.
-    public func hearsLeader(at now: Instant) -> Bool { raft.leaderHeard(before: now).map { $0 < electionTimeout.lowerBound } ?? false }
+    public func leaderHeard(before now: Instant) -> Interval? { raft.leaderHeard(before: now) }
     /// Its log ends before what it acknowledged, as its leader has said.
     public var hasLostEntries: Bool { raft.hasLostEntries }
     public var lostThrough: Index { raft.lostThrough }

@@ -14,6 +14,7 @@ final class CredentialWatch {
     private var warnAt = Instant.zero
 
     private static let pause = Interval.seconds(1)
+    static let complaint = "the certificates have changed and cannot be used; the old ones stay"
 
     init(_ loop: Loop, _ store: CredentialStore, log: Logger) {
         (self.loop, self.store, self.log) = (loop, store, log)
@@ -35,7 +36,7 @@ final class CredentialWatch {
             TLSLedger.shared(on: loop).revoked = credentials.revoked
             log.notice("new certificates: new connections use them")
             warnAt = .zero
-        case .failure(let failure)?: log.error("the certificates have changed and cannot be used; the old ones stay: \(failure)")
+        case .failure(let failure)?: log.error("\(Self.complaint): \(failure)")
         case nil: break
         }
         if loop.now >= warnAt { warnIfEnding() }

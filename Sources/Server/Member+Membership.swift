@@ -5,6 +5,7 @@ import GRPC
 import Keyspace
 import Node
 import Replica
+import TLS
 import Wire
 
 // Changes of who the members are (dissertation 4.1): asked of the leader.
@@ -36,6 +37,9 @@ extension Member {
             return call.fail(Failure(.invalidArgument, "'\(request.address)' is no HOST:PORT"))
         }
         call.visit?.note("add member \(request.name) at \(address)")
+        if call.isMember, let own = call.certificate?.name, own != request.name, node.replica.configuration[name: own] == nil {
+            return call.fail(Status(.permissionDenied, "\(own) is no member yet, and may only ask for itself"))
+        }
         input.newcomers.append(
             Newcomer(
                 id: calls.add(.change(call)), deadline: deadline(of: call) ?? .never, name: request.name,

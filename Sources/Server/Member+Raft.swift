@@ -27,6 +27,7 @@ extension Member {
             }
             // What its clients wait for comes by it, and heartbeats when it leads.
             if peer.cluster == node.identity.cluster, node.replica.configuration[peer.from] != nil { call.preferConnection() }
+            input.heard.append(.greetedBy(peer))
             call.reply(codec.encode(node.hello(to: peer.from)))
         }
         server.register(reading: Wire.Path.raftRequestVote, maxMessageBytes: Self.maxPeerMessageBytes) {
@@ -76,8 +77,9 @@ extension Member {
     func registerFetch() {
         server.register(reading: Wire.Path.raftFetch) { [unowned self] call, span throws(Wire.DecodeFailure) in
             let (header, fetch) = try codec.decodeFetch(span)
-            guard accepts(header, call) else { return }
             guard fetch.isAllowed(to: call, in: node.replica.configuration) else { return call.fail(.noMember) }
+            // The holdings tell a damaged member that it was removed.
+            guard accepts(header, call, isOpen: !fetch.isForData) else { return }
             guard fetchCalls.count < Self.maxFetches, call.hasRoom else {
                 return call.fail(Status(.resourceExhausted, "too many fetches are under way"))
             }
@@ -86,9 +88,10 @@ extension Member {
     }
 
     /// Whether a message is meant for this member; otherwise the call is refused and the message not looked at. (What a
-    /// fault drops is not even refused.)
-    func accepts(_ header: Header, _ call: ServerCall) -> Bool {
-        guard let reason = node.objection(to: header, from: call.certificate?.name, now: loop.now) else { return hears(header.from) }
+    /// fault drops is not even refused.) `isOpen`: any member's certificate will do.
+    func accepts(_ header: Header, _ call: ServerCall, isOpen: Bool = false) -> Bool {
+        let certified = isOpen ? nil : call.certificate?.name
+        guard let reason = node.objection(to: header, from: certified, now: loop.now) else { return hears(header.from) }
         log.warning("a peer was refused: \(reason)", metadata: ["peer": "\(call.peerAddress)"])
         call.fail(Status(.failedPrecondition, reason), trailers: .notApplied)
         return false

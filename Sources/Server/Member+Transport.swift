@@ -41,7 +41,7 @@ extension Member {
         case .answer(let call, let id, let results): answer(call, to: id, results)
         case .sendPiece(let chunk, let group, let id, let address): send(chunk, of: group, to: id, at: address)
         case .endTransfer(let number): transfers.removeValue(forKey: number)?.close()
-        case .introduce(let call, let address, let hello): introduce(call, at: address, hello)
+        case .introduce(let call, let name, let address, let hello): introduce(call, named: name, at: address, hello)
         case .survey(let id, let address, let configuration): survey(id, at: address, configuration)
         case .enrol(let address, let request): enrol(at: address, request)
         }
@@ -59,15 +59,16 @@ extension Member {
         }
     }
 
-    private func introduce(_ call: CallID, at address: String, _ hello: Hello) {
-        OneCall.make(on: loop, to: address, by: options, .hello, codec.encode(hello), timeout: PeerConnection.helloTimeout) {
+    private func introduce(_ call: CallID, named name: String, at address: String, _ hello: Hello) {
+        OneCall.make(on: loop, to: address, named: name, by: options, .hello, codec.encode(hello), timeout: PeerConnection.helloTimeout) {
             [self] result in
             input.heard.append(.introduced(call, result.hello))
         }
     }
 
     private func survey(_ id: MemberID, at address: String, _ configuration: PlacedConfiguration) {
-        OneCall.fetch(.holdings(configuration), header(to: id), on: loop, at: address, by: options) { [self] answer in
+        OneCall.fetch(.holdings(configuration), header(to: id), on: loop, at: address, named: node.peer(id)?.name, by: options) {
+            [self] answer in
             if case .holdings(let holdings) = answer, hears(id) { input.heard.append(.surveyed(id, holdings)) }
         }
     }

@@ -8,16 +8,15 @@ import Wire
 /// A call to an address that may never be called again: over a connection that is made for it, and closed with its answer.
 enum OneCall {
     static func make(
-        on loop: Loop, to address: String, by member: MemberOptions, token: String? = nil, _ path: MethodPath, _ message: Bytes,
-        timeout: Interval,
-        completion: @escaping (UnaryResult) -> Void
+        on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil, _ path: MethodPath,
+        _ message: Bytes, timeout: Interval, completion: @escaping (UnaryResult) -> Void
     ) {
         var options = ChannelOptions()
         options.connectTimeout = min(.seconds(1), timeout)
         options.maxMessageBytes = Member.maxPeerMessageBytes
         options.userAgent = "swiftwaterd"
         options.token = token
-        options.secure(by: member)
+        options.secure(by: member, to: name)
         // Else a member that speaks no TLS yet fails the call before it is tried without.
         options.waitForReady = options.allowsPlain
         let target = HostPort(address) ?? HostPort(host: address, port: 0)
@@ -30,12 +29,12 @@ enum OneCall {
 
     /// The answer is nil when the call fails.
     static func fetch(
-        _ fetch: Fetch, _ header: Header, on loop: Loop, at address: String, by member: MemberOptions,
+        _ fetch: Fetch, _ header: Header, on loop: Loop, at address: String, named name: String?, by member: MemberOptions,
         completion: @escaping (Fetched?) -> Void
     ) {
         let codec = Wire.Codec()
-        make(on: loop, to: address, by: member, .fetch, codec.encode(fetch, header), timeout: .seconds(fetch.isForData ? 30 : 2)) {
-            result in
+        let timeout = Interval.seconds(fetch.isForData ? 30 : 2)
+        make(on: loop, to: address, named: name, by: member, .fetch, codec.encode(fetch, header), timeout: timeout) { result in
             completion(try? result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeAnswer(to: fetch, span) }.get())
         }
     }

@@ -53,7 +53,8 @@ extension Startup {
         guard let identity = repair?.identity else { return }
         for question in repair?.questions(now: loop.now) ?? [] {
             let header = Header(cluster: identity.cluster, from: identity.member, to: question.peer.id)
-            OneCall.fetch(question.fetch, header, on: loop, at: question.peer.address, by: options) { answer in
+            OneCall.fetch(question.fetch, header, on: loop, at: question.peer.address, named: question.peer.name, by: options) {
+                answer in
                 self.assumeIsolated { startup in
                     startup.repair?.heard(answer, to: question.call, now: startup.loop.now)
                     startup.askForRepair()

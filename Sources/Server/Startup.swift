@@ -136,7 +136,9 @@ public actor Startup {
             """)
     }
 
+    /// While it waits for other members. A wrong certificate may be why, and the operator may replace it meanwhile.
     func pause() async {
+        if case .failure(let failure) = options.credentials?.refresh() { log.error("\(CredentialWatch.complaint): \(failure)") }
         await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(10)) { continuation.resume() } }
     }
 

@@ -205,6 +205,7 @@ extension World {
         let sender = MemberID(UInt64(posted.isForth ? connection.from : connection.to))
         if case .hello(let hello) = posted.letter {
             if let configuration = hello.configuration { receiver.repair?.learn(configuration) }
+            if receiver.process != nil { hear(.greetedBy(hello), receiver) }
             guard let answer = receiver.process?.node.hello(to: hello.from) ?? receiver.bootstrap?.hello(to: hello.from) else { return }
             return post(.greeting(answer), on: posted.connection, isForth: false)
         }

@@ -37,7 +37,7 @@ extension World {
         case .sendPiece(let chunk, _, let id, _): send(chunk, from: member, on: way(member, id))
         case .endTransfer(let number):
             for other in 1...capacity { connections[connection(of: member.number, to: other)].transfers.removeAll { $0 == number } }
-        case .introduce(let number, let address, _): call(address, .introduction(number), from: member)
+        case .introduce(let number, _, let address, _): call(address, .introduction(number), from: member)
         case .survey(let id, _, let configuration): fetch(.holdings(configuration), call: nil, from: member, to: id)
         case .enrol(let address, let request): call(address, .enrolment(request), from: member)
         }

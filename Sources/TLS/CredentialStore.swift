@@ -42,7 +42,11 @@ public final class CredentialStore: Sendable {
     public func refresh() -> Result<Credentials, TLSFailure>? {
         let stamps = Self.stamps(of: files)
         guard state.withLock({ $0.stamps != stamps }) else { return nil }
-        let new = Result { () throws(TLSFailure) in try Credentials(files) }
+        let new = Result { () throws(TLSFailure) in
+            let new = try Credentials(files)
+            guard let old = current.own, old.mayServe, new.own?.name != old.name || new.own?.mayServe != true else { return new }
+            throw TLSFailure("\(files.certificate ?? "the certificate") is not for the member \(old.name)")
+        }
         state.withLock {
             $0.stamps = stamps
             if case .success(let credentials) = new { $0.credentials = credentials }

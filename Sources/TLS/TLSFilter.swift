@@ -190,6 +190,7 @@ public final class TLSFilter: ByteFilter {
         var authorities = Certificate.all(in: SSL_get0_verified_chain(connection)).dropFirst().map(\.id)
         if isResumed { authorities = ledger.authorities[issuer] ?? [] } else { ledger.authorities[issuer] = authorities }
         (peer, chain) = (certificate, [certificate.id] + authorities)
+        if isServer, certificate.cluster != nil, certificate.cluster != credentials.own?.cluster { return "is for another cluster" }
         if case .member(let name) = server {
             guard isPeerMember else { return "is not for a member of this cluster" }
             guard name == nil || name == certificate.name else { return "is another member's" }

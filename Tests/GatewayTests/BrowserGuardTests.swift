@@ -30,7 +30,8 @@ struct BrowserGuardTests {
         #expect(try trusts("http://localhost:8401", "127.0.0.1:8403"))
         #expect(try trusts("http://192.168.1.5:8401", "192.168.1.5:8403"), "an address on the loopback, seen from elsewhere")
         for origin in [
-            "http://localhost:3000", "http://127.0.0.1", "http://10.0.0.5:8401", "http://evil.example:8401", "null", "", "file://",
+            "http://127.0.0.2:8401", "http://localhost:3000", "http://127.0.0.1", "http://10.0.0.5:8401", "http://evil.example:8401",
+            "null", "", "file://",
             "ftp://10.0.0.5:8402",
         ] {
             #expect(try !trusts(origin, "127.0.0.1:8403"), "\(origin)")

@@ -173,6 +173,26 @@ def check_a_member_whose_old_copy_is_put_back_is_told_by_its_leader_and_heals(op
         store.verify()
 
 
+def check_a_founders_copy_from_when_it_was_alone_stops_and_the_others_go_on(options):
+    with Store(options.binaries, 1, newcomers=2) as store:
+        founder, *others = store.members
+        store.start(founder)
+        store.write("alone", 10)
+        founder.stop()
+        put_back = store.keep(founder)
+        store.start(founder)
+        store.wait_for_leader()
+        store.start(*others)
+        store.wait_for_voters(["n1", "n2", "n3"])
+        store.transfer(others[0])
+        store.write("together", 50)
+        founder.kill()
+        put_back()
+        store.start(founder)
+        ends(founder, "went on without")
+        store.verify(*others)
+
+
 def check_a_leader_outlives_a_flipped_byte_in_an_old_entry_that_a_follower_needs(options):
     with Store(options.binaries, 3) as store:
         leader, _, lagging = store.members

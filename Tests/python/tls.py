@@ -279,24 +279,30 @@ def check_members_alone_speak_raft(cluster, certificates):
 
 def check_outsiders_who_may_serve(cluster, certificates):
     """The authority has signed for n9, which is no member, and for the n2 of another cluster."""
-    from swiftwater.v1 import raft_pb2, raft_pb2_grpc
+    from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, raft_pb2, raft_pb2_grpc
     certificates.member("n9")
     with certificates.channel(cluster.endpoints[0], "n9") as channel:
         raft = raft_pb2_grpc.RaftStub(channel)
         hello = raft.Hello(raft_pb2.HelloRequest(), timeout=5)
         head = {"cluster": hello.cluster, "to": getattr(hello, "from"), "from": 9, "term": 1000}
         fetch = raft_pb2.FetchRequest(**head, first_entry={"index": 1, "term": 1}, last_index=9)
-        equal(refusal(lambda: raft.Fetch(fetch, timeout=5)), grpc.StatusCode.FAILED_PRECONDITION)
+        equal(refusal(lambda: raft.Fetch(fetch, timeout=5)), grpc.StatusCode.PERMISSION_DENIED)
         equal(refusal(lambda: raft.Propose(raft_pb2.ProposeRequest(**head), timeout=5)), grpc.StatusCode.FAILED_PRECONDITION)
         entries = raft.AppendEntries(iter([raft_pb2.AppendEntriesRequest(**head)]), timeout=5)
         equal(refusal(lambda: list(entries)), grpc.StatusCode.FAILED_PRECONDITION)
+    # Nor can it move a member to another address.
+    leader = json.loads(curl(certificates, f"https://{cluster.endpoints[0]}/v1/cluster/status")[0])["leader"]
+    with certificates.channel(cluster.endpoints[int(leader[1]) - 1], "n9") as channel:
+        move = cluster_pb2.AddServerRequest(name="n2", address="127.0.0.1:9")
+        equal(refusal(lambda: cluster_pb2_grpc.ClusterStub(channel).AddServer(move, timeout=5)), grpc.StatusCode.PERMISSION_DENIED)
     elsewhere = cluster.directory / "elsewhere"
     shutil.copytree(certificates.directory, elsewhere)
     other = copy.copy(certificates)
     other.directory = elsewhere
     other.make("member", "n2", "127.0.0.1", cluster="other")
     with other.channel(cluster.endpoints[0], "n2") as channel:
-        equal(refusal(lambda: channel.unary_unary("/swiftwater.v1.Raft/Hello")(b"")), grpc.StatusCode.PERMISSION_DENIED)
+        equal(refusal(lambda: channel.unary_unary("/swiftwater.v1.Raft/Hello")(b"")), grpc.StatusCode.UNAVAILABLE)
+    patiently(lambda: true("is for another cluster" in (cluster.directory / "n1.log").read_text(), "the log says why"), 5)
 
 
 def check_others_certificates(cluster, certificates):
@@ -534,6 +540,13 @@ def check_half_written(cluster, certificates):
     patiently(lambda: true("cannot be used; the old ones stay" in (cluster.directory / "n1.log").read_text(), "the log"), 15)
     with certificates.channel(cluster.endpoints[0], "ann") as channel:
         set_key(kv_of(channel), b"still", b"there")
+    # Nor does another member's pair.
+    certificate = pathlib.Path(certificates.file("n1.crt"))
+    own = certificate.read_bytes()
+    for kind in ("key", "crt"):
+        shutil.copy(certificates.file(f"n2.{kind}"), certificates.file(f"n1.{kind}"))
+    patiently(lambda: true("is not for the member n1" in (cluster.directory / "n1.log").read_text(), "the log"), 15)
+    certificate.write_bytes(own)
     key.write_bytes(right)
 
 
