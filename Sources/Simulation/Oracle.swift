@@ -32,6 +32,8 @@ struct Oracle {
     /// Members that the cluster may have to do without: stopped for good, or their disk was damaged, wiped or written in a
     /// way that we do not assume, so that they may refuse to start.
     var mayBeLost = MemberSet()
+    /// Those among them whose directory was put back: others may count on entries that they no longer have.
+    var putBack = MemberSet()
     /// Members that `Fault.decay` has met, until they run again. Each may hold the last copy of a record.
     var decayed = MemberSet()
 

@@ -174,8 +174,7 @@ extension World {
         guard let process = member.process else { return }
         let last = process.node.replica.glance().lastIndex
         let term = process.node.replica.term(at: last)?.rawValue ?? DurableState.covered
-        // A disk may have lost what it acknowledged, before the leader can know.
-        guard last == 0 || target.durable.holds(Int(last.rawValue), term) || oracle.mayBeLost.contains(target.number) else {
+        guard last == 0 || target.durable.holds(Int(last.rawValue), term) || oracle.putBack.contains(target.number) else {
             return report("transfer", member, "hands over to n\(target.number), which lacks entry \(last)")
         }
         let committed = process.node.replica.glance().commitIndex

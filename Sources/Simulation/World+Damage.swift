@@ -55,6 +55,7 @@ extension World {
         let holders = voters.members.count { $0 != member.number && members[$0 - 1].durable.holdsAll(of: present) }
         guard old.hardState == present.hardState, holders > voters.count / 2 else { return }
         note(member.number, turningPoint: true, "has its old directory again")
+        oracle.putBack.insert(member.number)
         let capacity = member.disk.capacity
         (member.disk, member.durable) = (disk, old)
         member.disk.capacity = capacity
