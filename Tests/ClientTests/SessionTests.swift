@@ -1,11 +1,12 @@
 import Base
-import Client
 import EventLoop
 import FakeMember
 import GRPC
 import Keyspace
 import Testing
 import Wire
+
+@testable import Client
 
 /// Writes that travel in a session, on members that lose answers.
 @Suite("What a client does with a session", .timeLimit(.minutes(1)))
@@ -90,6 +91,14 @@ struct SessionTests {
             }
             try await client.set("k", .data("v"))
         }
+    }
+
+    @Test("Its connections are reset when a call is given up on a silent one")
+    func resets() async {
+        let client = Client(endpoints: [Endpoint(host: "127.0.0.1", port: 1)], options: ClientOptions(timeout: .seconds(1)))
+        func resets(_ client: isolated Client) -> Bool { client.channel(to: client.endpoints[0]).options.resetsSilentConnections }
+        #expect(await resets(client))
+        await client.close()
     }
 
     @Test("A write that was given up is not applied any more when the next one was")

@@ -38,7 +38,8 @@ def run_client(client, endpoints, seconds, way):
     kv = kv_pb2_grpc.KVStub(channel)
     sent, acknowledged, failures, given_up = 0, [], {}, 0
     until = time.monotonic() + seconds
-    while time.monotonic() < until:
+    # A slow machine takes longer to get well beyond the 1,000 resets that nghttp2 allows by default.
+    while time.monotonic() < until or way == "cancel" and given_up < 3_000:
         appends = []
         for _ in range(20):
             request = kv_pb2.AppendRequest(key=key_of(client, sent), suffix=f"{sent},".encode())

@@ -139,6 +139,11 @@ def check_a_misspelt_variable_is_an_error_and_those_of_others_are_not():
     true(not pathlib.Path("swiftwater-data").exists(), "a check makes no data directory")
 
 
+def check_the_default_election_timeout_is_one_that_a_loaded_host_keeps():
+    """Before it is made shorter, run `steady.py --busy 8`."""
+    equal(yaml.safe_load(run("--print-config").stdout)["election-timeout"], "500ms")
+
+
 def check_members_of_up_inherit_no_settings():
     port, web = free_ports(2)
     arguments = ["up", "--nodes", "1", "--data-dir", "up", "--base-port", str(port), "--http-base-port", str(web)]

@@ -86,6 +86,18 @@ def check_three_large_values_that_are_overwritten_never_fill_the_disk(options):
             member.kv.Set(kv_pb2.SetRequest(key=b"k%d" % (number % 3), value=kv_pb2.Value(data=bytes(700_000))), timeout=20)
 
 
+def check_a_disk_that_is_filled_at_one_stroke_is_given_back_the_log_before_a_write_is_refused(options):
+    with Store(options.binaries, 1) as store, small_disk(store, store["n1"]) as foreign:
+        store.start()
+        member = store.wait_for_leader()
+        for number in range(1_000):
+            if number == 400:
+                member.kv.Compact(kv_pb2.CompactRequest(revision=revision), timeout=20)
+                foreign.write_bytes(bytes(shutil.disk_usage(foreign.parent).free - 1_000_000))
+            request = kv_pb2.SetRequest(key=b"k%d" % (number % 3), value=kv_pb2.Value(data=bytes(20_000)))
+            revision = member.kv.Set(request, timeout=20).revision
+
+
 def check_the_leader_keeps_no_more_past_than_a_followers_small_disk_holds(options):
     with Store(options.binaries, 3) as store, small_disk(store, store["n3"]):
         store.start()
