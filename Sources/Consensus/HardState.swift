@@ -6,7 +6,7 @@ public struct HardState: Sendable, Equatable {
     public var term: Term
     /// Who got this member's vote in `term`; nil when nobody has yet.
     public var votedFor: MemberID?
-    /// Not in figure 3.1: how far this member had acknowledged entries that its disk then lost, and in which term (`Raft+Losses`).
+    /// Not in figure 3.1: the last entry that this member had acknowledged and its disk then lost (`Raft+Losses`).
     public var lostThrough: LogPosition
 
     public init(term: Term = 0, votedFor: MemberID? = nil, lostThrough: LogPosition = .start) {

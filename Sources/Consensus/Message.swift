@@ -79,7 +79,7 @@ public struct AppendEntries: Sendable, Equatable {
     /// a leader of an older version, which counts on an election timeout and does not say so.
     public var silence: Interval?
     /// The receiver had acknowledged entries up to here and has lost them; 0 when it has lost none.
-    public var lostThrough: Index = 0
+    public var lostThrough = LogPosition.start
 
     public init(
         prevLogIndex: Index, prevLogTerm: Term, entries: [Entry], leaderCommit: Index, round: UInt64,

@@ -62,6 +62,7 @@ extension Raft {
                 electionDeadline = now + parameters.heartbeatInterval
                 return
             }
+            guard !hasLostEntries else { return awaitHolder(into: &effects) }
             if vainCampaigns == 0, now - following.lastContact >= parameters.electionTimeout.lowerBound {
                 effects.note(.electionTimedOut)
             }
@@ -70,7 +71,7 @@ extension Raft {
     }
 
     /// Whether its election timer counts.
-    var mayCampaign: Bool { electorate.mayCampaign && belonging != .removed && !hasLostEntries || sabotage == .removedCampaigns }
+    var mayCampaign: Bool { electorate.mayCampaign && belonging != .removed || sabotage == .removedCampaigns }
 
     /// A step that comes more than a heartbeat after its deadline shows that this process slept; what the others
     /// said meanwhile may still be in its buffers. One more heartbeat's time is granted, once until the next word.

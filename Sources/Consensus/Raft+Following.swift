@@ -26,7 +26,7 @@ extension Raft {
         mayWin = false
         awaitsElection = false
         vainCampaigns = 0
-        if request.lostThrough > 0 { learnLoss(through: request.lostThrough, into: &effects) }
+        if request.lostThrough.index > 0 { learnLoss(through: request.lostThrough, into: &effects) }
         promiseSilence(asked: request.silence)
         resetElectionTimer()
         if let result = conflict(with: request) {

@@ -31,12 +31,19 @@ extension Raft {
     public var lostThrough: Index { hardState.lostThrough.index }
 
     /// The news goes to the disk with term and vote: after a restart the short log would look whole.
-    mutating func learnLoss(through index: Index, into effects: inout Effects) {
-        let (told, knew) = (LogPosition(index: index, term: term), hasLostEntries)
+    mutating func learnLoss(through last: LogPosition, into effects: inout Effects) {
+        let (told, knew) = (LogPosition(index: last.index, term: last.term == 0 ? term : min(last.term, term)), hasLostEntries)
         guard told > hardState.lostThrough else { return }
         hardState.lostThrough = told
         hardStateChanged = true
-        if hasLostEntries, !knew { effects.note(.toldOfLoss(through: index)) }
+        if hasLostEntries, !knew { effects.note(.toldOfLoss(through: told.index)) }
+    }
+
+    /// In place of a campaign: the leader is gone, and only another member that has the lost entries can follow it.
+    mutating func awaitHolder(into effects: inout Effects) {
+        becomeFollower(term: term, leader: nil, into: &effects)
+        resetElectionTimer()
+        effects.note(.toldOfLoss(through: lostThrough))
     }
 
     /// The loss that a new term inherits: none once the entries are durable again.

@@ -139,7 +139,11 @@ extension Raft {
         var request = AppendEntries(
             prevLogIndex: previous, prevLogTerm: previousTerm ?? 0, entries: entries, leaderCommit: commitIndex,
             round: leading.round, silence: silenceAsked)
-        if let loss = peers[place].loss, !loss.isMended { request.lostThrough = min(loss.through, durability.durableIndex) }
+        if let loss = peers[place].loss, !loss.isMended {
+            // An entry that the log no longer has is committed, and so is the last one that the snapshot covers.
+            let index = max(min(loss.through, durability.durableIndex), log.baseIndex)
+            request.lostThrough = LogPosition(index: index, term: log.term(at: index) ?? term)
+        }
         send(.appendEntries(request), to: peers[place].id, into: &effects)
     }
 

@@ -11,7 +11,7 @@ public struct StateSlot: Sendable, Equatable {
     public var salt: UInt32
     /// An entry has given the member other voters. Its first configuration may name none.
     public var hasPeers = false
-    /// How far the member had acknowledged entries that it lost, and in which term; 0 when it knows of no loss.
+    /// The last entry that the member had acknowledged and then lost; 0 when it knows of no loss.
     public var lostIndex: Index = 0
     public var lostTerm: Term = 0
     /// False in format 1, where the other slot holds the state before or after this one.

@@ -66,6 +66,9 @@ extension Member {
         status.address = node.address
         status.certificateSecondsLeft = options.credentials?.current.own?.secondsLeft
         status.isRemoved = node.replica.isRemoved
+        if node.replica.hasLostEntries {
+            status.lostEntries.append(Wire.LostEntries(name: status.name, through: node.replica.lostThrough, isRestored: false))
+        }
         for peer in view.peers {
             guard let through = peer.lostThrough else { continue }
             status.lostEntries.append(

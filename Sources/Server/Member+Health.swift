@@ -10,7 +10,7 @@ extension Member {
     public var isReady: Bool { whyNotReady == nil }
 
     public var whyNotReady: String? {
-        if node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and gets them again" }
+        if node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and waits for them" }
         if input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
         return node.replica.leader == nil ? "no leader is known" : nil
     }

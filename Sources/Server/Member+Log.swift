@@ -89,6 +89,13 @@ extension Member {
                 metadata: ["found": "\(place)"])
         case .damageMended:
             log.notice("the damaged data is replaced")
+        case .toldOfLoss(let through) where node.replica.leader == nil:
+            guard leaderlessLog.campaigns(at: loop.now) != nil else { return }
+            log.error(
+                """
+                this member lost entries that it had acknowledged, and votes only for a member that has them. If no leader is elected, \
+                start the members that are down; if they are gone for good, see docs/RECOVERY.md
+                """, metadata: ["through": "\(through)"])
         case .toldOfLoss(let through):
             counters.damages += 1
             log.error(

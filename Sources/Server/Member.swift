@@ -167,7 +167,6 @@ public actor Member {
         startTracing()
         if let credentials = options.credentials { credentialWatch = CredentialWatch(loop, credentials, log: log) }
         if node.replica.isRemoved { note(.removed(at: node.replica.configurationIndex)) }
-        if node.replica.hasLostEntries { note(.toldOfLoss(through: node.replica.lostThrough)) }
         arm()
     }
 

@@ -55,6 +55,9 @@ struct InspectReport {
         if let state = inspection.hardState {
             let vote = state.votedFor.map { "voted for \(name(of: $0))" } ?? "no vote"
             lines.append("term \(state.term), \(vote)")
+            if LogPosition(index: inspection.log?.upperBound ?? 0, term: inspection.lastTerm ?? 0) < state.lostThrough {
+                lines.append("it had acknowledged entries up to \(state.lostThrough.index), and its disk has lost some of them")
+            }
         }
         if let log = inspection.log {
             let term = inspection.lastTerm.map { ", the last of term \($0)" } ?? ""

@@ -30,7 +30,8 @@ extension Wire.Codec {
         request.pointee.prev_log_term = body.prevLogTerm.rawValue
         request.pointee.leader_commit = body.leaderCommit.rawValue
         request.pointee.round = body.round
-        request.pointee.lost_through = body.lostThrough.rawValue
+        request.pointee.lost_through = body.lostThrough.index.rawValue
+        request.pointee.lost_term = body.lostThrough.term.rawValue
         if let silence = body.silence {
             request.pointee.asked_case = SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED_SILENCE_MS
             request.pointee.silence_ms = silence.milliseconds
@@ -51,7 +52,7 @@ extension Wire.Codec {
             if request.asked_case == SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED_SILENCE_MS {
                 body.silence = .milliseconds(request.silence_ms)
             }
-            body.lostThrough = Index(request.lost_through)
+            body.lostThrough = LogPosition(index: Index(request.lost_through), term: Term(request.lost_term))
             body.entries.reserveCapacity(envelope.elements.count)
             var expected = body.prevLogIndex
             for packed in envelope.elements {

@@ -25,6 +25,17 @@ struct LossTests {
         cluster.turn(cluster.members[0]) { $0.unreachable = [member.id] }
     }
 
+    private func deliverWithoutEntries(_ cluster: TestCluster, until isDone: () -> Bool) {
+        while !isDone(), !cluster.network.isEmpty {
+            var message = cluster.network.removeFirst()
+            if case .appendEntries(var request) = message.body {
+                request.entries = []
+                message.body = .appendEntries(request)
+            }
+            cluster.deliver([message])
+        }
+    }
+
     @Test("the leader notices it, sends the entries again, and goes on to say so")
     func noticed() throws {
         let cluster = cluster()
@@ -45,15 +56,7 @@ struct LossTests {
         cluster.propose(leader, ["only here and at the follower"])
         cluster.settle()
         restart(follower, forgetting: 2, in: cluster)
-        // The news arrives, and the entries do not.
-        while !follower.raft.hasLostEntries, !cluster.network.isEmpty {
-            var message = cluster.network.removeFirst()
-            if case .appendEntries(var request) = message.body {
-                request.entries = []
-                message.body = .appendEntries(request)
-            }
-            cluster.deliver([message])
-        }
+        deliverWithoutEntries(cluster) { follower.raft.hasLostEntries }
         leader.crash()
         cluster.network = []
         if restarts {
@@ -61,13 +64,34 @@ struct LossTests {
             cluster.restart(follower)
         }
         cluster.run(.seconds(5))
-        #expect(follower.raft.hasLostEntries && cluster.leader == nil && follower.raft.term == 1)
+        #expect(follower.raft.hasLostEntries && follower.raft.leader == nil && cluster.leader == nil && follower.raft.term == 1)
 
         cluster.cut = []
         cluster.restart(leader)
         cluster.run(.seconds(5))
         #expect(cluster.leader != nil && !follower.raft.hasLostEntries && follower.log.count == leader.log.count)
         #expect(cluster.oracle.breaches.isEmpty)
+    }
+
+    @Test("a member that was told in a later term votes for one that has the lost entries, and nothing of that term")
+    func toldInLaterTerm() {
+        let cluster = cluster()
+        let (holder, leader, follower) = (cluster.members[0], cluster.members[1], cluster.members[2])
+        holder.crash()
+        #expect(cluster.elect(leader, by: [follower]))
+        deliverWithoutEntries(cluster) { leader.raft.view.peers.contains { $0.match == 4 } }
+        cluster.network = []
+        follower.crash()
+        follower.disk.forget(2)
+        cluster.restart(follower)
+        cluster.turn(leader) { $0.unreachable = [follower.id] }
+        deliverWithoutEntries(cluster) { follower.raft.hasLostEntries }
+        #expect(follower.raft.hasLostEntries == true)
+        leader.crash()
+        cluster.network = []
+        cluster.restart(holder)
+        cluster.run(.seconds(5))
+        #expect(cluster.leader === holder && !follower.raft.hasLostEntries)
     }
 
     @Test("a restart that loses nothing is no loss")

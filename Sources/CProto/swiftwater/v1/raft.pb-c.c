@@ -1886,7 +1886,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descript
   (ProtobufCMessageInit) swiftwater__v1__request_vote_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[11] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[12] =
 {
   {
     "cluster",
@@ -2020,12 +2020,25 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__fi
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lost_term",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesRequest, lost_term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster */
   2,   /* field[2] = from */
   1,   /* field[1] = group */
   7,   /* field[7] = leader_commit */
+  11,   /* field[11] = lost_term */
   10,   /* field[10] = lost_through */
   5,   /* field[5] = prev_log_index */
   6,   /* field[6] = prev_log_term */
@@ -2038,7 +2051,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_request__number_ra
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor =
 {
@@ -2048,7 +2061,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descrip
   "Swiftwater__V1__AppendEntriesRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesRequest),
-  11,
+  12,
   swiftwater__v1__append_entries_request__field_descriptors,
   swiftwater__v1__append_entries_request__field_indices_by_name,
   2,  swiftwater__v1__append_entries_request__number_ranges,

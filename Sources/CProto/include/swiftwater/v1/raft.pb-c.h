@@ -290,6 +290,10 @@ struct  Swiftwater__V1__AppendEntriesRequest
    * campaign, and votes as if it had them.
    */
   uint64_t lost_through;
+  /*
+   * The term of that entry. 0, from an older version: the leader's own.
+   */
+  uint64_t lost_term;
   Swiftwater__V1__AppendEntriesRequest__AskedCase asked_case;
   union {
     uint64_t silence_ms;
@@ -297,7 +301,7 @@ struct  Swiftwater__V1__AppendEntriesRequest
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_request__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
 
 
 struct  Swiftwater__V1__AppendEntriesResponse
