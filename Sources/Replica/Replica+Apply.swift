@@ -61,6 +61,7 @@ extension Replica {
         if limits.sabotage == .historyByWallClock { keyspace.ageHistory(to: input.wallMs) }
         record?.note(entry, keyspace)
         successionRecord.note(entry)
+        if entry.kind == .command || entry.kind == .mirror { writtenAt = now }
         if entry.isSnapshotMark { marked = freezeSnapshot(isMarked: true) }
         if leases.term != 0, !keyspace.touchedLeases.isEmpty { leases.note(keyspace.touchedLeases, keyspace, now: now) }
         if entry.kind == .featureLevel, isWatched { effects.events.append(.featureLevelRaised(keyspace.featureLevel)) }

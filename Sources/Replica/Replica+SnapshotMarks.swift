@@ -9,11 +9,17 @@ extension Replica {
     mutating func proposeSnapshotMark() {
         guard raft.role == .leader, !isMarkUnderWay, case .none = snapshotting, case .none = marked, !storage.isFull,
             maySnapshot,
-            wantsSnapshotMark || input.tookSnapshot == nil && isMarkWorthwhile && storage.logBytesSinceSnapshot >= snapshotSpan.start
+            wantsSnapshotMark || input.tookSnapshot == nil && isMarkWorthwhile && storage.logBytesSinceSnapshot >= logBytesForMark
         else { return }
         wantsSnapshotMark = false
         input.proposals.append(Proposal(kind: .noOperation, version: hasOtherMembers ? Entry.snapshotMarkVersion : 1, data: Bytes()))
         lastMark = LogPosition(index: raft.lastIndex.advanced(by: input.proposals.count), term: raft.term)
+    }
+
+    /// When writers pause, a snapshot costs them nothing, and it spares a restart or a newcomer the long log.
+    private var logBytesForMark: Int {
+        guard now - writtenAt >= limits.idlePause else { return snapshotSpan.start }
+        return min(snapshotSpan.start, max(limits.idleLogBytes, limits.snapshotLogBytes, snapshotBytes / 8))
     }
 
     /// This leader has proposed a mark and not applied it yet.

@@ -105,6 +105,8 @@ public struct Replica: ~Copyable {
     var wantsSnapshotMark = false
     /// Of the newest marked snapshot that this process has encoded.
     public internal(set) var digest: StoreDigest?
+    /// When a command was last applied.
+    var writtenAt = Instant.zero
     var snapshotNumber: UInt64 = 0
     var snapshotRetryAt = Instant.zero
     /// `Keyspace.pastBytes` when a snapshot last failed.

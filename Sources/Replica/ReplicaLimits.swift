@@ -62,6 +62,9 @@ public struct ReplicaLimits: Sendable {
     public var snapshotPause = Interval.milliseconds(12)
     /// After so long without a write it pauses no more: no writer feels it, and a restart or a newcomer is quicker once it is done.
     public var snapshotQuiet = Interval.milliseconds(250)
+    /// After so long without a write a leader asks for a snapshot early, if the log has so many bytes and an eighth of the last one's.
+    public var idlePause = Interval.seconds(1)
+    public var idleLogBytes = 32 << 20
     /// How long a member begins no snapshot of its own after a leader offered one.
     public var snapshotYield = Interval.seconds(1)
     /// How long to wait after a snapshot found no space.

@@ -55,6 +55,24 @@ struct SnapshotTests {
         #expect(Set(digests).count == 1, "\(cluster.members.map { $0.replica!.replica.appliedIndex })", sourceLocation: sourceLocation)
     }
 
+    @Test("when writers pause, all members take a snapshot early, and only one; a short log gets none", arguments: [4_000, 1 << 20])
+    func idle(idleLogBytes: Int) {
+        let cluster = VirtualCluster(3)
+        for member in cluster.members {
+            (member.limits.snapshotLogBytes, member.limits.idleLogBytes) = (4_000, idleLogBytes)
+            cluster.restart(member.number, losing: .nothing)
+        }
+        _ = cluster.electLeader()
+        var indexes: [Index] { cluster.members.map { $0.replica!.replica.raft.snapshotIndex } }
+        fill(cluster, 400, for: .milliseconds(500))
+        #expect(indexes == [0, 0, 0])
+        cluster.run(for: .seconds(2))
+        let taken = indexes
+        #expect(Set(taken).count == 1 && (taken[0] > 400) == (idleLogBytes == 4_000))
+        cluster.run(for: .seconds(10))
+        #expect(indexes == taken)
+    }
+
     @Test("logs are cut behind snapshots while writes go on, and a member starts from its own")
     func compaction() throws {
         let cluster = cluster(3)
