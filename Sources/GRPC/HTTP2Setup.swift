@@ -101,10 +101,13 @@ struct HeaderList: ~Copyable {
         return fields.withUnsafeBufferPointer { body($0.baseAddress, $0.count) }
     }
 
+    /// Static text stays where it is, so nghttp2 need not copy it.
     static func field(_ name: StaticString, _ value: StaticString) -> nghttp2_nv {
-        field(
+        var field = field(
             UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount),
             UnsafeRawBufferPointer(start: value.utf8Start, count: value.utf8CodeUnitCount), true)
+        field.flags |= UInt8(NGHTTP2_NV_FLAG_NO_COPY_NAME.rawValue | NGHTTP2_NV_FLAG_NO_COPY_VALUE.rawValue)
+        return field
     }
 
     static func field(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ isIndexed: Bool) -> nghttp2_nv {
