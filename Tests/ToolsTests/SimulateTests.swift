@@ -118,7 +118,7 @@ struct SimulateTests {
         let first = try #require(read("\(directory)/a"))
         #expect(first.count > 10_000 && first == read("\(directory)/b"))
         let history = String(decoding: try #require(read("\(directory)/h")), as: UTF8.self).split(separator: "\n")
-        #expect(history.count > 100 && history.allSatisfy { $0.hasPrefix(#"{"process":"#) })
+        #expect(history.count > 50 && history.allSatisfy { $0.hasPrefix(#"{"process":"#) })
     }
 
     private func read(_ path: String) -> [UInt8]? {

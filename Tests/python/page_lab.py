@@ -102,7 +102,7 @@ def check_the_keyboard_brings_them_together_again(page, cluster):
     equal(page.page.evaluate("() => document.activeElement.dataset.member"), "n5")
     page.page.keyboard.press("Enter")
     page.until(lambda: cut_off_from(cluster, "n5") == others(cluster, "n5"), "Enter sends it across")
-    true("on side B" in page.page.get_attribute("[data-member=n5]", "aria-label"), "and a screen reader hears of it")
+    page.until(lambda: "on side B" in page.page.get_attribute("[data-member=n5]", "aria-label"), "and a screen reader hears of it")
     page.page.click("#heal")
     page.until(lambda: side(page, "n5") == "A" and cut_off_from(cluster, "n5") == [], "healed")
 
