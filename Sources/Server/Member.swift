@@ -115,6 +115,7 @@ public actor Member {
     /// To tasks of this process.
     static let maxOwnAnswerBytes = 64 << 20
 
+    private var turns: TurnEnd?
     var isStopping = false
     var onFailure: (@Sendable (ReplicaFailure) -> Void)?
 
@@ -161,7 +162,7 @@ public actor Member {
         server.unknownMethod = .noSuchMethod
         registerEtcdServices()
         obeyFaults()
-        loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
+        turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
         watchHealth()
         startMeasuring()
         startTracing()
@@ -312,6 +313,8 @@ public actor Member {
         connections = [:]
         for transfer in transfers.values { transfer.close() }
         transfers = [:]
+        // The threads deliver their last outcomes as they stop. A turn on those would hand them new work.
+        turns?.cancel()
         timer.close()
         encoders.stop()
         disk.stop()
