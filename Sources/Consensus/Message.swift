@@ -78,7 +78,7 @@ public struct AppendEntries: Sendable, Equatable {
     /// For how long the leader counts on its receiver to vote for nobody (6.4.1): zero while nobody reads by lease. Nil from
     /// a leader of an older version, which counts on an election timeout and does not say so.
     public var silence: Interval?
-    /// The receiver had acknowledged entries up to here and has lost them; 0 when it has lost none.
+    /// The receiver had acknowledged entries up to here and has lost them; `.start` when it has lost none.
     public var lostThrough = LogPosition.start
 
     public init(

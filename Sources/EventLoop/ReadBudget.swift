@@ -46,7 +46,7 @@ struct ReadBudget {
         return true
     }
 
-    /// Whether a place is not void.
+    /// Whether a connection still has its place in the queue: it asked to read in this turn or the last.
     func holds(_ place: Place?) -> Bool { place.map { $0.asked + 1 >= turn } ?? false }
 
     /// A connection is closed, or not to be read for now.

@@ -202,7 +202,7 @@ extension ServerCall {
         case .stream: streamData(bytes)
         case nil: break
         }
-        // It was only lent, and nobody counts it.
+        // No memory limit counts the decompressed message, so an idle call must not keep it.
         if !unpacked.isEmpty { unpacked = Bytes() }
         account(session, heldBefore: held)
     }

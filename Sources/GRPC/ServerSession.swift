@@ -216,7 +216,7 @@ extension ServerSession: TimeoutTarget {
     func timeoutExpired(at now: Instant) {
         guard session != nil, failure == nil else { return }
         let options = core.options
-        // The delay is ours.
+        // The client has sent data that this server has had no time to read: it is not silent.
         guard carrier?.waitsForTurn != true || hasSettings && bytesReceived != bytesAtLastSign else {
             return core.lifeSigns.schedule(lifeSign, at: now + options.handshakeTimeout)
         }

@@ -95,7 +95,7 @@ struct DurableState {
         return isContinuous && index <= frames.count && (frames[index - 1] == term || frames[index - 1] == Self.covered)
     }
 
-    /// By the other's last entry: log matching gives the rest.
+    /// Whether this log has all of the other's entries. By log matching it is enough to compare the last one.
     func holdsAll(of other: DurableState) -> Bool { other.terms.last.map { holds(other.count, $0) } ?? true }
 
     static let covered = UInt64.max

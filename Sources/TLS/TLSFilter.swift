@@ -7,7 +7,7 @@ public import EventLoop
 ///
 /// Confined to the connection's loop.
 public final class TLSFilter: ByteFilter {
-    /// Whom a client expects.
+    /// Whose certificate a client expects from the server.
     public enum Server: Sendable {
         case any
         /// A member of the client's own cluster, whose name may be known.
