@@ -94,7 +94,7 @@ public actor Member {
     var toldRevision: UInt64 = 0
     var toldCompaction: UInt64 = 0
     /// Clients that keep leases alive.
-    var keepAlives = Slots<KeepAliveStream>()
+    var keepAlives = KeepAlives()
     /// Backups on their way to clients: at most `BackupStream.limit`.
     var backups = 0
     /// Only with `--enable-faults`.

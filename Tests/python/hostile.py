@@ -10,6 +10,7 @@ import gzip
 import os
 import pathlib
 import resource
+import signal
 import socket
 import struct
 import sys
@@ -182,6 +183,33 @@ def check_small_answers_that_nobody_reads_take_little_more_than_their_bytes(worl
     head = request_headers(b"/swiftwater.v1.Lease/KeepAlive")
     holds_little(world, (frame(HEADERS, 4, stream, head) + frame(DATA, 0, stream, questions) * 4 for stream in range(1, 600, 2)),
                  settings=struct.pack(">HI", 4, 0))
+
+
+def check_keep_alives_of_one_connection_get_no_other_client_refused(world):
+    """Two megabytes ask more questions than a member takes requests at a time. The others are frozen meanwhile: no question is answered."""
+    member, head = world.members[0], request_headers(b"/swiftwater.v1.Lease/KeepAlive")
+    flood = b"".join(frame(HEADERS, 4, stream, head) + frame(DATA, 0, stream, b"\0\0\0\0\2\x08\x01" * 2_300) for stream in range(1, 240, 2))
+    with world.http2() as connection:
+        try:
+            for process in world.cluster.processes[1:]:
+                process.send_signal(signal.SIGSTOP)
+            connection.sendall(flood + frame(PING, 0, 0, b"all read"))
+            heard = b""
+            while b"all read" not in heard:
+                if not (more := connection.recv(65536)):
+                    raise AssertionError("the connection was closed")
+                heard += more
+            write = member.kv.Set.future(member.pb.SetRequest(key=b"honest", value=member.data(b"x")), timeout=10)
+            member.status()
+        finally:
+            for process in world.cluster.processes[1:]:
+                process.send_signal(signal.SIGCONT)
+        if write.code() == grpc.StatusCode.RESOURCE_EXHAUSTED:
+            raise AssertionError(f"another client's write was refused: {write.details()}")
+        answers = member.channel.stream_stream("/swiftwater.v1.Lease/KeepAlive")(iter([b"\x08\x01"] * 10), timeout=10)
+        if len(list(answers)) != 10:
+            raise AssertionError("another client's keep-alives were not all answered")
+    world.honest()
 
 
 def check_requests_that_would_keep_a_member_busy(world):
