@@ -26,6 +26,7 @@ extension Event {
         case .damageFound(let place): "finds damage: \(place)"
         case .damageMended: "has replaced what was damaged"
         case .toldOfLoss(let through): "is told that it lost entries up to \(through)"
+        case .awaitsHolder(let through): "waits for a leader that holds the entries up to \(through)"
         case .diskFull: "has a full disk"
         case .spaceReturned: "has space on its disk again"
         case .committed(let through): "commits \(through)"

@@ -40,6 +40,8 @@ public enum Event: Sendable, Equatable {
     case regainedEntries(MemberID, through: Index)
     /// This member is that follower.
     case toldOfLoss(through: Index)
+    /// That follower has no leader, and waits for one that holds the lost entries.
+    case awaitsHolder(through: Index)
     case readRoundStarted(UInt64, readIndex: Index)
     case readRoundConfirmed(UInt64, readIndex: Index)
     case configurationAdopted(index: Index)

@@ -43,7 +43,7 @@ extension Raft {
     mutating func awaitHolder(into effects: inout Effects) {
         becomeFollower(term: term, leader: nil, into: &effects)
         resetElectionTimer()
-        effects.note(.toldOfLoss(through: lostThrough))
+        effects.note(.awaitsHolder(through: lostThrough))
     }
 
     /// The loss that a new term inherits: none once the entries are durable again.

@@ -48,11 +48,11 @@ final class CredentialWatch {
         let days = own.secondsLeft / 86_400
         guard own.secondsLeft < Certificate.warnedSeconds else { return }
         warnAt = loop.now + .seconds(UInt64(own.secondsLeft < 0 ? 3600 : min(own.secondsLeft + 1, 3600)))
-        let file = store.files.certificate ?? ""
+        let advice = "Replace \(store.files.certificate ?? ""), and its authority if that ends first; no restart is needed"
         if own.secondsLeft < 0 {
-            log.error("this member's certificate has ended, or its authority: nobody connects. Replace \(file); no restart is needed")
+            log.error("this member's certificate has ended, so nobody can connect. \(advice)")
         } else {
-            log.warning("this member's certificate ends in \(days) days, or its authority: replace \(file); no restart is needed")
+            log.warning("this member's certificate ends in \(days) days. \(advice)")
         }
     }
 }

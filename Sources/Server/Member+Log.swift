@@ -89,7 +89,7 @@ extension Member {
                 metadata: ["found": "\(place)"])
         case .damageMended:
             log.notice("the damaged data is replaced")
-        case .toldOfLoss(let through) where node.replica.leader == nil:
+        case .awaitsHolder(let through):
             guard leaderlessLog.campaigns(at: loop.now) != nil else { return }
             log.error(
                 """
