@@ -22,13 +22,12 @@ final class Connections {
         guard all[ObjectIdentifier(newcomer)] == nil else { return }
         let ordinary = all.values.filter { !$0.isSpare }
         if ordinary.count >= limits.connections {
-            let idle = ordinary.contains(where: \.waitsForClient) ? ordinary.filter(\.waitsForClient) : ordinary.filter(\.waitsForNews)
-            if let silent = idle.min(by: { $0.heardAt < $1.heardAt }) {
+            if let silent = ordinary.longestSilent(\.waitsForClient) ?? ordinary.longestSilent(\.waitsForNews) {
                 silent.close()
             } else {
                 newcomer.isSpare = true
                 let spare = all.values.filter(\.isSpare)
-                if spare.count >= limits.spareConnections { spare.min { $0.heardAt < $1.heardAt }?.close() }
+                if spare.count >= limits.spareConnections { spare.longestSilent(\.isSpare)?.close() }
             }
         }
         all[ObjectIdentifier(newcomer)] = newcomer
@@ -54,6 +53,10 @@ final class Connections {
             }
         }
     }
+}
+
+extension [Connection] {
+    fileprivate func longestSilent(_ isWanted: (Connection) -> Bool) -> Connection? { filter(isWanted).min { $0.heardAt < $1.heardAt } }
 }
 
 /// What is to be done when a client goes away before it is answered.
