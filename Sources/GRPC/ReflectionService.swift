@@ -49,7 +49,7 @@ public final class ReflectionService: @unchecked Sendable {
 
     private func response(to request: Bytes) throws(ByteReader.Failure) -> Bytes {
         var host = Bytes()
-        var answer: (field: Int, body: Bytes)?
+        var question: (field: Int, value: Bytes) = (0, Bytes())
         var reader = ByteReader(request)
         while !reader.isAtEnd {
             let (field, type) = try reader.readTag()
@@ -60,20 +60,28 @@ public final class ReflectionService: @unchecked Sendable {
             let value = try reader.readLengthDelimited()
             switch field {
             case 1: host = value
-            case 3: answer = files(index.file(named: value), "file", value)
-            case 4: answer = files(index.file(declaring: value), "symbol", value)
-            case 5: answer = try extensionFile(value)
-            case 6: answer = extensionNumbers(of: value)
-            case 7: answer = (Field.services, services())
+            // A oneof: the last one counts, and only that one may cost an answer.
+            case 3...7: question = (field, value)
             default: break
             }
         }
-        let (field, body) = answer ?? error(.invalidArgument, "the request asks for nothing that is known here")
+        let (field, body) = try answer(to: question.field, question.value)
         var writer = ByteWriter(capacity: body.count + request.count + host.count + 32)
         if !host.isEmpty { writer.write(field: Field.validHost, host) }
         writer.write(field: Field.originalRequest, request)
         writer.write(field: field, body)
         return writer.finish()
+    }
+
+    private func answer(to field: Int, _ value: Bytes) throws(ByteReader.Failure) -> (Int, Bytes) {
+        switch field {
+        case 3: files(index.file(named: value), "file", value)
+        case 4: files(index.file(declaring: value), "symbol", value)
+        case 5: try extensionFile(value)
+        case 6: extensionNumbers(of: value)
+        case 7: (Field.services, services())
+        default: error(.invalidArgument, "the request asks for nothing that is known here")
+        }
     }
 
     /// FileDescriptorResponse: the file and all that it imports, as far as they are known.
