@@ -80,6 +80,8 @@ class HTTP2Session {
     var owedAcknowledgements = 0
     /// Frames other than DATA that nghttp2 has not given out yet.
     var queuedFrames: Int { session.map(nghttp2_session_get_outbound_queue_size) ?? 0 }
+    /// The peer has sent a compressed message: a few of its bytes may be much work.
+    final var hasUnpacked = false
     /// Whether the peer must wait until work that it began is done.
     var isOverworked: Bool { false }
 

@@ -27,8 +27,9 @@ final class SessionLink: SessionCarrier {
     /// Takes over a connection that does not speak HTTP/2, with what its client has said. Nil: such a connection is dropped.
     var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
 
-    /// Bytes that are fed between two looks at the clock, and how long one read may take.
-    private static let pieceBytes = 2 << 10
+    /// Bytes that are fed between two looks at the clock. Compressed ones may stand for a thousand times as many.
+    private var pieceBytes: Int { session.hasUnpacked ? 128 : 2 << 10 }
+    /// How long one read may take.
     private static let timePerRead = Interval.milliseconds(2)
     /// A peer that does not read its answers is not read from either, from so many bytes of answers on.
     static let pauseReadingAbove = 4 << 20
@@ -103,14 +104,14 @@ final class SessionLink: SessionCarrier {
     private func feed(_ bytes: UnsafeRawBufferPointer) -> Int {
         willReceive?()
         defer { didReceive?() }
-        guard bytes.count > Self.pieceBytes, !tcp.isReadFirst else {
+        guard bytes.count > pieceBytes, !tcp.isReadFirst else {
             _ = session.receive(bytes)
             return bytes.count
         }
         let end = tcp.loop.now + Self.timePerRead
         var taken = 0
         repeat {
-            let piece = bytes[taken..<min(taken + Self.pieceBytes, bytes.count)]
+            let piece = bytes[taken..<min(taken + pieceBytes, bytes.count)]
             _ = session.receive(UnsafeRawBufferPointer(rebasing: piece))
             taken += piece.count
         } while taken < bytes.count && session.failure == nil && tcp.loop.now < end
