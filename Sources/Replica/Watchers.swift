@@ -49,13 +49,10 @@ struct Watchers: Sendable {
     private var cursor = ChangeCursor(after: 0)
     private var audiences = Slots<Audience>()
     private var byRequest: [WatchRequest: UInt64] = [:]
-    /// The lengths of the prefixes that are watched, and the forms of all requests: a change is looked up by each of them.
-    private var prefixes = Tally<Int>()
+    /// The forms in which single keys are watched: a change is looked up by each of them.
     private var forms = Tally<WatchRequest.Form>()
-    /// Audiences of other spans: a change is held against every one of them.
-    private var spans: [UInt64] = []
-    /// Some of `spans` are gone.
-    private var hasStaleSpans = false
+    /// The audiences of prefixes and other ranges.
+    private var spans = SpanTree()
     /// The audience of each watcher who is up to date, and its seat there.
     private var places: [WatchID: (audience: UInt64, seat: Int)] = [:]
     /// In the order of their turns.
@@ -146,21 +143,19 @@ extension Watchers {
         if let request, audiences[place]?.watchers.isEmpty == true {
             _ = audiences.take(place)
             byRequest[request] = nil
-            unlist(request)
+            unlist(request, place)
         }
         return request
     }
 
     private mutating func list(_ request: WatchRequest, _ place: UInt64) {
-        forms.add(request.form)
-        guard case .span = request.keys else { return }
-        if let length = request.keys.prefixLength { prefixes.add(length) } else { spans.append(place) }
+        guard case .span(let start, let end) = request.keys else { return forms.add(request.form) }
+        spans.insert(SpanTree.Span(start: start, end: end, number: place))
     }
 
-    private mutating func unlist(_ request: WatchRequest) {
-        forms.remove(request.form)
-        guard case .span = request.keys else { return }
-        if let length = request.keys.prefixLength { prefixes.remove(length) } else { hasStaleSpans = true }
+    private mutating func unlist(_ request: WatchRequest, _ place: UInt64) {
+        guard case .span(let start, let end) = request.keys else { return forms.remove(request.form) }
+        spans.remove(SpanTree.Span(start: start, end: end, number: place))
     }
 }
 
@@ -202,7 +197,6 @@ extension Watchers {
 
     private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ hasLeader: Bool, _ news: inout [WatchNews]) {
         if deadline == .never { (nextProgress, wasLeaderless) = (now + Self.progressInterval, false) }
-        if hasStaleSpans { (spans, hasStaleSpans) = (spans.filter { audiences[$0] != nil }, false) }
         if !places.isEmpty { tellAudiences(keyspace, now, &news) }
         if leastEarly <= keyspace.revision {
             while let one = early.popFirst() { laggards.append(one) }
@@ -222,6 +216,7 @@ extension Watchers {
         var touched: [UInt64] = []
         var passed: [UInt64] = []
         var cursor = cursor
+        let spans = spans
         keyspace.forEachChange(after: &cursor) { key, position in
             func tell(_ place: UInt64) {
                 guard !budget.isOverdrawn else { return passed.append(place) }
@@ -236,15 +231,12 @@ extension Watchers {
                 }
                 _ = audiences.update(place) { $0.changes.append(change) }
             }
-            func tell(_ keys: KeyRange) {
-                for form in forms.values { if let place = byRequest[WatchRequest(keys, form)] { tell(place) } }
+            if !forms.values.isEmpty {
+                let only = KeyRange.key(Bytes(copying: key))
+                for form in forms.values { if let place = byRequest[WatchRequest(only, form)] { tell(place) } }
             }
-            budget.spend(looks: 1 + prefixes.values.count + spans.count * (1 + key.count / 256))
-            tell(.key(Bytes(copying: key)))
-            for length in prefixes.values where length <= key.count {
-                tell(.prefix(Bytes(copying: UnsafeRawBufferPointer(rebasing: key[..<length]))))
-            }
-            for place in spans where audiences[place]?.request.keys.contains(key) == true { tell(place) }
+            let looks = spans.find(key, tell)
+            budget.spend(looks: 1 + looks * (1 + key.count / 256))
             return budget.isLeft
         }
         // They read by themselves, from where this turn began.
@@ -376,14 +368,7 @@ extension Watchers {
         for audience in audiences.takeAll() {
             news.append(WatchNews(watchers: audience.watchers, revision: cursor.revision, ending: ending))
         }
-        (byRequest, prefixes, forms, spans, places) = ([:], Tally(), Tally(), [], [:])
+        (byRequest, forms, spans, places) = ([:], Tally(), SpanTree(), [:])
         isBehind = false
-    }
-}
-
-extension KeyRange {
-    /// Nil when these are not all keys with one short prefix. A long one is cheaper to compare than to look up.
-    fileprivate var prefixLength: Int? {
-        if case .span(let from, _) = self, from.count <= 256, self == .prefix(from) { from.count } else { nil }
     }
 }
