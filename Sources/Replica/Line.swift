@@ -1,20 +1,22 @@
 import DequeModule
 
 /// A queue that anybody may leave from the middle, in amortised O(1).
-struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
+public struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
     private var present: [Element.ID: (ticket: Int, element: Element)] = [:]
     /// With those who have left: their tickets are void.
     private var order = Deque<(ticket: Int, id: Element.ID)>()
     private var tickets = 0
 
+    public init() {}
+
     var count: Int { present.count }
-    var isEmpty: Bool { present.isEmpty }
+    public var isEmpty: Bool { present.isEmpty }
     /// In order.
-    var all: [Element] { order.filter(isValid).compactMap { present[$0.id]?.element } }
+    public var all: [Element] { order.filter(isValid).compactMap { present[$0.id]?.element } }
 
     func contains(_ id: Element.ID) -> Bool { present[id] != nil }
 
-    mutating func append(_ element: Element) { order.append(enter(element)) }
+    public mutating func append(_ element: Element) { order.append(enter(element)) }
     mutating func prepend(_ element: Element) { order.prepend(enter(element)) }
 
     mutating func popFirst() -> Element? {
@@ -22,7 +24,7 @@ struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendab
         return nil
     }
 
-    mutating func remove(_ id: Element.ID) -> Element? {
+    public mutating func remove(_ id: Element.ID) -> Element? {
         if order.count > 2 * present.count + 16 { order = order.filter(isValid) }
         return present.removeValue(forKey: id)?.element
     }

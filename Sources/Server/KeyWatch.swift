@@ -8,13 +8,14 @@ public import Replica
 /// Confined to the member's loop.
 public final class KeyWatch: @unchecked Sendable {
     let caller = Visit.current?.caller ?? .anonymous
+    fileprivate let isCounted: Bool
     fileprivate var id = WatchID(0)
     /// What came in one turn.
     private var news: [WatchNews] = []
     private var isOver = false
     private var waiter: CheckedContinuation<Void, Never>?
 
-    fileprivate init() {}
+    fileprivate init(isCounted: Bool) { self.isCounted = isCounted }
 
     func hear(_ more: WatchNews) {
         if case .forbidden = more.ending { return }
@@ -46,20 +47,24 @@ extension Member {
     public static let maxKeyWatches = 256
 
     /// Begins to watch; `leave` must be called in the end. `from`: the first revision whose changes are wanted; 0: those from now on.
-    /// `most`: how many may there be, with this one?
+    /// `isCounted`: against `maxKeyWatches`; otherwise the caller has a limit of its own.
     public func watch(
-        _ request: WatchRequest, from: UInt64, within patience: Interval, most: Int = Member.maxKeyWatches
+        _ request: WatchRequest, from: UInt64, within patience: Interval, isCounted: Bool = true
     ) async throws(Failure) -> KeyWatch {
         var first = from
         if from == 0 { first = try await submit(Self.presentRevision, within: patience).outcome.get().revision + 1 }
         guard !isStopping else { throw .stopping }
         guard node.replica.featureLevel >= .history else { throw .pastUnknown }
-        guard keyWatches < most else { throw .tooManyWaiting }
-        let watch = KeyWatch()
+        guard !isCounted || keyWatches < Self.maxKeyWatches else { throw .tooManyWaiting }
+        let watch = KeyWatch(isCounted: isCounted)
         Visit.current?.note("watch \(request.keys.brief)")
         if let refusal = node.replica.refusal(of: .read(request.keys), to: watch.caller) { throw refusal.failure }
-        keyWatches += 1
         watch.id = WatchID(listeners.add(.local(watch)))
+        guard watchedBytes.add(watch.id, request.keys) else {
+            leave(watch.id)
+            throw .tooManyWatchers
+        }
+        if isCounted { keyWatches += 1 }
         begin(watch.id, request, from: first)
         return watch
     }
@@ -73,7 +78,7 @@ extension Member {
     }
 
     public func leave(_ watch: KeyWatch) {
-        keyWatches -= 1
+        if watch.isCounted { keyWatches -= 1 }
         leave(watch.id)
     }
 }

@@ -45,13 +45,13 @@ struct WatchedBytes {
 
 // KV.Watch: the replica knows who watches (`Watchers`); here the news goes to the streams.
 extension Member {
-    /// More than so many are refused.
+    /// Beyond so many, only connections with few watches get more: see `ServerCall.mayTakePlace`.
     static let maxWatchers = 100_000
 
     func registerWatch() {
         server.register(reading: Wire.Path.kvWatch) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let request = try codec.decodeWatch(message)
-            guard listeners.count < Self.maxWatchers else { return call.fail(Failure.tooManyWatchers) }
+            guard call.mayTakePlace(taken: listeners.count, of: Self.maxWatchers) else { return call.fail(Failure.tooManyWatchers) }
             let id = WatchID(listeners.add(.call(call)))
             call.countAsIdle()
             call.onWritable = { [unowned self] in input.turn.watches.append(.ready(id)) }

@@ -4,10 +4,13 @@
     etcd_hostile.py BINARIES
 """
 
+import collections
 import contextlib
+import gzip
 import pathlib
 import re
 import socket
+import struct
 import sys
 import time
 
@@ -15,14 +18,15 @@ import grpc
 import httpx
 
 from cluster import Cluster
-from etcd_services import Store, Watches, election_pb2, rpc
+from etcd_services import Store, Watches, election_pb2, lock_pb2, rpc
 from etcd_stores import wait_until_ready
 from expect import equal, eventually, true
 from hostile import call, until_closed
-from http2 import HEADERS, PREFACE, SETTINGS, frame
+from http2 import ACK, DATA, HEADERS, PING, PREFACE, SETTINGS, WINDOW, frame, request_headers
 from runner import Runner, checks_of
 
 KEYS = 50_000
+WATCH, GZIP = b"/etcdserverpb.Watch/Watch", (b"grpc-encoding", b"gzip")
 
 
 def fill(store, value):
@@ -32,6 +36,10 @@ def fill(store, value):
 
 def peak_mib(cluster):
     return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{cluster.processes[0].pid}/status").read_text())[1]) >> 10
+
+
+def processor_seconds(cluster):
+    return sum(map(int, pathlib.Path(f"/proc/{cluster.processes[0].pid}/stat").read_text().split()[13:15])) / 100
 
 
 def overwrite(store, megabytes):
@@ -216,6 +224,133 @@ def check_those_who_wait_for_a_lock_over_http_let_it_be_freed(cluster, _):
         queue = {"key": "bC8=", "range_end": "bDA=", "count_only": True}
         eventually(lambda: client.post("/kv/range", json=queue).json().get("count") == "257", "all wait")
         equal(client.post("/lock/unlock", json={"key": held}).status_code, 200)
+
+
+class Streams:
+    """A raw connection for streams with many messages."""
+
+    def __init__(self, cluster, window=65_535):
+        self.connection = socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20)
+        self.connection.sendall(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window)) + frame(WINDOW, 0, 0, struct.pack(">I", 1 << 30)))
+        self.connection.sendall(frame(SETTINGS, ACK, 0))
+        self.frames, self.messages, self.rest = self.connection.makefile("rb"), 0, collections.defaultdict(bytes)
+
+    def close(self):
+        self.frames.close()
+        self.connection.close()
+
+    def open(self, stream, path):
+        self.connection.sendall(frame(HEADERS, 4, stream, request_headers(path, GZIP)) + frame(WINDOW, 0, stream, struct.pack(">I", 1 << 30)))
+
+    def read(self):
+        true(head := self.frames.read(9), "the connection was closed")
+        return head, self.frames.read(int.from_bytes(head[:3]))
+
+    def ask(self, stream, messages):
+        """Sends less than a window, and reads an answer for each message."""
+        self.connection.sendall(b"".join(frame(DATA, 0, stream, message) for message in messages))
+        self.messages -= len(messages)
+        while self.messages < 0:
+            head, body = self.read()
+            rest = self.rest[head[5:]] + (body if head[3] == DATA else b"")
+            while len(rest) >= 5 and len(rest) >= (size := 5 + int.from_bytes(rest[1:5])):
+                rest, self.messages = rest[size:], self.messages + 1
+            self.rest[head[5:]] = rest
+
+
+def framed(message, packs=False):
+    body = message if isinstance(message, bytes) else message.SerializeToString()
+    body = gzip.compress(body) if packs else body
+    return struct.pack(">BI", packs, len(body)) + body
+
+
+def observe(stack, cluster, count, name=b"office"):
+    """So many idle observers on one connection."""
+    connection = stack.enter_context(socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20))
+    request = gzip.compress(election_pb2.LeaderRequest(name=name).SerializeToString())
+    calls = [call(2 * n + 1, b"/v3electionpb.Election/Observe", request, GZIP, flag=b"\1") for n in range(count)]
+    connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(calls) + frame(PING, 0, 0, b"all read"))
+    heard = b""
+    while b"all read" not in heard:
+        true(more := connection.recv(65536), "the connection was closed")
+        heard = heard[-8:] + more
+
+
+def idle_turns(cluster):
+    before = turns(cluster)["+Inf"]
+    time.sleep(0.5)
+    return turns(cluster)["+Inf"] - before
+
+
+def check_cancelled_watches_that_waited_for_room_are_forgotten(cluster, store):
+    """An unread Range takes the room of the connection. The keys of 3,000 watches take 390 MB."""
+    store.kv.Put(rpc.PutRequest(key=b"m", value=b"v"))
+    for number in range(6):
+        store.kv.Put(rpc.PutRequest(key=b"0%d" % number, value=bytes(1 << 20)))
+    watch = {"key": b"a" * 65_000, "range_end": b"z" * 65_000, "start_revision": 2}
+    creations = [framed(rpc.WatchRequest(create_request={**watch, "watch_id": n}), packs=True) for n in range(1, 101)]
+    with contextlib.closing(Streams(cluster, window=0)) as streams:
+        streams.connection.sendall(call(1, b"/etcdserverpb.KV/Range", rpc.RangeRequest(key=b"0", range_end=b"1").SerializeToString()))
+        while streams.read()[0][3] != HEADERS:
+            pass
+        streams.open(3, WATCH)
+        for _ in range(30):
+            streams.ask(3, creations)
+            store.put(b"pace")
+            streams.ask(3, [framed(rpc.WatchRequest(cancel_request={"watch_id": n})) for n in range(1, 101)])
+    true(peak_mib(cluster) < 250, f"{peak_mib(cluster)} MiB")
+
+
+def check_a_connection_with_all_watches_there_may_be_neither_locks_out_nor_delays_another(cluster, store):
+    """Its ranges hold no key that changes."""
+    with contextlib.closing(Streams(cluster)) as streams:
+        streams.open(1, WATCH)
+        for first in range(0, 100_000, 10_000):
+            streams.ask(1, [framed(rpc.WatchRequest(create_request={"key": b"a%d" % n, "range_end": b"b"})) for n in range(first, first + 10_000)])
+        honest = store.watches.Watch(iter([rpc.WatchRequest(create_request={"key": store.prefix + b"last"})]), timeout=60)
+        equal(next(honest).cancel_reason, "")
+        before = turns(cluster)["+Inf"]
+        for _ in range(16):
+            store.put_all([b"%d" % number for number in range(125)])
+        store.put(b"last")
+        next(answer for answer in honest if answer.events)
+        true((taken := turns(cluster)["+Inf"] - before) < 1_000, f"{taken} turns for 2,000 changes")
+
+
+def check_idle_observers_keep_nobody_from_resigning_locking_or_watching(cluster, store):
+    leader = store.elections.Campaign(election_pb2.CampaignRequest(name=b"mine", lease=store.grant(600).ID), timeout=20).leader
+    with contextlib.ExitStack() as stack:
+        for _ in range(4):
+            observe(stack, cluster, 3_500)
+        store.elections.Resign(election_pb2.ResignRequest(leader=leader), timeout=20)
+        store.locks.Lock(lock_pb2.LockRequest(name=b"free"), timeout=20)
+        with httpx.stream("GET", f"http://{cluster.endpoints[0]}/v1/kv/watch?key=a", timeout=20) as answer:
+            equal(answer.status_code, 200)
+
+
+def check_observers_whose_names_find_no_room_do_not_try_again_and_again(cluster, _):
+    with contextlib.ExitStack() as stack:
+        observe(stack, cluster, 1_000, name=b"e" * 60_000)
+        eventually(lambda: idle_turns(cluster) < 100, "the member comes to rest")
+
+
+def check_a_reflection_request_is_answered_once_however_often_it_repeats_its_question(cluster, _):
+    with contextlib.closing(Streams(cluster)) as streams:
+        streams.open(1, b"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo")
+        before = processor_seconds(cluster)
+        for _ in range(10):
+            streams.ask(1, [framed(b"\x3a\0" * 2_048, packs=True)] * 20)
+        true((taken := processor_seconds(cluster) - before) < 0.3, f"{taken} s of processor time")
+
+
+def check_small_compressed_messages_that_are_much_work_are_spread_over_turns(cluster, _):
+    """Each of 170 bytes takes some milliseconds to decode."""
+    with contextlib.closing(Streams(cluster)) as streams:
+        streams.open(1, WATCH)
+        streams.ask(1, [framed(rpc.WatchRequest(create_request={"key": b"a"}), packs=True)])
+        before = turns(cluster)["+Inf"]
+        streams.ask(1, [framed(b"\x0a\0" * 67_000, packs=True)] * 240)
+        true((spread := turns(cluster)["+Inf"] - before) > 100, f"{spread} turns")
 
 
 def main():

@@ -19,7 +19,9 @@ final class EtcdWatchStream: @unchecked Sendable {
     /// For how many of them the present revision is being asked.
     var answering = 0
     /// Watches that had something to tell while the client did not read.
-    var paused: [EtcdWatch] = []
+    var paused = Line<EtcdWatch>()
+    /// It will be told when the connection has room.
+    var waitsForRoom = false
     /// A watch has begun since the client last asked for the common progress: the question does not know of it.
     var isGrowing = false
     /// A large revision is being encoded for one of its watches, which is paused meanwhile.
@@ -59,7 +61,7 @@ final class EtcdWatchStream: @unchecked Sendable {
 }
 
 /// Confined to the member's loop.
-final class EtcdWatch: @unchecked Sendable {
+final class EtcdWatch: Identifiable, @unchecked Sendable {
     unowned let stream: EtcdWatchStream
     let id: Int64
     let request: WatchRequest

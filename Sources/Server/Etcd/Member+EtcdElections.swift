@@ -49,7 +49,7 @@ extension Member {
     }
 
     private func proclaim(_ call: ServerCall, _ value: Bytes, as candidacy: Wire.Etcd.Candidacy) {
-        answer(call) { [self] () throws(Status) in
+        answer(call, waits: false) { [self] () throws(Status) in
             codec.encodeEtcd(etcdHeader(revision: try await proclaim(value, as: candidacy)))
         }
     }
@@ -57,13 +57,13 @@ extension Member {
     private func resign(_ call: ServerCall, _ candidacy: Wire.Etcd.Candidacy) {
         let isOwn = Condition(.key(candidacy.key), .equal, .created(candidacy.revision))
         let resignation = Transaction(if: [isOwn], [.delete(key: candidacy.key)])
-        answer(call) { [self] () throws(Status) in
+        answer(call, waits: false) { [self] () throws(Status) in
             codec.encodeEtcd(etcdHeader(revision: try await transact(resignation).revision))
         }
     }
 
     private func tellLeader(_ call: ServerCall, of name: Bytes) {
-        answer(call) { [self] () throws(Status) in
+        answer(call, waits: false) { [self] () throws(Status) in
             let (leader, revision) = try await look(at: name, for: call) { $0.min { $0.created < $1.created } }
             guard let leader else { throw EtcdStatus.nobodyElected }
             return codec.encodeEtcdLeader(leader, etcdHeader(revision: revision))

@@ -11,7 +11,7 @@ extension EtcdStatus {
 // etcd's Lock service (proto/etcd/lock.proto): what its clients do to lock, done here. Each who wants a lock has a key under its name,
 // which a lease keeps; the oldest key holds the lock, and every other one waits for the key before it.
 extension Member {
-    /// Calls that wait for a lock or an election, or follow one: one more is refused.
+    /// Calls that wait for a lock or an election, or follow one: see `ServerCall.mayTakePlace`.
     private static let mostEtcdWaiters = 10_000
     /// For one request to the store.
     private static let etcdPatience = Interval.seconds(10)
@@ -47,10 +47,13 @@ extension Member {
         }
     }
 
-    /// Answers a call with what `work` comes to, which is cancelled when the client gives up.
-    func answer(_ call: ServerCall, _ work: @escaping () async throws(Status) -> Bytes?) {
-        guard etcdWaiters < Self.mostEtcdWaiters else { return call.fail(EtcdStatus.tooManyRequests) }
-        etcdWaiters += 1
+    /// Answers a call with what `work` comes to, which is cancelled when the client gives up. A call that never `waits` for another
+    /// client is never refused: the waiters may depend on it.
+    func answer(_ call: ServerCall, waits: Bool = true, _ work: @escaping () async throws(Status) -> Bytes?) {
+        guard !waits || call.mayTakePlace(taken: etcdWaiters, of: Self.mostEtcdWaiters) else {
+            return call.fail(EtcdStatus.tooManyRequests)
+        }
+        if waits { etcdWaiters += 1 }
         call.countRequest()
         let task = Visit.$current.withValue(call.visit ?? Visit(call)) {
             Task {
@@ -60,7 +63,7 @@ extension Member {
                     // etcd's own client, which does this there, gives errors no code.
                     call.fail(Status(.unknown, error.message))
                 }
-                etcdWaiters -= 1
+                if waits { etcdWaiters -= 1 }
             }
         }
         call.onCancel = { task.cancel() }
@@ -115,7 +118,7 @@ extension Member {
     func waitForChange(of request: WatchRequest, after revision: UInt64) async throws(Status) {
         let watch: KeyWatch
         do {
-            watch = try await self.watch(request, from: revision + 1, within: Self.etcdPatience, most: .max)
+            watch = try await self.watch(request, from: revision + 1, within: Self.etcdPatience, isCounted: false)
         } catch {
             throw Status(etcd: error)
         }

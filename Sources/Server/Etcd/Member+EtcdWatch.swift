@@ -117,7 +117,8 @@ extension Member {
         if countRequest(on: stream.call) != nil { return EtcdStatus.tooManyRequests.message }
         if wanted.id != 0, stream.watches[wanted.id] != nil { return "mvcc: duplicate watch ID provided on the WatchStream" }
         if node.replica.featureLevel < .history { return Failure.pastUnknown.message }
-        return listeners.count < Self.maxWatchers ? nil : EtcdStatus.tooManyRequests.message
+        let hasPlace = stream.call.mayTakePlace(taken: listeners.count, of: Self.maxWatchers, holding: stream.watches.count)
+        return hasPlace ? nil : EtcdStatus.tooManyRequests.message
     }
 
     /// `compacted`: what it wants to hear of is compacted, and this the earliest revision that can be watched.
@@ -125,6 +126,7 @@ extension Member {
         watch.isCompacted = compacted > 0
         if !watch.isCompacted {
             watch.stream.watches[watch.id] = nil
+            _ = watch.stream.paused.remove(watch.id)
             leave(watch.listener)
         }
         var response = Wire.Etcd.WatchResponse(etcdHeader(revision: revision), id: watch.id)
@@ -218,13 +220,18 @@ extension Member {
         watch.next = revision
         watch.stream.paused.append(watch)
         let (stream, call) = (watch.stream, watch.stream.call)
-        if call.isWritable, stream.paused.count == 1 { call.whenRoom { [unowned self] in resume(stream) } }
+        guard call.isWritable, !stream.waitsForRoom else { return }
+        stream.waitsForRoom = true
+        call.whenRoom { [unowned self] in
+            stream.waitsForRoom = false
+            resume(stream)
+        }
     }
 
     private func resume(_ stream: EtcdWatchStream) {
         guard !stream.isEncoding else { return }
-        let paused = stream.paused
-        stream.paused = []
+        let paused = stream.paused.all
+        stream.paused = Line()
         for watch in paused where stream.watches[watch.id] === watch {
             if let next = watch.next.take() { begin(watch, from: next) }
         }
