@@ -181,6 +181,15 @@ class Store:
             total += int(fields[11]) + int(fields[12])
         return total / os.sysconf("SC_CLK_TCK")
 
+    def come_to_rest(self):
+        """Swiftwater writes a snapshot when writers have paused for a second. That must not slow down the next store's run."""
+        time.sleep(1)
+        for _ in range(30):
+            before = self.cpu_seconds()
+            time.sleep(0.3)
+            if self.cpu_seconds() - before < 0.04:
+                return
+
 
 class EtcdAPI(Store):
     """How to talk to those who speak etcd's API."""
@@ -418,6 +427,8 @@ def measure(store, kind, load, seconds, known, turn):
         took, rate, data_bytes, cpu = result
         known[store.name, kind, load] = requests if took >= seconds else max(int(rate * seconds * 1.15), requests + clients)
         if took >= seconds:
+            if kind in ("writes", "transactions"):
+                store.come_to_rest()
             return Run(turn, store.name, kind, load, requests, round(took, 3), round(rate, 1), data_bytes, round(cpu, 2))
         requests = known[store.name, kind, load]
     raise Broken(f"{store.name}: no run of {seconds} s with one leader in six attempts")
