@@ -96,7 +96,8 @@ final class HTTPDoor {
         }
         let id = ObjectIdentifier(bridge)
         bridges[id] = bridge
-        bridge.onClose = { [unowned self] in
+        // The connection may outlive the server, which owns this door.
+        bridge.onClose = { [self] in
             bridges[id] = nil
             if bridges.isEmpty { tick.stop() }
         }
@@ -116,7 +117,7 @@ final class HTTPDoor {
         }
         exchanges += 1
         exchangesByPeer[peer, default: 0] += 1
-        exchange.onEnd = { [unowned self] in
+        exchange.onEnd = { [self] in
             exchanges -= 1
             exchangesByPeer[peer] = exchangesByPeer[peer].flatMap { $0 > 1 ? $0 - 1 : nil }
         }

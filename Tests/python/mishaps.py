@@ -249,6 +249,21 @@ def check_a_member_that_moved_and_leads_tells_the_cluster_its_new_address(binari
         members.wait(lambda: address in members.answers(1, "members"), lambda: f"it is still at {members.answers(1, 'members')}")
 
 
+def check_a_member_stops_cleanly_though_clients_over_http_leave_after_its_server(binaries):
+    with world(binaries) as here, contextlib.ExitStack() as stack:
+        here.start(1)
+        here.answers(1, "ping")
+        clients = [stack.enter_context(socket.create_connection(("127.0.0.1", here.ports[0]))) for _ in range(2)]
+        for client in clients:
+            client.sendall(b"POST /v1/kv/set HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n")
+            client.recv(100)
+        here.running[1].terminate()
+        here.says(1, "stopped")
+        clients[0].close()
+        if (status := here.running[1].wait(30)) != 0:
+            raise AssertionError(f"it ended with {status}")
+
+
 def check_a_log_that_nobody_reads_holds_nothing_up(binaries):
     with world(binaries) as members:
         reader, writer = os.pipe()
