@@ -70,6 +70,8 @@ public struct Parameters: Sendable, Equatable {
     /// How long a leader leads at least before it looks for a voter with a higher priority, and how long it waits after
     /// such a one failed to take over: each time twice as long as the time before.
     public var priorityInterval: Interval = .seconds(2)
+    /// How long a leader waits for room on a quorum's disks, while an entry of its own cannot commit, before it steps down.
+    public var refusalPatience: Interval = .seconds(10)
 
     /// How long the log is kept for a member that is silent; after that it may need a snapshot.
     public var absencePatience: Interval = .seconds(10)

@@ -39,15 +39,19 @@ extension Raft {
         role == .leader && electorate.voters.count { voter in !(peer(voter).map { peers[$0].isDiskFull } ?? false) } < electorate.quorum
     }
 
-    /// Followers with full disks refuse commands, also those of an earlier term that stand before this leader's first entry. It would
-    /// never commit that one, and so neither serve reads nor change members. If so many lack these commands that they can elect one of
-    /// their own, who can do both, this member gives them the time.
+    /// Followers with full disks refuse commands, and so never get the entries behind them: the leader's first entry, which reads wait
+    /// for; a compaction, which would make room; a change of members. If the followers that lack these commands are a quorum, the
+    /// leader steps down and lets them elect one of their own. It waits longer while it can still serve reads.
     mutating func yieldToFullDisks(into effects: inout Effects) {
-        guard commitIndex < leading.termStart, now >= leading.priorityDeadline else { return }
+        let isNew = commitIndex < leading.termStart
+        let refused = isNew ? leading.termStart.previous : commitIndex.next
         let refusing = electorate.voters.count { voter in
-            peer(voter).map { peers[$0].isDiskFull && peers[$0].match < leading.termStart.previous } ?? false
+            peer(voter).map { peers[$0].isDiskFull && peers[$0].match < refused } ?? false
         }
-        guard refusing >= electorate.quorum else { return }
+        guard refusing >= electorate.quorum, refused <= log.lastIndex else { return leading.refusal = nil }
+        let since = leading.refusal.flatMap { $0.index == refused ? $0.since : nil } ?? now
+        leading.refusal = (refused, since)
+        guard now >= (isNew ? leading.priorityDeadline : since + parameters.refusalPatience) else { return }
         stepDown(.othersFull, into: &effects)
         electionDeadline = electionDeadline + parameters.electionTimeout.upperBound + parameters.electionTimeout.upperBound
     }

@@ -68,6 +68,8 @@ struct Leading: Sendable {
     /// When to look for a voter with a higher priority, and how long to wait when that comes to nothing.
     var priorityDeadline = Instant.never
     var priorityPause = Interval.zero
+    /// The entry that a quorum with full disks refuses, and since when.
+    var refusal: (index: Index, since: Instant)?
     /// Whether it tried to hand over for good: it was removed, or its disk hangs.
     var hasTriedToHandOver = false
     /// Until when reads need no round (6.4.1).

@@ -126,6 +126,7 @@ extension Parameters {
         parameters.longestSilence = .milliseconds(300)
         parameters.diskPatience = .milliseconds(700)
         parameters.longestSnapshotPause = .milliseconds(800)
+        parameters.refusalPatience = .milliseconds(800)
         // Each clock may be off by a tenth: 0.9 / 1.1 of a time is more than 0.8 of it.
         parameters.maxClockDrift = 200
         parameters.maxBatchBytes = [128, 1 << 10, 16 << 10][Int(random.next(below: 3))]

@@ -97,6 +97,30 @@ struct FaultTests {
         #expect(others[0].answers[read] != nil)
     }
 
+    @Test("a leader whose own commands the others have no room for yields after a while, so that the entries behind them can commit")
+    func refusedCommands() {
+        let cluster = VirtualCluster(3)
+        let old = cluster.electLeader()
+        let others = cluster.members.filter { $0.number != old.number }
+        cluster.run(for: .milliseconds(200))
+        for member in others { member.disk.capacity = member.disk.used }
+        let isFull = { others.allSatisfy { $0.replica!.replica.isDiskFull } }
+        cluster.lets = { if case .appendEntriesReply = $0.body { !isFull() } else { true } }
+        let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
+        for number in 0..<200 where !isFull() {
+            cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: old.number)
+            cluster.run(for: .milliseconds(20))
+        }
+        cluster.write(.set(key: "refused", value: value), at: old.number)
+        cluster.run(for: .milliseconds(20))
+        cluster.lets = { _ in true }
+        func isAllCommitted() -> Bool { cluster.leader.map { $0.replica!.replica.view }.map { $0.commitIndex == $0.lastIndex } ?? false }
+        cluster.run(for: .seconds(5))
+        #expect(old.role == .leader && !isAllCommitted())
+        let isFree = cluster.run(for: .seconds(20), until: isAllCommitted)
+        #expect(isFree)
+    }
+
     @Test("one request more than fits is refused at once")
     func tooManyRequests() throws {
         let cluster = VirtualCluster(3)
