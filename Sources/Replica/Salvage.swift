@@ -18,6 +18,8 @@ public struct Salvage: ~Copyable {
     public private(set) var configuration: PlacedConfiguration
     /// Why it does not go on to the last entry that this member had; empty when it does.
     public private(set) var missing: [String] = []
+    /// The member had acknowledged entries up to this one, and knew that its disk had lost some of them.
+    public private(set) var lostThrough: Index?
 
     /// The last entry that was applied.
     public var index: Index { keyspace.appliedIndex }
@@ -31,6 +33,7 @@ public struct Salvage: ~Copyable {
         configuration = PlacedConfiguration(index: 0, configuration: found.bootstrap ?? Configuration(members: []))
         let snapshot = load(found.snapshots, from: directory)
         readLog(behind: snapshot, in: directory)
+        if let lost = found.hardState?.lostThrough, LogPosition(index: index, term: term) < lost { lostThrough = lost.index }
     }
 
     /// The newest snapshot that is whole.

@@ -44,6 +44,12 @@ struct StoppedMember: ~Copyable {
                 "\(path) could be read up to \(last): whatever \(name) held behind it is missing"
             ]
         }
+        if let lost = salvage.lostThrough {
+            return [
+                "\(last) is the last that \(name) held. It had acknowledged entries up to \(lost), and its disk has lost them: another "
+                    + "member's directory may have more"
+            ]
+        }
         return [
             "\(last) is the last that \(name) held. Missing is what was acknowledged later and never reached it; the newest writes may be "
                 + "some that no client was told of"
