@@ -161,6 +161,8 @@ extension Replica {
             let installed = incomingKeyspace.take()
         else { return }
         incoming = nil
+        if isWatched, lacksRoomToCatchUp { effects.events.append(.spaceReturned) }
+        unfitSnapshot = 0
         if let call = current.call { effects.snapshotReplies.append(SnapshotReply(call: call, result: .installed)) }
         // It may have been overtaken by entries meanwhile.
         if point.index > keyspace.appliedIndex || limits.sabotage == .olderSnapshotInstalled {

@@ -155,7 +155,9 @@ extension Replica {
         snapshotRetryAt = now + limits.snapshotRetry
         if snapshotting?.point.index == index {
             snapshotting = nil
-        } else {
+        } else if let needed = incoming?.index {
+            if isWatched, !isDiskFull { effects.events.append(.diskFull) }
+            unfitSnapshot = needed
             giveUpInstalling("the disk is full", into: &effects)
         }
     }

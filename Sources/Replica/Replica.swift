@@ -109,6 +109,8 @@ public struct Replica: ~Copyable {
     var writtenAt = Instant.zero
     var snapshotNumber: UInt64 = 0
     var snapshotRetryAt = Instant.zero
+    /// The index of the leader's snapshot that last found no room here.
+    var unfitSnapshot: Index = 0
     /// `Keyspace.pastBytes` when a snapshot last failed.
     var pastWhenFailed = 0
     /// Until then a full disk is expected to have room again, as a snapshot lets the log go.
@@ -341,8 +343,9 @@ public struct Replica: ~Copyable {
     public var watcherCount: Int { watchers.count }
     /// How many sessions are open.
     public var sessionCount: Int { keyspace.sessionCount }
-    /// Commands are refused, as the disk has no room for them and nothing is left to be given back.
-    public var isDiskFull: Bool { storage.isFull && !(now < makingRoomUntil && storage.hasRoomInHand) }
+    /// The disk has no room for commands and nothing is left to give back, or it has none for the snapshot that this member needs.
+    public var isDiskFull: Bool { storage.isFull && !(now < makingRoomUntil && storage.hasRoomInHand) || lacksRoomToCatchUp }
+    var lacksRoomToCatchUp: Bool { keyspace.appliedIndex < unfitSnapshot }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
     public func leaderHeard(before now: Instant) -> Interval? { raft.leaderHeard(before: now) }

@@ -29,7 +29,7 @@ from cluster import generate_stubs  # noqa: E402
 STUBS = generate_stubs()
 
 import grpc  # noqa: E402
-from disks import Store, flip, says, snapshots  # noqa: E402
+from disks import Store, flip, http, says, snapshots  # noqa: E402
 from expect import equal, true  # noqa: E402
 from fleet import bench, wait_for  # noqa: E402
 from runner import Runner, checks_of  # noqa: E402
@@ -128,6 +128,23 @@ def check_a_repeat_gets_its_first_answer_though_the_disk_is_full(options):
         first = member.kv.Append(request, timeout=20)
         wait_for("writes are refused", lambda: fill_and_write(foreign, member) == grpc.StatusCode.RESOURCE_EXHAUSTED, pause=0)
         equal(member.kv.Append(request, timeout=20), first)
+
+
+def check_a_follower_without_room_for_the_snapshot_that_it_needs_says_that_its_disk_is_full(options):
+    with Store(options.binaries, 3, "--snapshot-after", "1MiB") as store, small_disk(store, store["n3"]) as foreign:
+        member = store["n3"]
+        store.start()
+        store.transfer(store["n1"])
+        member.stop()
+        foreign.write_bytes(bytes(shutil.disk_usage(member.data).free - 100_000))
+        wait_for("the log is cut", lambda: store.write("k", 20, size=100_000) or store["n2"].status().first_log_index > 40)
+        store.transfer(store["n2"])
+        store.start(member)
+        says(member, "the disk is full")
+        true("swiftwater_disk_full 1" in http(member, "/metrics")[1], "its metrics do not say so")
+        foreign.unlink()
+        store.verify(member)
+        says(member, "the disk has space again")
 
 
 def check_a_repair_needs_no_room_for_a_second_copy_while_a_quorum_runs(options):
