@@ -77,7 +77,8 @@ extension MirrorBatch {
             let at = fields.offset
             let change = try Self.change(&fields)
             let follows = change.revision == last + 1 || change.revision == last && last > after
-            guard follows, !change.key.isEmpty, change.now.map({ $0.created <= $0.modified && $0.version > 0 }) ?? true else {
+            guard follows, !change.key.isEmpty, change.now.map({ $0.created <= $0.modified && (1..<1 << 62).contains($0.version) }) ?? true
+            else {
                 throw .tooLong(at: at)
             }
             last = change.revision
