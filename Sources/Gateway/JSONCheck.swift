@@ -15,6 +15,9 @@ struct JSONCheck {
     private static let maxDepth = 512
     /// No object of ours has as many.
     private static let maxNames = 64
+    private static let maxNameBytes = 256
+    /// `String` compares and hashes a run of combining marks in quadratic time: a megabyte of them takes a minute.
+    private static let maxMarks = 1_000
     /// As many items as a value may have, and some.
     private static let maxCommas = 1_000_000
 
@@ -50,8 +53,10 @@ struct JSONCheck {
                 expectsName = open.last.flatMap { $0 } != nil
             case UInt8(ascii: "\""):
                 guard let text = string() else { return nil }
+                if Self.hasTooManyMarks(text) { return "a string has more than \(Self.maxMarks) combining marks in a row" }
                 guard expectsName else { continue }
                 expectsName = false
+                guard text.count <= Self.maxNameBytes else { return "a member's name has more than \(Self.maxNameBytes) bytes" }
                 let name = Self.decoded(text)
                 guard open[open.count - 1].map({ $0.count < Self.maxNames }) ?? true else { return "an object of so many members" }
                 if open[open.count - 1]?.insert(name).inserted == false { return "'\(name)' occurs twice in one object" }
@@ -70,6 +75,18 @@ struct JSONCheck {
             if byte == UInt8(ascii: "\\") { _ = rest.popFirst() }
         }
         return nil
+    }
+
+    private static func hasTooManyMarks(_ text: Slice<UnsafeRawBufferPointer>) -> Bool {
+        guard text.count > 2 * maxMarks, text.contains(where: { $0 >= 0x80 || $0 == UInt8(ascii: "\\") }) else { return false }
+        var run = 0
+        for scalar in decoded(text).unicodeScalars {
+            let isMark =
+                !scalar.isASCII && (scalar.properties.isGraphemeExtend || scalar.properties.canonicalCombiningClass != .notReordered)
+            run = isMark ? run + 1 : 0
+            if run > maxMarks { return true }
+        }
+        return false
     }
 
     /// `"\u006bey"` is `"key"`.

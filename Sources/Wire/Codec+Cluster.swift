@@ -161,7 +161,7 @@ extension Wire.Codec {
             Wire.ChangeResponse(
                 status: Wire.ChangeStatus(rawValue: message.status.rawValue) ?? .unspecified,
                 leaderHint: try message.leader_hint.text("leader_hint"),
-                configuration: try message.configuration?.pointee.logged, message: try message.message.text("message"))
+                configuration: try message.configuration?.pointee.logged, message: try message.message.text("message", most: .max))
         }
     }
 }

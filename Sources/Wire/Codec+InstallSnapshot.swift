@@ -56,7 +56,7 @@ extension Wire.Codec {
             case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_NEXT: .next(offset: Int(exactly: response.stored) ?? .max)
             case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_WAIT: .wait
             case SWIFTWATER__V1__INSTALL_STATUS__INSTALL_STATUS_INSTALLED: .installed
-            default: .refused(try response.reason.text("reason"))
+            default: .refused(try response.reason.text("reason", most: .max))
             }
         }
     }

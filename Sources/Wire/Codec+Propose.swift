@@ -120,7 +120,7 @@ extension Swiftwater__V1__ProposalOutcome {
                 let part = failure.pointee
                 guard part.code != 0 else { throw .inconsistent("a failure has status code 0") }
                 let code = UInt8(exactly: part.code).flatMap(Failure.Code.init(rawValue:)) ?? .unknown
-                result = .failure(Failure(code, try part.message.text("message"), notApplied: part.not_applied != 0))
+                result = .failure(Failure(code, try part.message.text("message", most: .max), notApplied: part.not_applied != 0))
             default:
                 throw .missing("result")
             }

@@ -90,9 +90,11 @@ extension ProtobufCBinaryData {
         }
     }
 
-    /// A copy as text. `field` is what it is called in the .proto file.
-    func text(_ field: @autoclosure () -> String) throws(Wire.DecodeFailure) -> String {
+    /// A copy as text. `field` is what it is called in the .proto file. Text that may be compared must be short: `String` normalizes
+    /// a run of combining marks in quadratic time.
+    func text(_ field: @autoclosure () -> String, most: Int = 1 << 10) throws(Wire.DecodeFailure) -> String {
         guard len > 0 else { return "" }
+        guard len <= most else { throw .inconsistent("\(field()) has \(len) bytes: at most \(most) are allowed") }
         guard let text = String(validating: buffer, as: UTF8.self) else { throw .notUTF8(field()) }
         return text
     }

@@ -50,5 +50,5 @@ extension GRPCServer {
 
 extension ServerCall {
     /// Its client wants no answer from a member that knows no leader.
-    var needsLeader: Bool { metadata("hasleader") == "true" }
+    var needsLeader: Bool { metadata("hasleader")?.utf8.elementsEqual("true".utf8) == true }
 }

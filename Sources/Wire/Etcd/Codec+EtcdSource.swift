@@ -65,7 +65,7 @@ extension Wire.Codec {
             var news = Wire.Etcd.News(
                 revision: UInt64(bitPattern: response.header?.pointee.revision ?? 0), isFragment: response.fragment != 0,
                 compacted: UInt64(bitPattern: response.compact_revision))
-            if response.canceled != 0 { news.ending = try response.cancel_reason.text("cancel_reason") }
+            if response.canceled != 0 { news.ending = try response.cancel_reason.text("cancel_reason", most: .max) }
             news.changes.reserveCapacity(response.n_events)
             for place in 0..<response.n_events {
                 let event = response.events[place]!.pointee
