@@ -326,8 +326,8 @@ public struct Replica: ~Copyable {
     public func leads(in term: Term) -> Bool { raft.role == .leader && raft.term == term }
     public var leader: MemberID? { raft.leader }
     public var revision: UInt64 { keyspace.revision }
-    /// Whether it is there, or has ended and keys of it are left.
-    public func hasLease(_ id: UInt64) -> Bool { keyspace.timeToLive(of: id) != nil }
+    /// Whether the lease has ended and keys of it are left.
+    public func isEnding(lease id: UInt64) -> Bool { keyspace.timeToLive(of: id) == 0 }
     public var historyStatus: HistoryStatus { keyspace.historyStatus }
     public var earliestChange: UInt64 { keyspace.earliestChange }
     /// The earliest revision that can be read here.

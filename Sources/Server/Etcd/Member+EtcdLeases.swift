@@ -55,7 +55,7 @@ extension Member {
         let waiter = PendingCalls.Waiter.then { [self] result in
             switch result.outcome {
             case .failure(let failure): call.fail(Status(etcd: failure))
-            case .success where node.replica.hasLease(id) && !call.isClosed: replyWhenGone(id, to: call)
+            case .success where node.replica.isEnding(lease: id) && !call.isClosed: replyWhenGone(id, to: call)
             case .success(let outcome): call.reply(codec.encodeEtcdRevoke(etcdHeader(revision: outcome.revision)))
             }
         }
