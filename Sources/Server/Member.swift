@@ -88,6 +88,9 @@ public actor Member {
     var watchedBytes = WatchedBytes()
     /// Calls that wait for one of etcd's locks or elections, or follow one.
     var etcdWaiters = 0
+    /// Calls to other processes for etcd's changes of members.
+    var callsOut = 0
+    static let maxCallsOut = 16
     /// What etcd's watches were sent in this turn.
     var etcdEventBytes = 0
     /// The newest revision that a client of etcd's was told of its write, and the newest that one has compacted.
@@ -108,8 +111,8 @@ public actor Member {
     var tracer: Tracer?
     let tap: EventTap
 
-    /// Between members: a batch of 1 MiB, the largest entry, and what is around them.
-    static let maxPeerMessageBytes = 10 << 20
+    /// Between members: a batch of 1 MiB, the largest entry that a segment holds, and what is around them.
+    static let maxPeerMessageBytes = 18 << 20
     /// From clients.
     static let maxClientMessageBytes = 5 << 20
     /// To tasks of this process.

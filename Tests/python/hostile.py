@@ -395,6 +395,22 @@ def check_a_request_may_have_5_mib_and_no_byte_more_packed_or_not(world):
         fails(lambda: ping(over, timeout=20, compression=packing), grpc.StatusCode.RESOURCE_EXHAUSTED)
 
 
+def check_a_mirrored_revision_of_14_mb_reaches_the_followers_and_a_version_that_would_overflow_is_refused(world):
+    from disks import Store
+    from swiftwater.v1 import mirror_pb2
+    with Store(world.cluster.binaries, 3) as store:
+        store.start()
+        follow = grpc.insecure_channel(store.wait_for_leader().endpoint).unary_unary("/swiftwater.v1.Mirror/Follow")
+
+        def batch(keys, size, version):
+            changes = [{"key": b"%d" % key, "value": {"data": bytes(size)}, "revision": 2, "created": 2, "version": version}
+                       for key in range(keys)]
+            return mirror_pb2.FollowRequest(after_revision=1, changes=changes, begin=True).SerializeToString()
+        if (code := follow.future(batch(1, 1, 2**64 - 1), timeout=20).code()) != grpc.StatusCode.INVALID_ARGUMENT:
+            raise AssertionError(f"a version of 2^64 - 1 got {code}")
+        follow(batch(14, 1_000_000, 1), timeout=20)
+
+
 def check_half_open_and_abandoned_connections(world):
     silent = [world.connect() for _ in range(50)]
     half = []

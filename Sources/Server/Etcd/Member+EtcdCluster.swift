@@ -65,8 +65,7 @@ extension Member {
 
     /// Whoever answers there says its name.
     private func add(_ call: ServerCall, _ address: String, isLearner: Bool) {
-        OneCall.make(on: loop, to: address, by: options, .hello, codec.encode(node.hello(to: 0)), timeout: PeerConnection.helloTimeout) {
-            [self] result in
+        callOut(for: call, to: address, .hello, codec.encode(node.hello(to: 0)), within: PeerConnection.helloTimeout) { [self] result in
             switch result.hello {
             case .success(let hello):
                 let request = codec.encode(Wire.ChangeRequest(name: hello.name, address: address, isLearner: isLearner))
@@ -114,8 +113,20 @@ extension Member {
             callItself(path, request, for: call.visit, within: patience, answered)
         } else {
             let token = call.metadata("token") ?? call.metadata("authorization")
-            OneCall.make(
-                on: loop, to: leader.address, by: options, token: token, MethodPath(path), request, timeout: patience, completion: answered)
+            callOut(for: call, to: leader.address, token: token, MethodPath(path), request, within: patience, answered)
+        }
+    }
+
+    /// Each such call opens a connection. Many would take the descriptors that the disk needs.
+    private func callOut(
+        for call: ServerCall, to address: String, token: String? = nil, _ path: MethodPath, _ request: Bytes, within patience: Interval,
+        _ answered: @escaping (UnaryResult) -> Void
+    ) {
+        guard callsOut < Self.maxCallsOut else { return call.fail(EtcdStatus.tooManyRequests) }
+        callsOut += 1
+        OneCall.make(on: loop, to: address, by: options, token: token, path, request, timeout: patience) { [self] result in
+            callsOut -= 1
+            answered(result)
         }
     }
 }
