@@ -67,6 +67,11 @@ extension Keyspace {
         cursor.move(to: contents.revision, position)
     }
 
+    /// Of a change that `forEachChange` has shown, without reading its values.
+    public borrowing func kindOfChange(at position: UInt64) -> KeyChange.Kind {
+        contents.history.change(at: position)?.flags.contains(.deletes) == true ? .delete : .set
+    }
+
     /// The change that `forEachChange` has shown; nil when it left all as it was: a key that was made and deleted at once.
     public borrowing func change(at position: UInt64, withBefore: Bool) -> KeyChange? {
         guard let change = contents.history.change(at: position) else { return nil }

@@ -72,7 +72,7 @@ struct WatchRights: Sendable {
         for input in inputs {
             watchers.take(input)
             if case .end(let id) = input { watches[id] = nil }
-            guard case .begin(let id, let request, _, let caller) = input else { continue }
+            guard case .begin(let id, let request, _, let caller, _) = input else { continue }
             watches[id] = (request.keys, caller)
             doubtful.append(id)
         }

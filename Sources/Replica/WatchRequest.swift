@@ -35,8 +35,8 @@ public struct WatchRequest: Sendable, Hashable {
 }
 
 public enum WatchInput: Sendable {
-    /// `from`: the first revision whose changes are wanted.
-    case begin(WatchID, WatchRequest, from: UInt64, by: Caller = .anonymous)
+    /// `from`: the first revision whose changes are wanted. `client`: its connection. Clients take turns at reading the past.
+    case begin(WatchID, WatchRequest, from: UInt64, by: Caller = .anonymous, client: String = "")
     /// It cannot take more, and is told nothing until it is `ready` again.
     case busy(WatchID)
     case ready(WatchID)

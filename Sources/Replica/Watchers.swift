@@ -1,4 +1,5 @@
 @_spi(Sabotage) import Base
+import HeapModule
 import Keyspace
 
 /// Tells watchers of changes, out of this member's keyspace. Those who are up to date share one cursor: each change is looked at once,
@@ -15,14 +16,23 @@ struct Watchers: Sendable {
         var toldAt: Instant
     }
 
-    private struct Laggard: Sendable, Identifiable {
+    fileprivate struct Laggard: Sendable, Identifiable {
         let id: WatchID
+        let client: String
         let request: WatchRequest
         var cursor: ChangeCursor
         /// It has not heard yet where it begins.
         var isNew = false
         /// The first changes of a revision that it wants whole, and that is too large for one turn.
         var begun: [KeyChange] = []
+    }
+
+    /// When this member has applied `revision`, the early watcher can go on.
+    private struct Wake: Sendable, Comparable {
+        let revision: UInt64
+        let id: WatchID
+        init(_ watcher: Laggard) { (revision, id) = (watcher.cursor.revision, watcher.id) }
+        static func < (a: Wake, b: Wake) -> Bool { (a.revision, a.id) < (b.revision, b.id) }
     }
 
     private struct Question: Sendable, Identifiable {
@@ -51,19 +61,19 @@ struct Watchers: Sendable {
     private var byRequest: [WatchRequest: UInt64] = [:]
     /// The forms in which single keys are watched: a change is looked up by each of them.
     private var forms = Tally<WatchRequest.Form>()
-    /// The audiences of prefixes and other ranges.
-    private var spans = SpanTree()
+    /// The audiences of prefixes and other ranges, by the one kind of change that they want; nil: both.
+    private var spans: [KeyChange.Kind?: SpanTree] = [:]
     /// The audience of each watcher who is up to date, and its seat there.
-    private var places: [WatchID: (audience: UInt64, seat: Int)] = [:]
+    private var places: [WatchID: (audience: UInt64, seat: Int, client: String)] = [:]
     /// In the order of their turns.
-    private var laggards = Line<Laggard>()
+    private var laggards = FairLine<Laggard>()
     /// Laggards at a revision that they want whole and that is too large for one turn. Only the first gathers its changes, which
     /// bounds their memory; other laggards do not wait for it.
     private var gatherers = Line<Laggard>()
     private var outbox = WatchOutbox()
-    /// Those who know more than this member has applied, and the least that one of them knows.
+    /// Those who know more than this member has applied. `wakes` also names some that have left.
     private var early = Line<Laggard>()
-    private var leastEarly = UInt64.max
+    private var wakes = Heap<Wake>()
     /// Those who cannot take more.
     private var busy: [WatchID: Laggard] = [:]
     /// Whose common progress is asked for.
@@ -91,10 +101,10 @@ struct Watchers: Sendable {
 extension Watchers {
     mutating func take(_ input: WatchInput) {
         switch input {
-        case .begin(let id, let request, let from, _):
+        case .begin(let id, let request, let from, _, let client):
             // No change is of revision 1, at which a store begins: from there on is from the beginning.
             let first = max(from, 2) + (limits.sabotage == .watchMissesFirst ? 1 : 0)
-            laggards.append(Laggard(id: id, request: request, cursor: ChangeCursor(after: first - 1), isNew: true))
+            laggards.append(Laggard(id: id, client: client, request: request, cursor: ChangeCursor(after: first - 1), isNew: true))
         case .busy(let id): busy[id] = remove(id)
         case .ready(let id):
             guard var laggard = busy.removeValue(forKey: id) else { return }
@@ -113,12 +123,13 @@ extension Watchers {
     private mutating func remove(_ id: WatchID) -> Laggard? {
         if let place = places.removeValue(forKey: id) {
             let known = limits.sabotage == .watchToldTwice ? ChangeCursor(after: max(cursor.revision, 1) - 1) : cursor
-            return leave(place.audience, seat: place.seat).map { Laggard(id: id, request: $0, cursor: known) }
+            return leave(place.audience, seat: place.seat).map { Laggard(id: id, client: place.client, request: $0, cursor: known) }
         }
         return busy.removeValue(forKey: id) ?? laggards.remove(id) ?? gatherers.remove(id) ?? early.remove(id)
     }
 
-    private mutating func join(_ id: WatchID, _ request: WatchRequest, now: Instant) {
+    private mutating func join(_ laggard: Laggard, now: Instant) {
+        let (id, request) = (laggard.id, laggard.request)
         let place: UInt64
         if let known = byRequest[request] {
             place = known
@@ -127,14 +138,14 @@ extension Watchers {
             byRequest[request] = place
             list(request, place)
         }
-        places[id] = (place, audiences[place]?.watchers.count ?? 0)
+        places[id] = (place, audiences[place]?.watchers.count ?? 0, laggard.client)
         _ = audiences.update(place) { $0.watchers.append(id) }
     }
 
     /// What the audience wants to hear of.
     private mutating func leave(_ place: UInt64, seat: Int) -> WatchRequest? {
         // The last one takes the seat, so a connection with 100,000 watches ends in linear time.
-        if let last = audiences[place]?.watchers.last, places[last] != nil { places[last] = (place, seat) }
+        if let last = audiences[place]?.watchers.last { places[last]?.seat = seat }
         let request = audiences.update(place) { audience in
             audience.watchers.swapAt(seat, audience.watchers.count - 1)
             audience.watchers.removeLast()
@@ -150,13 +161,17 @@ extension Watchers {
 
     private mutating func list(_ request: WatchRequest, _ place: UInt64) {
         guard case .span(let start, let end) = request.keys else { return forms.add(request.form) }
-        spans.insert(SpanTree.Span(start: start, end: end, number: place))
+        spans[request.form.only, default: SpanTree()].insert(SpanTree.Span(start: start, end: end, number: place))
     }
 
     private mutating func unlist(_ request: WatchRequest, _ place: UInt64) {
         guard case .span(let start, let end) = request.keys else { return forms.remove(request.form) }
-        spans.remove(SpanTree.Span(start: start, end: end, number: place))
+        spans[request.form.only]?.remove(SpanTree.Span(start: start, end: end, number: place))
     }
+}
+
+extension FairLine<Watchers.Laggard> {
+    fileprivate mutating func append(_ laggard: Element) { append(laggard, of: laggard.client) }
 }
 
 /// The few different values that many have.
@@ -198,9 +213,9 @@ extension Watchers {
     private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ hasLeader: Bool, _ news: inout [WatchNews]) {
         if deadline == .never { (nextProgress, wasLeaderless) = (now + Self.progressInterval, false) }
         if !places.isEmpty { tellAudiences(keyspace, now, &news) }
-        if leastEarly <= keyspace.revision {
-            while let one = early.popFirst() { laggards.append(one) }
-            leastEarly = .max
+        while let wake = wakes.min, wake.revision <= keyspace.revision {
+            wakes.removeMin()
+            if let one = early.remove(wake.id) { laggards.append(one) }
         }
         if !laggards.isEmpty || !gatherers.isEmpty { tellLaggards(keyspace, now, &news) }
         if now >= deadline { tellProgress(now, hasLeader, &news) }
@@ -216,7 +231,7 @@ extension Watchers {
         var touched: [UInt64] = []
         var passed: [UInt64] = []
         var cursor = cursor
-        let spans = spans
+        let (both, sets, deletes) = (spans[nil], spans[.set], spans[.delete])
         keyspace.forEachChange(after: &cursor) { key, position in
             func tell(_ place: UInt64) {
                 guard !budget.isOverdrawn else { return passed.append(place) }
@@ -235,13 +250,14 @@ extension Watchers {
                 let only = KeyRange.key(Bytes(copying: key))
                 for form in forms.values { if let place = byRequest[WatchRequest(only, form)] { tell(place) } }
             }
-            let looks = spans.find(key, tell)
+            let ofKind = keyspace.kindOfChange(at: position) == .set ? sets : deletes
+            let looks = (both?.find(key, tell) ?? 0) + (ofKind?.find(key, tell) ?? 0)
             budget.spend(looks: 1 + looks * (1 + key.count / 256))
             return budget.isLeft
         }
         // They read by themselves, from where this turn began.
-        for id in passed.flatMap({ audiences[$0]?.watchers ?? [] }) {
-            if let watcher = remove(id) { laggards.append(watcher) }
+        for place in passed {
+            for id in audiences[place]?.watchers ?? [] { if let watcher = remove(id) { laggards.append(watcher) } }
         }
         self.cursor = cursor
         isBehind = cursor.revision < keyspace.revision
@@ -258,8 +274,9 @@ extension Watchers {
             }
             // The turn ends within a revision that they want whole: they read it by themselves.
             for id in parted ?? [] {
-                guard let watcher = remove(id) else { continue }
-                laggards.append(Laggard(id: id, request: watcher.request, cursor: ChangeCursor(after: cursor.revision)))
+                guard var watcher = remove(id) else { continue }
+                watcher.cursor = ChangeCursor(after: cursor.revision)
+                laggards.append(watcher)
             }
         }
     }
@@ -292,7 +309,8 @@ extension Watchers {
             if laggard.isNew { news.append(WatchNews(watchers: [id], revision: laggard.cursor.revision)) }
             laggard.isNew = false
             early.append(laggard)
-            leastEarly = min(leastEarly, laggard.cursor.revision)
+            wakes.insert(Wake(laggard))
+            if wakes.count > 2 * early.count + 16 { wakes = Heap(early.all.map(Wake.init)) }
             return nil
         }
         if limits.sabotage == .watchSkipsCompacted, laggard.cursor.revision < keyspace.compactedRevision {
@@ -330,7 +348,7 @@ extension Watchers {
         laggard.isNew = false
         // The audiences may be behind themselves.
         if laggard.cursor.revision == keyspace.revision, !isBehind {
-            join(id, request, now: now)
+            join(laggard, now: now)
         } else {
             laggards.append(laggard)
         }
@@ -343,7 +361,7 @@ extension Watchers {
         if !hasLeader, wasLeaderless {
             endAudiences(.leaderless, &news)
             for one in early.all { news.append(WatchNews(watchers: [one.id], revision: one.cursor.revision, ending: .leaderless)) }
-            (early, leastEarly) = (Line(), .max)
+            (early, wakes) = (Line(), Heap())
             return
         }
         for one in early.all { news.append(WatchNews(watchers: [one.id], revision: one.cursor.revision)) }
@@ -368,7 +386,7 @@ extension Watchers {
         for audience in audiences.takeAll() {
             news.append(WatchNews(watchers: audience.watchers, revision: cursor.revision, ending: ending))
         }
-        (byRequest, forms, spans, places) = ([:], Tally(), SpanTree(), [:])
+        (byRequest, forms, spans, places) = ([:], Tally(), [:], [:])
         isBehind = false
     }
 }

@@ -60,7 +60,7 @@ extension Member {
         Visit.current?.note("watch \(request.keys.brief)")
         if let refusal = node.replica.refusal(of: .read(request.keys), to: watch.caller) { throw refusal.failure }
         watch.id = WatchID(listeners.add(.local(watch)))
-        guard watchedBytes.add(watch.id, request.keys) else {
+        guard watchedBytes.add(watch.id, request.keys, for: .local(watch)) else {
             leave(watch.id)
             throw .tooManyWatchers
         }

@@ -19,6 +19,17 @@ enum WatchListener {
         case .etcd(let watch): watch.stream.call.caller
         }
     }
+
+    var call: ServerCall? {
+        switch self {
+        case .call(let call): call
+        case .local: nil
+        case .etcd(let watch): watch.stream.call
+        }
+    }
+
+    /// How many watches its call has beside it.
+    var siblings: Int { if case .etcd(let watch) = self { watch.stream.watches.count - 1 } else { 0 } }
 }
 
 /// Bounds the keys that watches name: 100,000 of the longest would take 13 GB.
@@ -31,10 +42,12 @@ struct WatchedBytes {
     private static let long = 512
 
     /// False when there is no room.
-    mutating func add(_ id: WatchID, _ keys: KeyRange) -> Bool {
+    mutating func add(_ id: WatchID, _ keys: KeyRange, for listener: WatchListener) -> Bool {
         let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
         guard size >= Self.long, sizes[id] == nil else { return true }
-        guard total + size <= Self.limit else { return false }
+        guard listener.call?.mayTakePlace(taken: total, of: Self.limit, holding: listener.siblings) ?? (total < Self.limit) else {
+            return false
+        }
         sizes[id] = size
         total += size
         return true
@@ -83,8 +96,8 @@ extension Member {
     func begin(_ id: WatchID, _ request: WatchRequest, from revision: UInt64) {
         guard let listener = listeners[id.rawValue] else { return }
         guard node.replica.featureLevel >= .history else { return end(id, Status(Failure.pastUnknown)) }
-        guard watchedBytes.add(id, request.keys) else { return end(id, Status(Failure.tooManyWatchers)) }
-        input.turn.watches.append(.begin(id, request, from: revision, by: listener.caller))
+        guard watchedBytes.add(id, request.keys, for: listener) else { return end(id, Status(Failure.tooManyWatchers)) }
+        input.turn.watches.append(.begin(id, request, from: revision, by: listener.caller, client: listener.call?.peerAddress ?? ""))
     }
 
     func leave(_ id: WatchID) {

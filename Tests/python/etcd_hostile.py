@@ -7,6 +7,7 @@
 import collections
 import contextlib
 import gzip
+import json
 import pathlib
 import re
 import socket
@@ -303,18 +304,107 @@ def check_cancelled_watches_that_waited_for_room_are_forgotten(cluster, store):
 
 def check_a_connection_with_all_watches_there_may_be_neither_locks_out_nor_delays_another(cluster, store):
     """Its ranges hold no key that changes."""
+    with contextlib.ExitStack() as stack:
+        watch_much(stack, cluster, 100_000, lambda n: {"key": b"a%d" % n, "range_end": b"b"})
+        taken = turns_until_heard(cluster, store, lambda: [store.put_all([b"%d" % number for number in range(125)]) for _ in range(16)])
+        true(taken < 1_000, f"{taken} turns for 2,000 changes")
+
+
+def watch_much(stack, cluster, count, watch):
+    """So many watches on one stream, which reads no event."""
+    streams = stack.enter_context(contextlib.closing(Streams(cluster)))
+    streams.open(1, WATCH)
+    for first in range(0, count, 5_000):
+        streams.ask(1, [framed(rpc.WatchRequest(create_request=watch(n))) for n in range(first, min(count, first + 5_000))])
+
+
+def turns_until_heard(cluster, store, changes=lambda: None):
+    """From before a new watcher begins until it hears of its key, which changes after `changes`."""
+    before = turns(cluster)["+Inf"]
+    honest = store.watches.Watch(iter([rpc.WatchRequest(create_request={"key": store.prefix + b"~last"})]), timeout=60)
+    equal(next(honest).cancel_reason, "")
+    changes()
+    store.put(b"~last")
+    next(answer for answer in honest if answer.events)
+    honest.cancel()
+    return turns(cluster)["+Inf"] - before
+
+
+def check_a_connection_whose_watches_read_much_of_the_past_delays_no_other(cluster, store):
+    for _ in range(100):
+        store.put_all([b"%d" % number for number in range(125)])
+    with contextlib.ExitStack() as stack:
+        watch_much(stack, cluster, 10_000, lambda _: {"key": b"nothing", "start_revision": 1})
+        true((taken := turns_until_heard(cluster, store)) < 2_000, f"{taken} turns")
+
+
+def check_watches_that_filter_out_every_change_delay_no_other(cluster, store):
+    with contextlib.ExitStack() as stack:
+        watch_much(stack, cluster, 30_000, lambda n: {"key": b"\0%d" % n, "range_end": store.prefix + b"}", "filters": ["NOPUT"]})
+        began = time.monotonic()
+        turns_until_heard(cluster, store, lambda: [store.put_all([b"%d" % number for number in range(125)]) for _ in range(8)])
+        true((taken := time.monotonic() - began) < 5, f"{taken} s")
+
+
+def check_watches_of_future_revisions_cost_a_write_nothing(cluster, store):
+    with contextlib.ExitStack() as stack:
+        watch_much(stack, cluster, 30_000, lambda n: {"key": b"nothing", "start_revision": 5 + n})
+        before = processor_seconds(cluster)
+        for _ in range(100):
+            store.put(b"k")
+            time.sleep(0.01)
+        true((taken := processor_seconds(cluster) - before) < 0.4, f"{taken} s of processor time")
+
+
+def check_many_watches_that_a_large_revision_leaves_behind_are_each_handled_once(cluster, store):
+    for first in range(0, 1_000, 125):
+        store.put_all([b"%d" % number for number in range(first, first + 125)], bytes(1_000))
+    with contextlib.ExitStack() as stack:
+        watch_much(stack, cluster, 90_000, lambda _: {**store.all(), "prev_kv": True})
+        store.kv.DeleteRange(rpc.DeleteRangeRequest(**store.all()), timeout=10)
+        store.kv.Put(rpc.PutRequest(key=b"honest"), timeout=10)
+    true(peak_mib(cluster) < 500, f"{peak_mib(cluster)} MiB")
+
+
+def check_a_connection_with_all_long_keys_there_may_be_leaves_another_room_for_one(cluster, store):
     with contextlib.closing(Streams(cluster)) as streams:
         streams.open(1, WATCH)
-        for first in range(0, 100_000, 10_000):
-            streams.ask(1, [framed(rpc.WatchRequest(create_request={"key": b"a%d" % n, "range_end": b"b"})) for n in range(first, first + 10_000)])
-        honest = store.watches.Watch(iter([rpc.WatchRequest(create_request={"key": store.prefix + b"last"})]), timeout=60)
-        equal(next(honest).cancel_reason, "")
-        before = turns(cluster)["+Inf"]
-        for _ in range(16):
-            store.put_all([b"%d" % number for number in range(125)])
-        store.put(b"last")
+        streams.ask(1, [framed(rpc.WatchRequest(create_request={"key": b"z" * 32_767}), packs=True)] * 1_024)
+        honest = store.watches.Watch(iter([rpc.WatchRequest(create_request={"key": b"k" * 1_000})]), timeout=20)
+        next(honest)
+        store.kv.Put(rpc.PutRequest(key=b"k" * 1_000), timeout=20)
         next(answer for answer in honest if answer.events)
-        true((taken := turns(cluster)["+Inf"] - before) < 1_000, f"{taken} turns for 2,000 changes")
+
+
+def check_a_revoke_is_answered_though_its_lease_is_granted_again_at_once(_, store):
+    grant = rpc.LeaseGrantRequest(ID=7, TTL=600)
+    for _ in range(50):
+        with contextlib.suppress(grpc.RpcError):
+            store.leases.LeaseGrant(grant, timeout=5)
+        revoke = store.leases.LeaseRevoke.future(rpc.LeaseRevokeRequest(ID=7), timeout=5)
+        store.leases.LeaseGrant.future(grant, timeout=5).exception()
+        revoke.result()
+
+
+def check_member_adds_open_few_connections_at_a_time(cluster, store):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        request = rpc.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{silent.getsockname()[1]}"]).SerializeToString()
+        add = store.channel.unary_unary("/etcdserverpb.Cluster/MemberAdd")
+        codes = [one.code() for one in [add.future(request, timeout=20) for _ in range(300)]]
+    true(grpc.StatusCode.RESOURCE_EXHAUSTED in codes, f"only {set(codes)}")
+
+
+def check_long_names_and_runs_of_combining_marks_are_refused_at_once(cluster, store):
+    """Swift compares such a run in quadratic time."""
+    marks = "a" + "\u0301\u0316" * 100_000
+    name = rpc.AuthenticateRequest(name=marks).SerializeToString()
+    address = rpc.AuthenticateRequest(name="n9", password="a" * 4_000_000 + ":1").SerializeToString()
+    for method, request in [("RemoveServer", name), ("TransferLeadership", name), ("AddServer", address)]:
+        equal(store.channel.unary_unary(f"/swiftwater.v1.Cluster/{method}").future(request, timeout=5).code(), grpc.StatusCode.INVALID_ARGUMENT)
+    for body in [{marks: 1}, {"key": "k", "consistency": marks}]:
+        for escapes in (False, True):
+            answer = httpx.post(f"http://{cluster.endpoints[0]}/v1/kv/get", content=json.dumps(body, ensure_ascii=escapes), timeout=5)
+            true(answer.status_code == 400 and "combining marks" in answer.text, answer.text[:200])
 
 
 def check_idle_observers_keep_nobody_from_resigning_locking_or_watching(cluster, store):

@@ -1,0 +1,38 @@
+import DequeModule
+
+/// A queue in which clients take turns: a client with very many elements mostly waits for itself.
+struct FairLine<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
+    /// Invariant: each client with a line stands once in `turns`. A line may be empty.
+    private var lines: [String: Line<Element>] = [:]
+    private var turns = Deque<String>()
+    private var clients: [Element.ID: String] = [:]
+
+    var count: Int { clients.count }
+    var isEmpty: Bool { clients.isEmpty }
+
+    mutating func append(_ element: Element, of client: String) {
+        _ = remove(element.id)
+        if lines[client] == nil { turns.append(client) }
+        lines[client, default: Line()].append(element)
+        clients[element.id] = client
+    }
+
+    mutating func popFirst() -> Element? {
+        while let client = turns.popFirst() {
+            guard let first = lines[client]?.popFirst() else {
+                lines[client] = nil
+                continue
+            }
+            turns.append(client)
+            clients[first.id] = nil
+            return first
+        }
+        return nil
+    }
+
+    mutating func remove(_ id: Element.ID) -> Element? {
+        guard let client = clients.removeValue(forKey: id) else { return nil }
+        defer { if isEmpty { self = FairLine() } }
+        return lines[client]?.remove(id)
+    }
+}
