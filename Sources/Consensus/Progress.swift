@@ -36,6 +36,8 @@ public struct Progress: Sendable {
     var owesHeartbeat = true
     /// Its disk has no room for commands.
     var isDiskFull = false
+    /// The end of its log when it last answered, durable or not.
+    var lastLogIndex: Index = 0
     var diskRoom: Int?
     var cannotCall = false
     /// Entries that are being read from disk for it.

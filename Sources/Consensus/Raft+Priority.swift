@@ -41,17 +41,21 @@ extension Raft {
 
     /// Followers with full disks refuse commands, and so never get the entries behind them: the leader's first entry, which reads wait
     /// for; a compaction, which would make room; a change of members. If the followers that lack these commands are a quorum, the
-    /// leader steps down and lets them elect one of their own. It waits longer while it can still serve reads.
+    /// leader steps down and lets them elect one of their own.
+    ///
+    /// A leader that still serves reads waits longer, and stays if a write of theirs or its own waits for room: no vote could follow it.
     mutating func yieldToFullDisks(into effects: inout Effects) {
         let isNew = commitIndex < leading.termStart
         let refused = isNew ? leading.termStart.previous : commitIndex.next
         let refusing = electorate.voters.count { voter in
-            peer(voter).map { peers[$0].isDiskFull && peers[$0].match < refused } ?? false
+            peer(voter).map { peers[$0].isDiskFull && peers[$0].match < refused && (isNew || peers[$0].lastLogIndex == peers[$0].match) }
+                ?? false
         }
         guard refusing >= electorate.quorum, refused <= log.lastIndex else { return leading.refusal = nil }
         let since = leading.refusal.flatMap { $0.index == refused ? $0.since : nil } ?? now
         leading.refusal = (refused, since)
-        guard now >= (isNew ? leading.priorityDeadline : since + parameters.refusalPatience) else { return }
+        let hasWaited = now >= since + parameters.refusalPatience && durability.durableIndex == log.lastIndex
+        guard isNew ? now >= leading.priorityDeadline : hasWaited else { return }
         stepDown(.othersFull, into: &effects)
         electionDeadline = electionDeadline + parameters.electionTimeout.upperBound + parameters.electionTimeout.upperBound
     }

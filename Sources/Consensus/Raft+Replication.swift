@@ -203,6 +203,7 @@ extension Raft {
         peers[place].lastContact = now
         if reply.silence >= parameters.silence { peers[place].silentRound = max(peers[place].silentRound, reply.round) }
         peers[place].isDiskFull = reply.isDiskFull
+        peers[place].lastLogIndex = reply.lastLogIndex
         peers[place].diskRoom = reply.diskRoom
         peers[place].cannotCall = reply.cannotCall
         peers[place].hasAnswered = true

@@ -145,7 +145,7 @@ extension Watchers {
     /// What the audience wants to hear of.
     private mutating func leave(_ place: UInt64, seat: Int) -> WatchRequest? {
         // The last one takes the seat, so a connection with 100,000 watches ends in linear time.
-        if let last = audiences[place]?.watchers.last { places[last]?.seat = seat }
+        if let last = audiences[place]?.watchers.last { places[last].update { $0.seat = seat } }
         let request = audiences.update(place) { audience in
             audience.watchers.swapAt(seat, audience.watchers.count - 1)
             audience.watchers.removeLast()

@@ -237,15 +237,15 @@ struct FaultTests {
         let away = old.number % 3 + 1
         let write = cluster.write(.set(key: "after", value: value), at: away)
         #expect(cluster.answer(to: write, at: away)?.outcome != nil)
-        // Where nobody has room leadership does not wander. It moves once, to be rid of commands that cannot commit.
+        // Where nobody has room it stays with whoever leads: writes that wait for room would keep every vote from the disks.
         for member in cluster.members { member.disk.capacity = member.disk.used }
         let last = try #require(cluster.leader)
         for number in 0..<200 { _ = cluster.write(.set(key: Bytes(utf8: "l\(number)"), value: value), at: last.number) }
         cluster.run(for: .seconds(1))
         let term = last.replica!.replica.term
         cluster.run(for: .seconds(40))
-        let now = try #require(cluster.leader).replica!.replica.term
-        #expect(now <= term.next)
+        let kept = last.replica!.replica.term == term
+        #expect(kept && last.role == .leader)
     }
 
     @Test("a restart replays a log longer than its memory, and ends with the same keyspace")
