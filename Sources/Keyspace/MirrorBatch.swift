@@ -30,6 +30,8 @@ public struct MirrorBatch: Equatable, Sendable {
 // record of a key as a snapshot has it, or 0, the revision, and the key that is gone.
 extension MirrorBatch {
     public static let version: UInt64 = 1
+    /// Revisions and versions from elsewhere stay below this. They go on counting here, and a snapshot holds less than 2^62.
+    public static let ceiling: UInt64 = 1 << 61
 
     private enum Code {
         static let delete: UInt8 = 0
@@ -65,7 +67,7 @@ extension MirrorBatch {
         end = try fields.number()
         begins = try fields.number() == 1
         let count = try fields.number()
-        guard after < 1 << 62, end < 1 << 62, count <= fields.remaining else { throw .tooLong(at: fields.offset) }
+        guard after < 1 << 62, end < Self.ceiling, count <= fields.remaining else { throw .tooLong(at: fields.offset) }
         for _ in 0..<count {
             let (id, ttlMs) = (try fields.number(), try fields.number())
             guard id != 0 else { throw .tooLong(at: fields.offset) }
@@ -77,7 +79,8 @@ extension MirrorBatch {
             let at = fields.offset
             let change = try Self.change(&fields)
             let follows = change.revision == last + 1 || change.revision == last && last > after
-            guard follows, !change.key.isEmpty, change.now.map({ $0.created <= $0.modified && (1..<1 << 62).contains($0.version) }) ?? true
+            guard follows, !change.key.isEmpty,
+                change.now.map({ $0.created <= $0.modified && (1..<Self.ceiling).contains($0.version) }) ?? true
             else {
                 throw .tooLong(at: at)
             }

@@ -395,7 +395,7 @@ def check_a_request_may_have_5_mib_and_no_byte_more_packed_or_not(world):
         fails(lambda: ping(over, timeout=20, compression=packing), grpc.StatusCode.RESOURCE_EXHAUSTED)
 
 
-def check_a_mirrored_revision_of_14_mb_reaches_the_followers_and_a_version_that_would_overflow_is_refused(world):
+def check_a_mirrored_revision_of_14_mb_reaches_the_followers_and_numbers_that_would_overflow_are_refused(world):
     from disks import Store
     from swiftwater.v1 import mirror_pb2
     with Store(world.cluster.binaries, 3) as store:
@@ -406,8 +406,9 @@ def check_a_mirrored_revision_of_14_mb_reaches_the_followers_and_a_version_that_
             changes = [{"key": b"%d" % key, "value": {"data": bytes(size)}, "revision": 2, "created": 2, "version": version}
                        for key in range(keys)]
             return mirror_pb2.FollowRequest(after_revision=1, changes=changes, begin=True).SerializeToString()
-        if (code := follow.future(batch(1, 1, 2**64 - 1), timeout=20).code()) != grpc.StatusCode.INVALID_ARGUMENT:
-            raise AssertionError(f"a version of 2^64 - 1 got {code}")
+        for request in (batch(1, 1, 2**64 - 1), mirror_pb2.FollowRequest(after_revision=1, end_revision=2**62 - 1, begin=True).SerializeToString()):
+            if (code := follow.future(request, timeout=20).code()) != grpc.StatusCode.INVALID_ARGUMENT:
+                raise AssertionError(f"{mirror_pb2.FollowRequest.FromString(request)} got {code}")
         follow(batch(14, 1_000_000, 1), timeout=20)
 
 

@@ -76,7 +76,7 @@ struct StoredRevision: Comparable {
         let numbers = bytes.withUnsafeBytes { bytes in
             [0, 9].map { UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: $0, as: UInt64.self)) }
         }
-        guard numbers[0] < 1 << 62 else { return nil }
+        guard numbers[0] < MirrorBatch.ceiling else { return nil }
         self.init(main: numbers[0], sub: numbers[1], isDeletion: bytes.count == 18)
     }
 
