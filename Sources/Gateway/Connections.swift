@@ -154,6 +154,9 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         switch unwrapInboundIn(data) {
         case .head(var request):
             unanswered += 1
+            // `String` compares combining marks in quadratic time.
+            let beyondASCII = request.headerFields.reduce(0) { $0 + $1.withUnsafeBytesOfValue { $0.count { $0 >= 0x80 } } }
+            guard beyondASCII <= 2 << 10 else { return refuse(.badRequest, "the headers have over 2 KiB that are not ASCII\n") }
             if request.endsConnection {
                 isOver = true
                 // The one spelling that Hummingbird knows.

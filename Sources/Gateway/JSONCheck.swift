@@ -56,7 +56,7 @@ struct JSONCheck {
                 if Self.hasTooManyMarks(text) { return "a string has more than \(Self.maxMarks) combining marks in a row" }
                 guard expectsName else { continue }
                 expectsName = false
-                guard text.count <= Self.maxNameBytes else { return "a member's name has more than \(Self.maxNameBytes) bytes" }
+                guard text.count <= Self.maxNameBytes else { return "a field's name has more than \(Self.maxNameBytes) bytes" }
                 let name = Self.decoded(text)
                 guard open[open.count - 1].map({ $0.count < Self.maxNames }) ?? true else { return "an object of so many members" }
                 if open[open.count - 1]?.insert(name).inserted == false { return "'\(name)' occurs twice in one object" }

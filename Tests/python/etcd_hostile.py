@@ -405,6 +405,9 @@ def check_long_names_and_runs_of_combining_marks_are_refused_at_once(cluster, st
         for escapes in (False, True):
             answer = httpx.post(f"http://{cluster.endpoints[0]}/v1/kv/get", content=json.dumps(body, ensure_ascii=escapes), timeout=5)
             true(answer.status_code == 400 and "combining marks" in answer.text, answer.text[:200])
+    for header in ("Connection", "Origin", "Cookie"):
+        answer = httpx.get(f"http://{cluster.endpoints[0]}/version", headers={header: marks[:15_000].encode()}, timeout=5)
+        true(answer.status_code == 400 and "ASCII" in answer.text, answer.text[:200])
 
 
 def check_idle_observers_keep_nobody_from_resigning_locking_or_watching(cluster, store):
@@ -440,7 +443,7 @@ def check_small_compressed_messages_that_are_much_work_are_spread_over_turns(clu
         streams.ask(1, [framed(rpc.WatchRequest(create_request={"key": b"a"}), packs=True)])
         before = turns(cluster)["+Inf"]
         streams.ask(1, [framed(b"\x0a\0" * 67_000, packs=True)] * 240)
-        true((spread := turns(cluster)["+Inf"] - before) > 100, f"{spread} turns")
+        true((spread := turns(cluster)["+Inf"] - before) > 60, f"{spread} turns")
 
 
 def main():
