@@ -4,8 +4,10 @@
 /// configuration. They decide no election, which would make elections slower; a leader hands over to a voter that is better
 /// placed and up to date (3.10).
 extension Raft {
-    /// A leader has heard that some member's disk is full.
-    public var hearsOfFullDisk: Bool { role == .leader && peers.contains { $0.isDiskFull } }
+    /// A leader has heard lately that some member's disk is full.
+    public var hearsOfFullDisk: Bool {
+        role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
+    }
 
     /// On a leader: the least room that its own disk or a follower's has.
     public var leastDiskRoom: Int { peers.indices.reduce(diskRoom ?? .max) { min($0, peers[$1].diskRoom ?? .max) } }

@@ -42,7 +42,7 @@ extension Replica {
             if let snapshot = raft.snapshot { input.compactThrough = snapshot.index }
             if maySnapshot { makingRoomUntil = now + limits.roomPatience }
         case .spaceReturned:
-            if isWatched { effects.events.append(.spaceReturned) }
+            if isWatched, !lacksRoomToCatchUp { effects.events.append(.spaceReturned) }
             makingRoomUntil = .zero
         case .failed(let failure):
             // An fsync error is final (fsyncgate): nothing else of this turn may happen.

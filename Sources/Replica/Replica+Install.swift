@@ -144,6 +144,13 @@ extension Replica {
         giveUpInstalling("", into: &effects)
     }
 
+    /// The member has caught up, by a snapshot or by entries, after a snapshot had found no room.
+    mutating func forgetUnfitSnapshot(into effects: inout ReplicaEffects) {
+        guard unfitSnapshot != 0, !lacksRoomToCatchUp else { return }
+        unfitSnapshot = 0
+        if isWatched, !isDiskFull { effects.events.append(.spaceReturned) }
+    }
+
     mutating func giveUpInstalling(_ reason: String, into effects: inout ReplicaEffects) {
         guard incoming != nil else { return }
         if let call = incoming?.call {
@@ -161,8 +168,6 @@ extension Replica {
             let installed = incomingKeyspace.take()
         else { return }
         incoming = nil
-        if isWatched, lacksRoomToCatchUp { effects.events.append(.spaceReturned) }
-        unfitSnapshot = 0
         if let call = current.call { effects.snapshotReplies.append(SnapshotReply(call: call, result: .installed)) }
         // It may have been overtaken by entries meanwhile.
         if point.index > keyspace.appliedIndex || limits.sabotage == .olderSnapshotInstalled {

@@ -257,6 +257,7 @@ public struct Replica: ~Copyable {
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)
         dropOvertakenSnapshot(into: &effects)
+        forgetUnfitSnapshot(into: &effects)
         takeSnapshotIfDue(into: &effects)
         continueSnapshot(into: &effects)
         continueInstalling(into: &effects)

@@ -71,7 +71,7 @@ struct Watchers: Sendable {
     /// bounds their memory; other laggards do not wait for it.
     private var gatherers = Line<Laggard>()
     private var outbox = WatchOutbox()
-    /// Those who know more than this member has applied. `wakes` also names some that have left.
+    /// Watchers that wait for a future revision. `wakes` also names some that have left.
     private var early = Line<Laggard>()
     private var wakes = Heap<Wake>()
     /// Those who cannot take more.

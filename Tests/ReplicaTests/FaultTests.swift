@@ -1,10 +1,11 @@
 import Base
 import Consensus
 import Keyspace
-import Replica
 import Storage
 import Testing
 import VirtualDisk
+
+@testable import Replica
 
 @Suite("Limits and faults of a whole member")
 struct FaultTests {
@@ -219,6 +220,25 @@ struct FaultTests {
         full.disk.capacity = .max
         cluster.run(for: .seconds(5))
         #expect(full.replica!.replica.revision == 201)
+    }
+
+    @Test("a follower whose disk was full when it went away costs the others their past no longer")
+    func fullAndGone() throws {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        let full = cluster.members.first { $0.number != leader.number }!
+        full.disk.capacity = full.disk.used
+        func write(_ number: Int) {
+            let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
+            _ = cluster.answer(to: cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: leader.number), at: leader.number)
+        }
+        for number in 0..<200 where !full.replica!.replica.isDiskFull { write(number) }
+        cluster.run(for: .seconds(1))
+        let wasHeard = leader.replica!.replica.raft.hearsOfFullDisk
+        cluster.isolate(full.number)
+        cluster.run(for: .seconds(5))
+        let isHeard = leader.replica!.replica.raft.hearsOfFullDisk
+        #expect(wasHeard && !isHeard)
     }
 
     @Test("a leader whose disk is full hands over to one that has room, and writers go on")
