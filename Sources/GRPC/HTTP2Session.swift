@@ -80,8 +80,10 @@ class HTTP2Session {
     var owedAcknowledgements = 0
     /// Frames other than DATA that nghttp2 has not given out yet.
     var queuedFrames: Int { session.map(nghttp2_session_get_outbound_queue_size) ?? 0 }
-    /// The peer has sent a compressed message: a few of its bytes may be much work.
-    final var hasUnpacked = false
+    /// `bytesReceived` when the peer last sent a compressed message.
+    final var unpackedAt: UInt64?
+    /// Whether it has done so lately: then a few of its bytes may be much work.
+    final var compresses: Bool { unpackedAt.map { bytesReceived - $0 < 64 << 10 } ?? false }
     /// Whether the peer must wait until work that it began is done.
     var isOverworked: Bool { false }
 

@@ -255,7 +255,7 @@ extension ServerCall {
         do throws(MessageAssembler.Fault) {
             let message = try assembler.next(from: &rest, limit: limit)
             guard let message, assembler.isCompressed else { return message }
-            session.hasUnpacked = true
+            session.unpackedAt = session.bytesReceived
             return unpack(message, limit: limit)
         } catch {
             abort(error.status)

@@ -102,7 +102,7 @@ final class ServerSession: HTTP2Session {
     /// Where there are too many calls in all, connections with many get no more of them; the others do not suffer for it.
     var mayOpenCall: Bool { core.openCalls < core.options.maxOpenCalls || openCalls < Self.fairShare }
 
-    private static let fairShare = 128
+    static let fairShare = 128
 
     func openCall(stream id: Int32) {
         let call = core.takeCall()

@@ -28,7 +28,7 @@ final class SessionLink: SessionCarrier {
     var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
 
     /// Bytes that are fed between two looks at the clock. Compressed ones may stand for a thousand times as many.
-    private var pieceBytes: Int { session.hasUnpacked ? 128 : 2 << 10 }
+    private var pieceBytes: Int { session.compresses ? 128 : 2 << 10 }
     /// How long one read may take.
     private static let timePerRead = Interval.milliseconds(2)
     /// A peer that does not read its answers is not read from either, from so many bytes of answers on.

@@ -45,9 +45,8 @@ struct WatchedBytes {
     mutating func add(_ id: WatchID, _ keys: KeyRange, for listener: WatchListener) -> Bool {
         let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
         guard size >= Self.long, sizes[id] == nil else { return true }
-        guard listener.call?.mayTakePlace(taken: total, of: Self.limit, holding: listener.siblings) ?? (total < Self.limit) else {
-            return false
-        }
+        let hasPlace = listener.call?.mayTakePlace(taken: total, of: Self.limit, holding: listener.siblings)
+        guard hasPlace ?? (total < Self.limit + Self.limit / 5) else { return false }
         sizes[id] = size
         total += size
         return true

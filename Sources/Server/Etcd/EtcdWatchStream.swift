@@ -20,7 +20,7 @@ final class EtcdWatchStream: @unchecked Sendable {
     var answering = 0
     /// Watches that had something to tell while the client did not read.
     var paused = Line<EtcdWatch>()
-    /// It will be told when the connection has room.
+    /// A `whenRoom` callback is pending.
     var waitsForRoom = false
     /// A watch has begun since the client last asked for the common progress: the question does not know of it.
     var isGrowing = false
