@@ -326,8 +326,10 @@ def check_a_lock_has_one_holder_at_a_time(store):
     expect(held.key, b"%s/%x" % (name, first))
     expect(store.locks.Lock(lock_pb2.LockRequest(name=name, lease=first), timeout=SECONDS).key, held.key)
     waiting = store.locks.Lock.future(lock_pb2.LockRequest(name=name, lease=second), timeout=SECONDS)
+    began = time.monotonic()
     given_up = store.locks.Lock.future(lock_pb2.LockRequest(name=name), timeout=1)
-    expect(given_up.code(), grpc.StatusCode.DEADLINE_EXCEEDED)
+    # When etcd's timer fires before the client's, etcd ends the call as UNKNOWN.
+    expect(given_up.code() in (grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNKNOWN) and time.monotonic() - began > 0.5, True)
     expect(waiting.done(), False)
     store.locks.Unlock(lock_pb2.UnlockRequest(key=held.key), timeout=SECONDS)
     expect(waiting.result().key, b"%s/%x" % (name, second))
