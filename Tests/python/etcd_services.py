@@ -27,8 +27,8 @@ names = (f"check{number}/".encode() for number in itertools.count())
 class Store:
     """One member, and keys that no other check has."""
 
-    def __init__(self, endpoint):
-        self.prefix = next(names)
+    def __init__(self, endpoint, is_etcd=False):
+        self.prefix, self.is_etcd = next(names), is_etcd
         self.channel = grpc.insecure_channel(endpoint, [("grpc.max_receive_message_length", -1)])
         self.kv, self.leases, self.watches = (getattr(stubs, f"{name}Stub")(self.channel) for name in ("KV", "Lease", "Watch"))
         self.maintenance, self.cluster = stubs.MaintenanceStub(self.channel), stubs.ClusterStub(self.channel)
@@ -329,7 +329,8 @@ def check_a_lock_has_one_holder_at_a_time(store):
     began = time.monotonic()
     given_up = store.locks.Lock.future(lock_pb2.LockRequest(name=name), timeout=1)
     # When etcd's timer fires before the client's, etcd ends the call as UNKNOWN.
-    expect(given_up.code() in (grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNKNOWN) and time.monotonic() - began > 0.5, True)
+    if not (store.is_etcd and given_up.code() == grpc.StatusCode.UNKNOWN and time.monotonic() - began > 0.5):
+        expect(given_up.code(), grpc.StatusCode.DEADLINE_EXCEEDED)
     expect(waiting.done(), False)
     store.locks.Unlock(lock_pb2.UnlockRequest(key=held.key), timeout=SECONDS)
     expect(waiting.result().key, b"%s/%x" % (name, second))
@@ -456,7 +457,7 @@ def main():
         for title, check in checks_of(sys.modules[__name__]):
             if word in title:
                 for place, endpoint in enumerate(etcd.endpoints + cluster.endpoints):
-                    runner.check(f"{title}, {f'n{place}' if place else 'real etcd'}", check, Store(endpoint))
+                    runner.check(f"{title}, {f'n{place}' if place else 'real etcd'}", check, Store(endpoint, is_etcd=place == 0))
         if runner.failures:
             print(cluster.logs())
     return runner.finish()
