@@ -1,23 +1,25 @@
 import DequeModule
 
 /// A queue in which clients take turns: a client with very many elements mostly waits for itself.
-struct FairLine<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
+public struct FairLine<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
     /// Invariant: each client with a line stands once in `turns`. A line may be empty.
     private var lines: [String: Line<Element>] = [:]
     private var turns = Deque<String>()
     private var clients: [Element.ID: String] = [:]
 
+    public init() {}
+
     var count: Int { clients.count }
     var isEmpty: Bool { clients.isEmpty }
 
-    mutating func append(_ element: Element, of client: String) {
+    public mutating func append(_ element: Element, of client: String) {
         _ = remove(element.id)
         if lines[client] == nil { turns.append(client) }
         lines[client, default: Line()].append(element)
         clients[element.id] = client
     }
 
-    mutating func popFirst() -> Element? {
+    public mutating func popFirst() -> Element? {
         while let client = turns.popFirst() {
             guard let first = lines[client]?.popFirst() else {
                 lines[client] = nil
@@ -30,7 +32,7 @@ struct FairLine<Element: Identifiable & Sendable>: Sendable where Element.ID: Se
         return nil
     }
 
-    mutating func remove(_ id: Element.ID) -> Element? {
+    public mutating func remove(_ id: Element.ID) -> Element? {
         guard let client = clients.removeValue(forKey: id) else { return nil }
         defer { if isEmpty { self = FairLine() } }
         return lines[client]?.remove(id)

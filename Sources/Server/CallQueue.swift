@@ -1,20 +1,18 @@
-import DequeModule
 import GRPC
+import Replica
 
 /// Lets a few costly calls run at a time. Connections take turns, so a client that asks for much mostly waits for itself, and nothing
 /// is done for a call that ended while it waited.
 ///
 /// Confined to the member's loop.
 final class CallQueue {
-    private final class Waiting {
+    private final class Waiting: Identifiable, @unchecked Sendable {
         /// Nil once the call has ended: it holds the request.
         var work: (() -> Void)?
     }
 
     private var freePlaces: Int
-    /// By the client's address. Invariant: no line is empty, and each stands once in `turns`.
-    private var lines: [String: Deque<Waiting>] = [:]
-    private var turns = Deque<String>()
+    private var line = FairLine<Waiting>()
 
     init(places: Int) { freePlaces = places }
 
@@ -27,13 +25,13 @@ final class CallQueue {
             call.onCancel = onCancel
             work()
         }
-        call.onCancel = {
+        call.onCancel = { [self] in
             waiting.work = nil
+            _ = line.remove(waiting.id)
             dropped()
             onCancel?()
         }
-        if lines[client] == nil { turns.append(client) }
-        lines[client, default: []].append(waiting)
+        line.append(waiting, of: client)
         admit()
     }
 
@@ -43,13 +41,7 @@ final class CallQueue {
     }
 
     private func admit() {
-        while freePlaces > 0, let client = turns.popFirst(), var line = lines.removeValue(forKey: client) {
-            while let first = line.first, first.work == nil { line.removeFirst() }
-            guard let work = line.popFirst()?.work.take() else { continue }
-            if !line.isEmpty {
-                lines[client] = line
-                turns.append(client)
-            }
+        while freePlaces > 0, let work = line.popFirst()?.work.take() {
             freePlaces -= 1
             work()
         }
