@@ -250,7 +250,7 @@ extension Watchers {
                 let only = KeyRange.key(Bytes(copying: key))
                 for form in forms.values { if let place = byRequest[WatchRequest(only, form)] { tell(place) } }
             }
-            let ofKind = keyspace.kindOfChange(at: position) == .set ? sets : deletes
+            let ofKind = sets == nil && deletes == nil ? nil : keyspace.kindOfChange(at: position) == .set ? sets : deletes
             let looks = (both?.find(key, tell) ?? 0) + (ofKind?.find(key, tell) ?? 0)
             budget.spend(looks: 1 + looks * (1 + key.count / 256))
             return budget.isLeft
