@@ -67,8 +67,8 @@ struct FaultTests {
         #expect(cluster.answer(to: write, at: leader.number)?.outcome != nil)
     }
 
-    @Test("a leader whose log the others have no room for yields to one of them, so that reads and changes of members go on")
-    func refusedLeader() {
+    /// Writes `value` until both followers' disks are full.
+    private func leaderOfFullFollowers() -> (VirtualCluster, leader: VirtualMember, others: [VirtualMember], value: Value) {
         let cluster = VirtualCluster(3)
         let old = cluster.electLeader()
         let others = cluster.members.filter { $0.number != old.number }
@@ -82,6 +82,12 @@ struct FaultTests {
             cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: old.number)
             cluster.run(for: .milliseconds(20))
         }
+        return (cluster, old, others, value)
+    }
+
+    @Test("a leader whose log the others have no room for yields to one of them, so that reads and changes of members go on")
+    func refusedLeader() {
+        let (cluster, old, others, value) = leaderOfFullFollowers()
         for _ in 0..<3 { cluster.write(.set(key: "k0", value: value), at: old.number) }
         cluster.run(for: .milliseconds(100))
         // Whoever campaigns first: its log is the longest, and it leads again.
@@ -100,18 +106,7 @@ struct FaultTests {
 
     @Test("a leader whose own commands the others have no room for yields after a while, so that the entries behind them can commit")
     func refusedCommands() {
-        let cluster = VirtualCluster(3)
-        let old = cluster.electLeader()
-        let others = cluster.members.filter { $0.number != old.number }
-        cluster.run(for: .milliseconds(200))
-        for member in others { member.disk.capacity = member.disk.used }
-        let isFull = { others.allSatisfy { $0.replica!.replica.isDiskFull } }
-        cluster.lets = { if case .appendEntriesReply = $0.body { !isFull() } else { true } }
-        let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
-        for number in 0..<200 where !isFull() {
-            cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: old.number)
-            cluster.run(for: .milliseconds(20))
-        }
+        let (cluster, old, _, value) = leaderOfFullFollowers()
         cluster.write(.set(key: "refused", value: value), at: old.number)
         cluster.run(for: .milliseconds(20))
         cluster.lets = { _ in true }
