@@ -40,7 +40,7 @@ public enum Event: Sendable, Equatable {
     case regainedEntries(MemberID, through: Index)
     /// This member is that follower.
     case toldOfLoss(through: Index)
-    /// That follower has no leader, and waits for one that holds the lost entries.
+    /// This member has lost entries, and waits for a leader that holds them.
     case awaitsHolder(through: Index)
     case readRoundStarted(UInt64, readIndex: Index)
     case readRoundConfirmed(UInt64, readIndex: Index)

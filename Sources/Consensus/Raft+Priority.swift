@@ -45,7 +45,8 @@ extension Raft {
     /// for; a compaction, which would make room; a change of members. If the followers that lack these commands are a quorum, the
     /// leader steps down and lets them elect one of their own.
     ///
-    /// A leader that still serves reads waits longer, and stays if a write of theirs or its own waits for room: no vote could follow it.
+    /// A leader that still serves reads waits for `refusalPatience` first. It stays while a log write waits for room on its own disk
+    /// or on those followers' disks: votes become durable only after that write, so nobody could be elected.
     mutating func yieldToFullDisks(into effects: inout Effects) {
         let isNew = commitIndex < leading.termStart
         let refused = isNew ? leading.termStart.previous : commitIndex.next

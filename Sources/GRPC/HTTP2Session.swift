@@ -82,7 +82,7 @@ class HTTP2Session {
     var queuedFrames: Int { session.map(nghttp2_session_get_outbound_queue_size) ?? 0 }
     /// `bytesReceived` when the peer last sent a compressed message.
     final var unpackedAt: UInt64?
-    /// Whether it has done so lately: then a few of its bytes may be much work.
+    /// Whether the peer sent a compressed message within its last 64 KiB. A few of its bytes may then cost much work.
     final var compresses: Bool { unpackedAt.map { bytesReceived - $0 < 64 << 10 } ?? false }
     /// Whether the peer must wait until work that it began is done.
     var isOverworked: Bool { false }

@@ -135,8 +135,9 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         session.markDirty()
     }
 
-    /// Whether it may have one more place in a table that all clients share. Beyond `limit` a fifth more are kept for connections that
-    /// hold few, so one greedy client locks nobody out. `holding`: the places that this call has already.
+    /// Whether this call may take a place in a table that all clients share. Beyond `limit`, a fifth more are kept for connections that
+    /// hold few, so one connection cannot take them all.
+    /// `holding`: the places that this call has already.
     public func mayTakePlace(taken: Int, of limit: Int, holding: Int = 0) -> Bool {
         taken < limit || taken < limit + limit / 5 && (holding + 1) * (session?.openCalls ?? 1) <= ServerSession.fairShare
     }

@@ -71,6 +71,9 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     typealias OutboundIn = HTTPResponsePart
     typealias OutboundOut = HTTPResponsePart
 
+    /// In the headers of one request. `String` compares a run of combining marks in quadratic time.
+    private static let maxBytesBeyondASCII = 2 << 10
+
     private let connections: Connections
     private var context: ChannelHandlerContext?
     /// Answers nothing but probes.
@@ -154,9 +157,10 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         switch unwrapInboundIn(data) {
         case .head(var request):
             unanswered += 1
-            // `String` compares combining marks in quadratic time.
             let beyondASCII = request.headerFields.reduce(0) { $0 + $1.withUnsafeBytesOfValue { $0.count { $0 >= 0x80 } } }
-            guard beyondASCII <= 2 << 10 else { return refuse(.badRequest, "the headers have over 2 KiB that are not ASCII\n") }
+            guard beyondASCII <= Self.maxBytesBeyondASCII else {
+                return refuse(.badRequest, "the headers have over 2 KiB that are not ASCII\n")
+            }
             if request.endsConnection {
                 isOver = true
                 // The one spelling that Hummingbird knows.

@@ -16,7 +16,7 @@ struct JSONCheck {
     /// No object of ours has as many.
     private static let maxNames = 64
     private static let maxNameBytes = 256
-    /// `String` compares and hashes a run of combining marks in quadratic time: a megabyte of them takes a minute.
+    /// `String` compares and hashes a run of combining marks in quadratic time: 64 KB of them took 0.3 s.
     private static let maxMarks = 1_000
     /// As many items as a value may have, and some.
     private static let maxCommas = 1_000_000

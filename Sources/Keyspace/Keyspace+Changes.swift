@@ -67,7 +67,7 @@ extension Keyspace {
         cursor.move(to: contents.revision, position)
     }
 
-    /// Of a change that `forEachChange` has shown, without reading its values.
+    /// The kind of a change that `forEachChange` has shown. Reads no value.
     public borrowing func kindOfChange(at position: UInt64) -> KeyChange.Kind {
         contents.history.change(at: position)?.flags.contains(.deletes) == true ? .delete : .set
     }

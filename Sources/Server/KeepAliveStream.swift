@@ -20,7 +20,7 @@ final class KeepAliveStream {
     private var told = 0
     /// The client asks no more.
     var isHalfClosed = false
-    /// Whether it stands in `KeepAlives.line`.
+    /// Whether this stream stands in `KeepAlives.line`.
     var isInLine = false
 
     /// With so many questions waiting, the stream's window stays closed.

@@ -13,11 +13,7 @@ enum WatchListener {
     case etcd(EtcdWatch)
 
     var caller: Caller {
-        switch self {
-        case .call(let call): call.caller
-        case .local(let watch): watch.caller
-        case .etcd(let watch): watch.stream.call.caller
-        }
+        if case .local(let watch) = self { watch.caller } else { call?.caller ?? .anonymous }
     }
 
     var call: ServerCall? {
@@ -28,7 +24,7 @@ enum WatchListener {
         }
     }
 
-    /// How many watches its call has beside it.
+    /// The number of other watches on the same stream.
     var siblings: Int { if case .etcd(let watch) = self { watch.stream.watches.count - 1 } else { 0 } }
 }
 

@@ -34,8 +34,9 @@ extension Wire.Codec {
     /// A HelloRequest or a HelloResponse.
     public func decodeHello(_ span: RawSpan) throws(Wire.DecodeFailure) -> Hello {
         try unpack(swiftwater__v1__hello_request__unpack, "Hello", span) { message throws(Wire.DecodeFailure) in
+            let maxNames = 256
+            guard message.n_features + message.n_founders <= maxNames else { throw .inconsistent("over \(maxNames) features and founders") }
             var features: [String] = []
-            guard message.n_features + message.n_founders <= 256 else { throw .inconsistent("over 256 features and founders") }
             for number in 0..<message.n_features { features.append(try message.features[number].text("features")) }
             var founders: [String] = []
             for number in 0..<message.n_founders { founders.append(try message.founders[number].text("founders")) }
