@@ -11,11 +11,14 @@ public struct ByteReader {
     }
 
     @usableFromInline let bytes: Bytes
+    /// The memory of `bytes`, read without counting a reference for each number. A read keeps `bytes` alive until it is done.
+    @usableFromInline let memory: UnsafeRawBufferPointer
     @usableFromInline var position: Int
 
     @inlinable
     public init(_ bytes: Bytes, from offset: Int = 0) {
         self.bytes = bytes
+        memory = bytes.withUnsafeBytes { $0 }
         precondition(offset >= 0 && offset <= bytes.count, "reading starts inside the bytes")
         position = offset
     }
@@ -33,7 +36,8 @@ public struct ByteReader {
     public mutating func read<N: FixedWidthInteger & BitwiseCopyable>(_: N.Type = N.self) throws(Failure) -> N {
         let size = MemoryLayout<N>.size
         guard remaining >= size else { throw .truncated(at: position) }
-        let number = bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: position, as: N.self) }
+        defer { extendLifetime(bytes) }
+        let number = memory.loadUnaligned(fromByteOffset: position, as: N.self)
         position += size
         return N(littleEndian: number)
     }
@@ -48,19 +52,19 @@ public struct ByteReader {
 
     @inlinable
     public mutating func readVarint() throws(Failure) -> UInt64 {
-        let first = position
-        let (number, end) = try bytes.withUnsafeBytes { (bytes) throws(Failure) in
-            var (number, shift): (UInt64, UInt64) = (0, 0)
-            for place in first..<bytes.count {
-                if shift == 63, bytes[place] > 1 { throw .varintTooLong(at: first) }
-                number |= UInt64(bytes[place] & 0x7f) &<< shift
-                if bytes[place] < 0x80 { return (number, place + 1) }
-                shift &+= 7
+        defer { extendLifetime(bytes) }
+        var (number, shift): (UInt64, UInt64) = (0, 0)
+        for place in position..<memory.count {
+            let byte = memory[place]
+            if shift == 63, byte > 1 { throw .varintTooLong(at: position) }
+            number |= UInt64(byte & 0x7f) &<< shift
+            if byte < 0x80 {
+                position = place + 1
+                return number
             }
-            throw .truncated(at: first)
+            shift &+= 7
         }
-        position = end
-        return number
+        throw .truncated(at: position)
     }
 
     /// A protobuf tag: the field's number and how its value is written.

@@ -234,18 +234,19 @@ extension Record {
         let keyLength = try fields.number()
         let valueLength = try fields.number()
         let kind = try fields.byte()
-        let key = try fields.bytes(keyLength)
-        let bytes = try fields.bytes(valueLength)
-        let value: Value
+        let (length, overflows) = keyLength.addingReportingOverflow(valueLength)
+        let cell = try fields.bytes(overflows ? .max : length).withUnsafeBytes { Bytes(copying: $0) }
+        var items: Int?
         switch Value.Kind(rawValue: kind) {
-        case .data: value = .data(bytes)
+        case .data: break
         case .list:
-            do { value = .list(try ItemList(validating: bytes)) } catch { throw .malformedList(error) }
+            do { items = try ItemList(validating: cell[Int(keyLength)..<cell.count]).count } catch { throw .malformedList(error) }
         case nil: throw .unknownKindOfValue(kind)
         }
+        let (created, modified) = (try fields.number(), try fields.number())
         self.init(
-            key: key, value: value, created: try fields.number(), modified: try fields.number(),
-            version: try fields.number(), lease: format > 2 ? try fields.number() : 0)
+            Holding(cell: cell, keyLength: Int(keyLength), items: items, modified: modified),
+            Lineage(created: created, version: try fields.number(), lease: format > 2 ? try fields.number() : 0))
     }
 }
 
