@@ -14,9 +14,17 @@ struct InspectReport {
 
     private var failures: [RecoveryFailure] { inspection.failures + snapshots.compactMap(\.failure) }
 
+    /// The last entry that the member had acknowledged, if its log ends before it.
+    private var lostThrough: Index? {
+        let last = LogPosition(index: inspection.log?.upperBound ?? snapshots.last?.header.index ?? 0, term: inspection.lastTerm ?? 0)
+        return inspection.hardState.flatMap { last < $0.lostThrough ? $0.lostThrough.index : nil }
+    }
+
+    private var isIntact: Bool { failures.isEmpty && lostThrough == nil }
+
     private var code: ExitCode {
         let isDisk = failures.contains { if case .disk = $0 { true } else { false } }
-        return isDisk ? .diskError : failures.isEmpty ? .done : .damaged
+        return isDisk ? .diskError : isIntact ? .done : .damaged
     }
 
     /// `after`: something stands above it already.
@@ -55,9 +63,7 @@ struct InspectReport {
         if let state = inspection.hardState {
             let vote = state.votedFor.map { "voted for \(name(of: $0))" } ?? "no vote"
             lines.append("term \(state.term), \(vote)")
-            if LogPosition(index: inspection.log?.upperBound ?? 0, term: inspection.lastTerm ?? 0) < state.lostThrough {
-                lines.append("it had acknowledged entries up to \(state.lostThrough.index), and its disk has lost some of them")
-            }
+            if let lostThrough { lines.append("it had acknowledged entries up to \(lostThrough), and its disk has lost some of them") }
         }
         if let log = inspection.log {
             let term = inspection.lastTerm.map { ", the last of term \($0)" } ?? ""
@@ -115,7 +121,10 @@ struct InspectReport {
     }
 
     private var verdict: [String] {
-        guard !failures.isEmpty else { return ["everything checks out"] }
+        guard !isIntact else { return ["everything checks out"] }
+        guard !failures.isEmpty else {
+            return ["INCOMPLETE: every checksum holds, but entries are missing. Start the member: its leader sends them again"]
+        }
         return failures.map { failure in
             switch failure {
             case .damaged: "DAMAGED: \(failure.summary)"
@@ -140,7 +149,7 @@ struct InspectReport {
 
 extension InspectReport {
     private var json: JSONText {
-        var members: [(String, any JSONValue)] = [("directory", directory), ("intact", failures.isEmpty)]
+        var members: [(String, any JSONValue)] = [("directory", directory), ("intact", isIntact), ("lost_through", lostThrough)]
         if let identity = inspection.identity {
             members += [("name", identity.name), ("member_id", "\(identity.member)"), ("cluster_id", "\(identity.cluster)")]
         }

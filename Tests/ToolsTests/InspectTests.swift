@@ -13,7 +13,7 @@ import Testing
 @Suite("inspect")
 struct InspectTests {
     /// A member's directory: entries 1 to 3, and a snapshot of 2.
-    private func member(_ body: (_ path: String) throws -> Void) throws {
+    private func member(lostThrough: LogPosition = .start, _ body: (_ path: String) throws -> Void) throws {
         let path = NSTemporaryDirectory() + "inspect-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }
         do {
@@ -29,7 +29,8 @@ struct InspectTests {
                     term: 4, index: Index(index), kind: .command, timeMs: 1,
                     version: Command.version, data: Command.single(.set(key: "k\(index)".bytes, value: .data("v"))).encode())
             }
-            disk.storage.write(token: 1, hardState: HardState(term: 4, votedFor: 7), truncateFrom: nil, entries: entries)
+            let state = HardState(term: 4, votedFor: 7, lostThrough: lostThrough)
+            disk.storage.write(token: 1, hardState: state, truncateFrom: nil, entries: entries)
             for entry in entries.prefix(2) { _ = try keyspace.apply(entry, wantsResult: false) }
             var encoder = SnapshotEncoder(
                 keyspace.frozen(), term: 4, configurationIndex: 0, configuration: configuration.encode())
@@ -86,6 +87,18 @@ struct InspectTests {
             let printed = try inspect(path)
             #expect(printed.code == .damaged && printed.code.rawValue == 65)
             #expect(text(printed).contains("DAMAGED: \(file), byte \(named): "), "\(text(printed))")
+        }
+    }
+
+    @Test("inspect and restore name acknowledged entries that the disk has lost, until it has them again", arguments: [3, 9 as UInt64])
+    func knownLoss(acknowledged: UInt64) throws {
+        try member(lostThrough: LogPosition(index: Index(acknowledged), term: 4)) { path in
+            defer { try? FileManager.default.removeItem(atPath: path + "-new") }
+            let (inspected, isLost) = (try inspect(path), acknowledged > 3)
+            #expect(inspected.code == (isLost ? .damaged : .done))
+            #expect(text(inspected).contains(isLost ? "INCOMPLETE" : "everything checks out"), "\(text(inspected))")
+            let restored = try RestoreArguments.run([path, "--data-dir", path + "-new"], in: Program { _ in nil }, .init())
+            #expect((text(restored) + restored.errors).contains("had acknowledged entries up to \(acknowledged)") == isLost)
         }
     }
 
