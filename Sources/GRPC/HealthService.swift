@@ -13,7 +13,8 @@ public final class HealthService: @unchecked Sendable {
         case serviceUnknown = 3
     }
 
-    /// Watchers at a time; one more: UNIMPLEMENTED, by which clients know that they have to do without, and take the server for healthy.
+    /// Beyond so many watchers, only connections with few calls get more: see `ServerCall.mayTakePlace`. The others get UNIMPLEMENTED,
+    /// by which clients know that they have to do without, and take the server for healthy.
     public static let maxWatchers = 1024
     /// Longest name of a service that is watched, in bytes.
     static let maxNameBytes = 1024
@@ -60,7 +61,7 @@ public final class HealthService: @unchecked Sendable {
         guard let service = Self.service(in: request), service.utf8.count <= Self.maxNameBytes else {
             return call.fail(Self.malformed)
         }
-        guard watcherCount < Self.maxWatchers else {
+        guard call.mayTakePlace(taken: watcherCount, of: Self.maxWatchers) else {
             return call.fail(Status(.unimplemented, "there are \(watcherCount) watchers already"))
         }
         watchers[service, default: []].append(call)

@@ -19,6 +19,8 @@ final class BackupStream: @unchecked Sendable {
     static let limit = 2
     /// A client that has not read for so long is given up.
     static let patience = Interval.seconds(60)
+    /// The same when another client needs its place.
+    static let patienceWhenFull = Interval.seconds(5)
 
     private let call: ServerCall
     private unowned let member: Member
@@ -27,6 +29,8 @@ final class BackupStream: @unchecked Sendable {
     /// Nil while a piece is being encoded, and at the end.
     private var encoder: BackupPieces?
     private var impatience: EventLoop.Timer?
+    /// When the last piece was sent, unless the next one is being encoded.
+    private var waitsSince = Instant.never
     private var hasEnded = false
 
     init(_ call: ServerCall, of member: Member, isEtcd: Bool) {
@@ -50,18 +54,15 @@ final class BackupStream: @unchecked Sendable {
         switch result.frozen {
         case .success(let keyspace):
             // Its term may be out of the log by now, when a snapshot has just been installed.
-            guard !call.isClosed, member.backups < Self.limit,
-                let content = member.node.replica.encoder(of: keyspace, chunkBytes: Self.pieceBytes)
-            else {
+            let isFull = member.backups.count >= Self.limit
+            guard !call.isClosed, !isFull, let content = member.node.replica.encoder(of: keyspace, chunkBytes: Self.pieceBytes) else {
                 hasEnded = true
                 if !call.isClosed {
-                    call.fail(
-                        member.backups < Self.limit ? Status(.unavailable, "this member has just got a new state: try again") : .manyBackups
-                    )
+                    call.fail(isFull ? .manyBackups : Status(.unavailable, "this member has just got a new state: try again"))
                 }
                 return member.loop.letGo(of: keyspace)
             }
-            member.backups += 1
+            member.backups.append(self)
             let identity = member.node.identity
             encoder = BackupPieces(
                 BackupEncoder(content, cluster: identity.cluster, member: identity.member, takenMs: wallMilliseconds()), hasSum: isEtcd)
@@ -83,6 +84,7 @@ final class BackupStream: @unchecked Sendable {
     private func advance(_ member: isolated Member) {
         guard !hasEnded, call.isWritable, let encoder = encoder.take() else { return }
         impatience?.stop()
+        waitsSince = .never
         let isUnderWay = member.loop.work({ Encoded(encoder) }) { [self] encoded in
             self.member.assumeIsolated { send(encoded, $0) }
         }
@@ -98,7 +100,15 @@ final class BackupStream: @unchecked Sendable {
         encoder = rest
         call.send(isEtcd ? member.codec.encodeEtcdSnapshot(piece, left: rest.bytesLeft) : member.codec.encode(rest.labelled(piece)))
         impatience?.start(after: Self.patience)
+        waitsSince = member.loop.now
         advance(member)
+    }
+
+    /// Ends this backup in favour of another one, if its client has stopped reading.
+    fileprivate func giveWay(at now: Instant) {
+        guard now > waitsSince, now - waitsSince >= Self.patienceWhenFull else { return }
+        let seconds = Self.patienceWhenFull.milliseconds / 1000
+        end(Status(.resourceExhausted, "nothing was read for \(seconds) seconds, and another backup needs the place"))
     }
 
     /// `status` nil: the client has gone.
@@ -108,7 +118,7 @@ final class BackupStream: @unchecked Sendable {
         impatience?.close()
         impatience = nil
         member.assumeIsolated { member in
-            member.backups -= 1
+            member.backups.removeAll { $0 === self }
             if let encoder = encoder.take() { member.loop.letGo(of: encoder) }
         }
         guard let status, !call.isClosed else { return }
@@ -150,7 +160,9 @@ private struct BackupPieces: Sendable {
 
 extension Member {
     func beginBackup(_ call: ServerCall, forEtcd isEtcd: Bool = false) {
-        guard backups < BackupStream.limit else { return call.fail(.manyBackups) }
+        let now = loop.now
+        for stream in backups where backups.count >= BackupStream.limit { stream.giveWay(at: now) }
+        guard backups.count < BackupStream.limit else { return call.fail(.manyBackups) }
         ask(.freeze(.linearizable, for: .inspect), by: call, for: .backup(BackupStream(call, of: self, isEtcd: isEtcd)))
     }
 }

@@ -99,7 +99,7 @@ public actor Member {
     /// Clients that keep leases alive.
     var keepAlives = KeepAlives()
     /// Backups on their way to clients: at most `BackupStream.limit`.
-    var backups = 0
+    var backups: [BackupStream] = []
     /// Only with `--enable-faults`.
     let faults: Faults?
     /// Who led after the last turn.

@@ -18,6 +18,7 @@ import time
 import grpc
 import httpx
 
+from bench_vs_etcd import field
 from cluster import Cluster
 from etcd_services import Store, Watches, election_pb2, lock_pb2, rpc
 from etcd_stores import wait_until_ready
@@ -444,6 +445,40 @@ def check_small_compressed_messages_that_are_much_work_are_spread_over_turns(clu
         before = turns(cluster)["+Inf"]
         streams.ask(1, [framed(b"\x0a\0" * 67_000, packs=True)] * 240)
         true((spread := turns(cluster)["+Inf"] - before) > 60, f"{spread} turns")
+
+
+def check_one_connection_cannot_take_all_health_watches(cluster, store):
+    path = "/grpc.health.v1.Health/Watch"
+    with socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20) as connection:
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(call(2 * n + 1, path.encode(), b"") for n in range(2_000)))
+        wait_for_headers(connection, 2_000)
+        equal(next(store.channel.unary_stream(path)(b"", timeout=20)), b"\x08\x01")
+
+
+def check_backups_that_nobody_reads_give_way_to_another(cluster, store):
+    overwrite(store, 8)
+
+    def backup():
+        try:
+            return sum(len(piece.blob) for piece in store.maintenance.Snapshot(rpc.SnapshotRequest(), timeout=20))
+        except grpc.RpcError as error:
+            equal(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+            return 0
+    with socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20) as connection:
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(call(n, b"/etcdserverpb.Maintenance/Snapshot", b"") for n in (1, 3)))
+        wait_for_headers(connection, 2)
+        equal(backup(), 0)
+        eventually(lambda: backup() > 8 << 20, "the third backup is served", 30)
+
+
+def check_a_follow_of_too_many_changes_is_refused_whole(_, store):
+    def follow(count):
+        changes = (field(2, b"%d" % n) + field(3, field(1, b"v")) + field(4, 2 + n) + field(5, 2 + n) + field(6, 1) for n in range(count))
+        request = field(1, 1) + b"".join(field(2, change) for change in changes) + field(5, 1)
+        code = store.channel.unary_unary("/swiftwater.v1.Mirror/Follow").future(request, timeout=20).code()
+        return code, store.kv.Range(rpc.RangeRequest(key=b"0"), timeout=20).header.revision
+    equal(follow(100_000), (grpc.StatusCode.INVALID_ARGUMENT, 1))
+    equal(follow(15_000), (grpc.StatusCode.OK, 15_001))
 
 
 def main():
