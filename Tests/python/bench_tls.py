@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """What TLS costs: two clusters of three, one with mutual TLS 1.3 on all connections, under `swiftwater bench` in short turns.
 
-    bench_tls.py BINARIES [--rounds 9]
+    bench_tls.py BINARIES [--rounds 50]
+
+Turns are many and short, because the speed of a shared machine swings from second to second.
 """
 
 import argparse
 import json
-import statistics
 import subprocess
 import tempfile
 
@@ -33,7 +34,7 @@ def at_leader(cluster, flags):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binaries")
-    parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--rounds", type=int, default=50)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="swiftwater-certs-") as directory:
         certificates = Certificates(options.binaries, directory)
@@ -41,14 +42,15 @@ def main():
         endpoints = [f"127.0.0.1:{port}" for port in free_ports(3, skip=10)]
         with Cluster(options.binaries) as plain, SecureCluster(options.binaries, certificates, endpoints=endpoints) as secure:
             programs = [at_leader(plain, []), at_leader(secure, certificates.flags("ann"))]
-            for clients, inflight, seconds in [(1, 1, 0.5), (100, 10, 2)]:
-                for kind in ("writes", "reads"):
-                    words = ["bench", "--fill", "--keys", 100, "--clients", clients, "--inflight", inflight, "--seconds", seconds, "--reads", int(kind == "reads")]
-                    shares = []
-                    for turn in range(options.rounds):
-                        counts = {place: ask(programs[place], *words)[kind]["count"] for place in (turn % 2, 1 - turn % 2)}
-                        shares.append(counts[1] / counts[0])
-                    print(f"{kind:6} {clients:3} x {inflight:<2}  {statistics.median(shares):.0%} of plain text ({min(shares):.0%} to {max(shares):.0%})", flush=True)
+            # Reads come first: a cluster that was written to may write a snapshot during the other one's turn.
+            for kind, clients, inflight in [("reads", 1, 1), ("reads", 100, 10), ("writes", 1, 1), ("writes", 100, 10)]:
+                words = ["bench", "--fill", "--keys", 100, "--clients", clients, "--inflight", inflight, "--seconds", 0.3, "--reads", int(kind == "reads")]
+                counts = [0, 0]
+                for turn in range(options.rounds):
+                    for place in (turn % 2, 1 - turn % 2):
+                        counts[place] += ask(programs[place], *words)[kind]["count"]
+                seconds = 0.3 * options.rounds
+                print(f"{kind:6} {clients:3} x {inflight:<2}  {counts[1] / counts[0]:.0%} of plain text ({counts[1] / seconds:,.0f} and {counts[0] / seconds:,.0f} /s)", flush=True)
 
 
 main()
