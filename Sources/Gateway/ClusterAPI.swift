@@ -22,14 +22,7 @@ enum ClusterAPI {
 
     static func openSession(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         _ = try decode(JSONNothing.self, from: body)
-        switch (await member.openSession(within: limits.patience)).outcome {
-        case .success(let outcome):
-            guard case .session(let id) = outcome.result else {
-                preconditionFailure("a session that was opened has an id")
-            }
-            return .json(200, ["session_id": JSONIdentity(id)])
-        case .failure(let failure): throw failure
-        }
+        return .json(200, ["session_id": JSONIdentity(try await member.openSession(within: limits.patience).session.get())])
     }
 
     static func transfer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {

@@ -24,11 +24,6 @@ public struct MirrorBatch: Equatable, Sendable {
 
     /// The revision that the store has with it.
     public var last: UInt64 { max(changes.last?.revision ?? after, end) }
-
-    /// Its revisions, the keys that it sets, and its leases.
-    public var stepCount: Int {
-        zip(changes, changes.dropFirst()).count { $0.revision != $1.revision } + changes.count { $0.now != nil } + leases.count
-    }
 }
 
 // `Entry.data`, version 1: varints `after`, `end`, 1 if it begins and else 0, the number of leases, an id and a time to live for each; then the changes: 1 and the

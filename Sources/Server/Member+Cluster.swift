@@ -78,12 +78,8 @@ extension Member {
     }
 
     func reply(toOpenSession call: ServerCall, _ result: Answer.Result) {
-        switch result.outcome {
-        case .success(let outcome):
-            guard case .session(let id) = outcome.result else {
-                preconditionFailure("a session that was opened has an id")
-            }
-            call.reply(codec.encodeOpenSessionResponse(sessionID: id))
+        switch result.session {
+        case .success(let id): call.reply(codec.encodeOpenSessionResponse(sessionID: id))
         case .failure(let failure): call.fail(failure)
         }
     }

@@ -41,10 +41,8 @@ extension Member {
     }
 
     func reply(to call: ServerCall, _ asked: LeaseCall, _ result: Answer.Result) {
-        switch result.outcome {
-        case .success(let outcome):
-            if case .failed(let failed) = outcome.result { return call.fail(failed.refusal(inTransaction: false)) }
-            reply(to: call, asked, outcome)
+        switch result.applied {
+        case .success(let outcome): reply(to: call, asked, outcome)
         case .failure(let failure): call.fail(failure)
         }
     }

@@ -7,26 +7,29 @@ import Wire
 extension Member {
     /// One revision of an etcd whose `--max-request-bytes` was raised may be large.
     private static let maxBatchBytes = 15 << 20
-    /// Revisions, keys that are set, and leases in one request: some 50 ms of every member's time. Deletions do not count, because one
-    /// revision of etcd's may hold any number of them.
-    private static let maxBatchSteps = 30_000
+    /// Changes and leases in one request: a little more than the keys that one command may delete (`KeyRange.mostDeleted`).
+    private static let maxBatchChanges = 55_000
 
     func registerMirrorService() {
         server.register(reading: Wire.Path.mirrorFollow, maxMessageBytes: Self.maxBatchBytes) {
             [unowned self] call, message throws(Wire.DecodeFailure) in
-            let batch = try codec.decodeMirrorBatch(message)
-            guard batch.stepCount <= Self.maxBatchSteps else {
-                let advice = "at most \(Self.maxBatchSteps) revisions, set keys and leases are allowed together: send it in smaller parts"
-                return call.fail(Failure(.invalidArgument, advice, notApplied: true))
-            }
-            ask(
-                .mirror(batch), by: call,
-                for: .then { [unowned self] answer in
-                    switch answer.outcome {
-                    case .success(let outcome): call.reply(codec.encodeFollowResponse(revision: outcome.revision))
-                    case .failure(let failure): call.fail(failure)
-                    }
-                })
+            follow(try codec.decodeMirrorBatch(message), for: call)
         }
+    }
+
+    private func follow(_ batch: MirrorBatch, for call: ServerCall) {
+        let count = batch.changes.count + batch.leases.count
+        guard count <= Self.maxBatchChanges else {
+            let reason = "\(count) changes and leases in one request; at most \(Self.maxBatchChanges) are allowed"
+            return call.fail(Failure(.invalidArgument, reason, notApplied: true))
+        }
+        let body = Request.Body.mirror(batch)
+        let waiter = PendingCalls.Waiter.then { [self] answer in
+            switch answer.applied {
+            case .success(let outcome): call.reply(codec.encodeFollowResponse(revision: outcome.revision))
+            case .failure(let failure): call.fail(failure)
+            }
+        }
+        follows.enter(call, work: { [self] in ask(body, by: call, for: .queued(follows, waiter)) })
     }
 }

@@ -82,6 +82,8 @@ public actor Member {
     let scans = CallQueue(places: 8)
     let costlyReads = CallQueue(places: 8)
     let costlyWrites = CallQueue(places: 8)
+    let logReads = CallQueue(places: 4)
+    let follows = CallQueue(places: 1)
     /// Those who watch keys, by `WatchID`, and how many of them are tasks of this process.
     var listeners = Slots<WatchListener>()
     var keyWatches = 0

@@ -174,6 +174,27 @@ def check_every_way_over_http_is_judged(world):
     equal(world.http("/metrics", "-H", f"Origin: http://{world.endpoints[1]}", name="ann")[0], 403)
 
 
+def check_a_follow_without_the_right_is_refused(world):
+    equal(refusal(lambda: world.user("follower")[0].raw("/swiftwater.v1.Mirror/Follow", b"\x28\x01")), DENIED)
+
+
+def check_sessions_that_are_opened_while_their_user_is_deleted_stop_no_member(world):
+    """The member lets the call in, and the entry is refused when it is applied."""
+    def open_sessions(user):
+        stub = user.channel.unary_unary("/swiftwater.v1.Cluster/OpenSession")
+        while (codes := {call.code() for call in [stub.future(b"", timeout=20) for _ in range(20)]}) == {grpc.StatusCode.OK}:
+            pass
+        return codes - {grpc.StatusCode.OK}
+
+    for turn in range(6):
+        user, _ = world.user(f"brief{turn}", place=turn % 3)
+        user.raw("/swiftwater.v1.Cluster/OpenSession")
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            endings = [pool.submit(open_sessions, user) for _ in range(3)]
+            world.root.change("DELETE_USER", user=f"brief{turn}")
+            equal([ending.result() for ending in endings], [{NOBODY}] * 3)
+
+
 def check_guessing_is_slow_and_many_clients_of_one_user_are_not(world):
     for name in ("many", "guessed"):
         world.root.change("ADD_USER", user=name, password=PASSWORD)

@@ -91,7 +91,7 @@ extension Member {
         call.visit?.note("\(change)")
         let waiter = PendingCalls.Waiter.then { [self] result in
             do throws(Failure) {
-                if case .failed(let failure) = try result.outcome.get().result { throw failure.refusal(inTransaction: false) }
+                _ = try result.applied.get()
                 // So the change holds at this member's gate when its client hears of it.
                 catchUp { _ in call.reply(answer()) }
             } catch {
