@@ -1,4 +1,5 @@
 import Base
+import CUV
 
 /// Changes a connection's bytes on their way between its handlers and the wire, as TLS does. Confined to the connection's loop.
 public protocol ByteFilter: AnyObject {
@@ -24,6 +25,22 @@ public struct FilterFailure: Error, Hashable, Sendable {
     public let reason: String
 
     public init(_ reason: String) { self.reason = reason }
+}
+
+extension Loop {
+    /// Closes every connection whose filter `objection` finds fault with. O(handles).
+    public func closeConnections(because objection: (any ByteFilter) -> FilterFailure?) {
+        var connections: [TCPConnection] = []
+        withUnsafeMutablePointer(to: &connections) { uv_walk(uv, collectConnection, $0) }
+        for connection in connections where connection.isOpen {
+            if let failure = connection.filter.flatMap(objection) { connection.close(because: .refused(failure)) }
+        }
+    }
+}
+
+private func collectConnection(_ raw: UnsafeMutablePointer<uv_handle_t>?, _ list: UnsafeMutableRawPointer?) {
+    guard let connection = raw?.pointee.data?.owner(as: Handle.self) as? TCPConnection else { return }
+    list?.assumingMemoryBound(to: [TCPConnection].self).pointee.append(connection)
 }
 
 extension TCPConnection {

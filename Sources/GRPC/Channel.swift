@@ -255,7 +255,7 @@ extension Channel {
         (link.session as? ClientSession)?.channel = nil
         if wasCurrent {
             current = nil
-            lost(Self.reason(kind))
+            lost(Self.reason(kind) + likelyCause(of: kind))
         }
         leaveIfDone()
     }
@@ -282,6 +282,12 @@ extension Channel {
         case .opened: ""
         case .closed(let reason), .dropped(let reason), .refused(let reason), .connectFailed(let reason): reason
         }
+    }
+
+    /// A server that closes a connection before its first word has no way to say why.
+    private func likelyCause(of kind: ConnectionEvent.Kind) -> String {
+        guard state == .connecting, case .closed = kind else { return "" }
+        return options.credentials == nil ? "; it may need TLS" : "; it may have no TLS, or refuse this certificate: see its log"
     }
 
     private func connectIfNeeded() {

@@ -157,9 +157,10 @@ extension ServerCall {
         guard request.listBytes <= limit else {
             return end(Status(.resourceExhausted, "the headers' \(request.listBytes) bytes are over the limit of \(limit)"))
         }
-        // A server that is not ready says so to everybody: their tokens may be good at another one.
+        // A server that is not ready says so to everybody: their tokens may be good at another one. Strangers do not learn why.
         if serverMethod == nil, session.core.unknownMethod.code == .unavailable {
-            return end(session.core.notReady?(request.text(":path") ?? "") ?? session.core.unknownMethod)
+            let status = session.access == .stranger ? Status(.unavailable, "this server is not ready") : session.core.unknownMethod
+            return end(session.core.notReady?(request.text(":path") ?? "") ?? status)
         }
         // Strangers do not even learn which methods there are.
         let isForGate = serverMethod?.policy.access == .client && session.core.gate != nil

@@ -225,7 +225,8 @@ extension ServerSession: TimeoutTarget {
             // The delay was ours.
             core.lifeSigns.schedule(lifeSign, at: waited + options.handshakeTimeout)
         } else if !hasSettings {
-            fail("no HTTP/2 settings within \(options.handshakeTimeout.milliseconds) ms")
+            let awaited = options.security == nil ? "HTTP/2 settings" : "TLS handshake with a request behind it"
+            fail("no \(awaited) within \(options.handshakeTimeout.milliseconds) ms")
         } else if bytesReceived != bytesAtLastSign {
             bytesAtLastSign = bytesReceived
             isPinged = false

@@ -31,9 +31,9 @@ final class CredentialWatch {
     }
 
     private func saw(_ found: Result<Credentials, TLSFailure>?) {
+        TLSLedger.revoke(store.revoked, on: loop)
         switch found {
-        case .success(let credentials)?:
-            TLSLedger.shared(on: loop).revoked = credentials.revoked
+        case .success?:
             log.notice("new certificates: new connections use them")
             warnAt = .zero
         case .failure(let failure)?: log.error("\(Self.complaint): \(failure)")

@@ -57,7 +57,7 @@ public actor Startup {
         let health = HealthService(on: server)
         registerReflection(on: server)
         let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
-        TLSLedger.shared(on: loop).revoked = options.credentials?.current.revoked ?? []
+        TLSLedger.revoke(options.credentials?.revoked ?? [], on: loop)
         let address = try listen(server, identity)
         try openDoor(beside: server)
         if let blank = recovered, blank.bootstrap == nil {
@@ -139,6 +139,7 @@ public actor Startup {
     /// While it waits for other members. A wrong certificate may be why, and the operator may replace it meanwhile.
     func pause() async {
         if case .failure(let failure) = options.credentials?.refresh() { log.error("\(CredentialWatch.complaint): \(failure)") }
+        TLSLedger.revoke(options.credentials?.revoked ?? [], on: loop)
         await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(10)) { continuation.resume() } }
     }
 

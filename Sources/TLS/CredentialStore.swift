@@ -6,7 +6,7 @@ import Synchronization
 /// From any thread.
 public final class CredentialStore: Sendable {
     public let files: CredentialFiles
-    private let state: Mutex<(credentials: Credentials, stamps: [Stamp])>
+    private let state: Mutex<(credentials: Credentials, revoked: Set<String>, stamps: [Stamp])>
 
     /// What changes when somebody writes a file, or puts another one in its place.
     private struct Stamp: Hashable {
@@ -26,10 +26,14 @@ public final class CredentialStore: Sendable {
     public init(_ files: CredentialFiles) throws(TLSFailure) {
         self.files = files
         let stamps = Self.stamps(of: files)
-        state = Mutex((try Credentials(files), stamps))
+        let credentials = try Credentials(files)
+        state = Mutex((credentials, credentials.revoked, stamps))
     }
 
     public var current: Credentials { state.withLock { $0.credentials } }
+
+    /// The newest list of revoked certificates that could be read, also while another file cannot be used.
+    public var revoked: Set<String> { state.withLock { $0.revoked } }
 
     /// The newest that can be used. Reads files.
     public var refreshed: Credentials {
@@ -47,8 +51,11 @@ public final class CredentialStore: Sendable {
             guard let old = current.own, old.mayServe, new.own?.name != old.name || new.own?.mayServe != true else { return new }
             throw TLSFailure("\(files.certificate ?? "the certificate") is not for the member \(old.name)")
         }
+        // `new` reports a list that cannot be read.
+        let revoked = try? files.revocations.map(Credentials.revoked)
         state.withLock {
             $0.stamps = stamps
+            $0.revoked = revoked ?? $0.revoked
             if case .success(let credentials) = new { $0.credentials = credentials }
         }
         return new

@@ -64,7 +64,8 @@ public final class Credentials: @unchecked Sendable {
     }
 
     /// The file is the operator's, as the authorities' is: neither the lists' signatures nor their dates are checked.
-    private static func revoked(in file: String) throws(TLSFailure) -> Set<String> {
+    static func revoked(in file: String) throws(TLSFailure) -> Set<String> {
+        ERR_clear_error()
         guard let bio = BIO_new_file(file, "r") else { throw .ofOpenSSL("\(file) cannot be read") }
         defer { BIO_free(bio) }
         var (revoked, lists) = (Set<String>(), 0)

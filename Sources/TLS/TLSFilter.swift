@@ -97,6 +97,9 @@ public final class TLSFilter: ByteFilter {
 
     private var isRevoked: Bool { !ledger.revoked.isEmpty && chain.contains(where: ledger.revoked.contains) }
 
+    /// Why the connection must end now; nil while its peer's certificate is good.
+    func revocation() -> FilterFailure? { isRevoked ? refuse("is revoked") : nil }
+
     private func refuse(_ reason: String) -> FilterFailure {
         count("certificate \(reason)")
         return FilterFailure("its certificate \(reason)")
@@ -151,7 +154,6 @@ public final class TLSFilter: ByteFilter {
         }
         guard hasBegun else { return }
         if !isReady { try shakeHands(first: wire.first) }
-        if isRevoked { throw refuse("is revoked") }
         while isReady, !hasEnded, isWanted() {
             let count = try readPlain()
             guard count > 0 else { break }
@@ -187,16 +189,17 @@ public final class TLSFilter: ByteFilter {
     private func meetPeer() -> String? {
         guard let shown = SSL_get0_peer_certificate(connection) else { return nil }
         let (certificate, issuer) = (Certificate(shown), X509_issuer_name_hash(shown))
-        var authorities = Certificate.all(in: SSL_get0_verified_chain(connection)).dropFirst().map(\.id)
+        var authorities = Array(Certificate.all(in: SSL_get0_verified_chain(connection)).dropFirst())
         if isResumed { authorities = ledger.authorities[issuer] ?? [] } else { ledger.authorities[issuer] = authorities }
-        (peer, chain) = (certificate, [certificate.id] + authorities)
+        (peer, chain) = (certificate, [certificate.id] + authorities.map(\.id))
         if isServer, certificate.cluster != nil, certificate.cluster != credentials.own?.cluster { return "is for another cluster" }
         if case .member(let name) = server {
             guard isPeerMember else { return "is not for a member of this cluster" }
             guard name == nil || name == certificate.name else { return "is another member's" }
         }
-        // A session that is resumed may have outlived its certificate.
-        return chain.contains(where: credentials.revoked.contains) ? "is revoked" : certificate.secondsLeft < 0 ? "has expired" : nil
+        if isRevoked || chain.contains(where: credentials.revoked.contains) { return "is revoked" }
+        // A session that is resumed may have outlived its certificate, or an authority above it.
+        return ([certificate] + authorities).contains { $0.secondsLeft < 0 } ? "has expired" : nil
     }
 
     /// Fills the buffer as far as what came allows.
@@ -243,7 +246,6 @@ public final class TLSFilter: ByteFilter {
 
     public func send(_ plain: RawSpan) {
         if isPlain { return toWire?(plain) ?? () }
-        guard !isRevoked else { return }
         guard isReady else {
             early = early.appending(plain.byteCount) { room in plain.withUnsafeBytes { room.copyMemory(from: $0) } }
             return

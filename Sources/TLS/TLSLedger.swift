@@ -2,13 +2,21 @@ public import EventLoop
 
 /// What all connections of one loop share about their peers. Confined to the loop.
 public final class TLSLedger {
-    /// Certificates that open nothing any more, by `Certificate.id`: also on connections that are there.
-    public var revoked: Set<String> = []
+    /// Certificates that open nothing any more, by `Certificate.id`.
+    private(set) var revoked: Set<String> = []
     /// Connections that TLS has refused or ended, by one of a few reasons.
     public internal(set) var failures: [String: UInt64] = [:]
 
-    /// The ids of the authorities above each issuer that has been seen, by the hash of its name: a resumed session shows no chain.
-    var authorities: [UInt: [String]] = [:]
+    /// The authorities above each issuer that has been seen, by the hash of its name: a resumed session shows no chain.
+    var authorities: [UInt: [Certificate]] = [:]
+
+    /// Replaces the list of revoked certificates, and closes the connections that were made with one of them.
+    public static func revoke(_ ids: Set<String>, on loop: Loop) {
+        let ledger = shared(on: loop)
+        guard ids != ledger.revoked else { return }
+        ledger.revoked = ids
+        loop.closeConnections { ($0 as? TLSFilter)?.revocation() }
+    }
 
     public static func shared(on loop: Loop) -> TLSLedger {
         let name = ObjectIdentifier(Self.self)

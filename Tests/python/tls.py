@@ -206,7 +206,7 @@ def check_command_line(cluster, certificates):
     report = subprocess.run([*program, "--output", "json", "bench", "--seconds", "2"], capture_output=True, text=True, check=True).stdout
     true(json.loads(report)["writes"]["count"] > 100, report)
     done = subprocess.run([*program[:3], "--timeout", "2s", "get", "a"], capture_output=True, text=True, check=False)
-    true(done.returncode != 0 and done.stdout == "", done)
+    true(done.returncode != 0 and done.stdout == "" and "it may need TLS" in done.stderr, done)
 
 
 def methods(certificates, endpoint):
@@ -345,10 +345,11 @@ def check_dates_and_revocation(cluster, certificates):
     certificates.forge("early", "extendedKeyUsage=clientAuth", begins=600)
     certificates.make("client", "fired")
     with certificates.channel(cluster.endpoints[0], "fired") as channel:
-        get_key(kv_of(channel), b"a")
+        next(watch := channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=8))
         # The connection has the certificate from before this renewal.
         certificates.make("client", "fired")
         certificates.make("revoke", "fired")
+        equal(watch.code(), grpc.StatusCode.UNAVAILABLE)
         patiently(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), 15)
     for name, reason in [("late", "has expired"), ("early", "is not yet valid"), ("fired", "is revoked")]:
         equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez", name=name)[0], "")
@@ -493,9 +494,13 @@ def replace(certificates, target, *files):
         draft.rename(pathlib.Path(target) / file)
 
 
-def read_anew(cluster, times):
-    for i in range(3):
-        patiently(lambda i=i: equal((cluster.directory / f"n{i + 1}.log").read_text().count("new certificates"), times), 15)
+@contextlib.contextmanager
+def read_anew(cluster):
+    """Waits in the end until every member has taken new files."""
+    counts = lambda: [(cluster.directory / f"n{i}.log").read_text().count("new certificates") for i in (1, 2, 3)]  # noqa: E731
+    before = counts()
+    yield
+    patiently(lambda: true(all(now > then for now, then in zip(counts(), before)), "a member has not read its files"), 15)
 
 
 def check_exchange(cluster, certificates):
@@ -511,13 +516,12 @@ def check_exchange(cluster, certificates):
         patiently(lambda: true(load.writes > 50, load.failures), 20)
         both = pathlib.Path(certificates.file("ca.crt")).read_text() + pathlib.Path(new.file("ca.crt")).read_text()
         pathlib.Path(certificates.file("both")).write_text(both)
-        pathlib.Path(certificates.file("both")).rename(certificates.file("ca.crt"))
-        read_anew(cluster, 1)
+        with read_anew(cluster):
+            pathlib.Path(certificates.file("both")).rename(certificates.file("ca.crt"))
         load.wait_for_round()
-        replace(new, certificates.directory, *(f"{name}.{kind}" for name in ("n1", "n2", "n3", "anna") for kind in ("key", "crt")))
-        client[0] = "anna"
-        patiently(lambda: [true("new certificates" in (cluster.directory / f"n{i}.log").read_text().split("new certificates", 1)[1], i)
-                            for i in (1, 2, 3)], 15)
+        with read_anew(cluster):
+            replace(new, certificates.directory, *(f"{name}.{kind}" for name in ("n1", "n2", "n3", "anna") for kind in ("key", "crt")))
+            client[0] = "anna"
         load.wait_for_round()
         replace(new, certificates.directory, "ca.crt", "ca.key", "ca.crl", "ann.key", "ann.crt")
         time.sleep(3)
@@ -540,7 +544,11 @@ def check_half_written(cluster, certificates):
     patiently(lambda: true("cannot be used; the old ones stay" in (cluster.directory / "n1.log").read_text(), "the log"), 15)
     with certificates.channel(cluster.endpoints[0], "ann") as channel:
         set_key(kv_of(channel), b"still", b"there")
-    # Nor does another member's pair.
+    # The list of revoked certificates is read all the same.
+    certificates.make("client", "meanwhile")
+    certificates.make("revoke", "meanwhile")
+    patiently(lambda: equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez", name="meanwhile")[0], ""), 15)
+    # Another member's pair changes nothing either.
     certificate = pathlib.Path(certificates.file("n1.crt"))
     own = certificate.read_bytes()
     for kind in ("key", "crt"):
@@ -590,21 +598,51 @@ def check_unfinished_handshakes(binaries, certificates):
         equal((count("lost the connection"), count("open files")), (0, 0))
 
 
-def check_revoked_intermediate(binaries, directory):
-    """Its clients lose their open connections, and get no new ones."""
+def with_intermediate(binaries, directory, ends=3600):
+    """An authority with the client ann, and an intermediate, branch, with the client clerk."""
     root, branch = Certificates(binaries, directory), Certificates(binaries, directory + "/branch")
     # An authority from `swiftwater certs` allows no intermediates: sign it again without that limit.
     authority = "basicConstraints=critical,CA:true\nkeyUsage=keyCertSign,cRLSign"
     subprocess.run("openssl x509 -in ca.crt -signkey ca.key -clrext -extfile /dev/stdin -out wider".split(), input=authority.encode(),
                    cwd=directory, check=True, capture_output=True)
     os.rename(root.file("wider"), root.file("ca.crt"))
-    root.forge("branch", authority)
+    root.forge("branch", authority, ends=ends)
     for kind in ("crt", "key"):
         shutil.copy(root.file(f"branch.{kind}"), branch.file(f"ca.{kind}"))
     root.make("client", "ann")
     branch.make("client", "clerk")
     shutil.copy(branch.file("clerk.key"), directory)
     (root.directory / "clerk.crt").write_text("".join((branch.directory / file).read_text() for file in ("clerk.crt", "ca.crt")))
+    return root
+
+
+def check_ended_intermediate(binaries, directory):
+    """A resumed session shows no chain, and must end with it all the same."""
+    def ask(session=None):
+        with context.wrap_socket(socket.create_connection(address, 10), server_hostname=address[0], session=session) as connection:
+            connection.sendall(b"GET /v1/auth/whoami HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+            return b" 200 " in connection.recv(1000), connection.session, connection.session_reused
+
+    def is_refused(session):
+        try:
+            return not ask(session)[0]
+        except OSError:
+            return True
+
+    root = with_intermediate(binaries, directory, ends=12)
+    context = ssl.create_default_context(cafile=root.file("ca.crt"))
+    context.load_cert_chain(root.file("clerk.crt"), root.file("clerk.key"))
+    with SecureCluster(binaries, root, members=1) as cluster:
+        address = tuple(cluster.endpoints[0].split(":"))
+        patiently(lambda: equal(curl(root, f"https://{cluster.endpoints[0]}/readyz")[0], "ready\n"), 20)
+        is_served, session, is_resumed = ask(ask()[1])
+        equal((is_served, is_resumed), (True, True))
+        patiently(lambda: true(is_refused(session), "the resumed session is served"), 25)
+
+
+def check_revoked_intermediate(binaries, directory):
+    """Its clients lose their open connections, and get no new ones."""
+    root = with_intermediate(binaries, directory)
     with SecureCluster(binaries, root, members=1) as cluster, root.channel(cluster.endpoints[0], "clerk") as channel:
         patiently(lambda: set_key(kv_of(channel), b"a"), 20)
         root.make("revoke", "branch")
@@ -676,8 +714,8 @@ def main():
                     ("another authority's certificate opens no method and no route, nor does one that has ended", check_others_certificates),
                     ("no version before 1.2, no weak cipher, no compression", check_versions_and_ciphers),
                     ("plain text and endless greetings harm nobody else", check_wrong_protocol),
-                    ("a key that does not fit changes nothing", check_half_written),
                     ("all certificates and the authority are exchanged under load", check_exchange),
+                    ("a key that does not fit changes nothing", check_half_written),
                     ("certificates that have ended, not begun or are revoked open nothing", check_dates_and_revocation),
                     ("a SPIFFE ID names a user", check_spiffe),
                     ("a member whose certificate ends says so, and is well again with a new file", check_ended_member),
@@ -689,6 +727,7 @@ def main():
         runner.check("unfinished handshakes drop no connection between members", check_unfinished_handshakes, binaries, certificates)
         runner.check("members whose certificates name a cluster keep to it", check_members_bound_to_a_cluster, binaries, directory + "/bound")
         runner.check("a revoked intermediate takes its certificates along", check_revoked_intermediate, binaries, directory + "/chain")
+        runner.check("a resumed session ends with its intermediate", check_ended_intermediate, binaries, directory + "/ending")
         runner.check("a cluster without TLS gets it member by member", check_changeover, binaries, directory + "/changeover")
     del stubs
     return runner.finish()
