@@ -108,7 +108,7 @@ struct KnownAddresses: Sendable {
 
     /// What the member announces, and what the others have announced to it.
     mutating func add(_ report: MemberReport) {
-        let texts = [report.httpAddress, report.status.address] + report.peers.map(\.httpAddress)
+        let texts: [String?] = [report.httpAddress, report.status.address] + report.peers.flatMap { [$0.httpAddress, $0.address] }
         addresses += texts.compactMap { $0.flatMap(Authority.init) }
     }
 

@@ -363,8 +363,9 @@ def check_pages_from_elsewhere_are_refused(member):
         equal((origin, answer.status_code), (origin, 403))
         true("access-control-allow-origin" not in answer.headers, "and not told otherwise")
         equal(member.raw("OPTIONS", "/v1/kv/set", b"", [f"Origin: {origin}"]).status_code, 403)
-    others = [entry["http_address"] for entry in member.get("/v1/cluster/status").json()["members"]]
-    equal(len(others), 3)
+    # A member with a port for HTTP alone serves the page at its main one, too.
+    others = {entry[field] for entry in member.get("/v1/cluster/status").json()["members"] for field in ("http_address", "address")}
+    equal(len(others), 4)
     for origin in [f"http://localhost:{port}"] + [f"http://{address}" for address in others]:
         answer = member.raw("POST", f"/keys/{member.key()}", body, [f"Origin: {origin}"])
         equal((answer.status_code, answer.headers["access-control-allow-origin"]), (204, origin))
