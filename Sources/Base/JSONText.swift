@@ -48,17 +48,30 @@ public indirect enum JSONText: Sendable {
         defer { out += "\"" }
         guard text.utf8.contains(where: { $0 < 0x20 || $0 == 0x22 || $0 == 0x5c || $0 == 0x7f }) else { return out += text }
         for scalar in text.unicodeScalars {
-            switch scalar {
-            case "\"": out += "\\\""
-            case "\\": out += "\\\\"
-            case "\n": out += "\\n"
-            case "\r": out += "\\r"
-            case "\t": out += "\\t"
-            case _ where scalar.value < 0x20 || scalar.value == 0x7f:
-                let digits = String(scalar.value, radix: 16)
-                out += "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
-            default: out.unicodeScalars.append(scalar)
+            if scalar.isASCII, let escape = escapes[Int(scalar.value)] { out += escape } else { out.unicodeScalars.append(scalar) }
+        }
+    }
+
+    /// Writes valid UTF-8 as a JSON string. It makes no `String`: a list may have a million items.
+    public static func write(string utf8: Bytes, into writer: inout ByteWriter) {
+        writer.write(UInt8(ascii: "\""))
+        utf8.withUnsafeBytes { [escapes] bytes in
+            for byte in bytes {
+                if let escape = escapes[Int(byte)] { writer.write(utf8: escape) } else { writer.write(byte) }
             }
+        }
+        writer.write(UInt8(ascii: "\""))
+    }
+
+    /// By byte; nil for those that stand for themselves.
+    private static let escapes: [String?] = (0...UInt8.max).map { byte in
+        switch UnicodeScalar(byte) {
+        case "\"": "\\\""
+        case "\\": "\\\\"
+        case "\n": "\\n"
+        case "\r": "\\r"
+        case "\t": "\\t"
+        default: byte < 0x20 || byte == 0x7f ? "\\u00\(byte >> 4)\(String(byte & 15, radix: 16))" : nil
         }
     }
 }

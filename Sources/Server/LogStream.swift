@@ -20,7 +20,7 @@ final class LogStream: @unchecked Sendable {
     private let last: Index
     private let commitIndex: Index
     private var isReading = false
-    private var hasAsked = false
+    private var isAllowed = false
 
     init(call: ServerCall, member: isolated Member, request: Wire.RequestLogRequest) {
         self.call = call
@@ -40,18 +40,21 @@ final class LogStream: @unchecked Sendable {
     private func readSlice() {
         guard !isReading, !call.isClosed, call.isWritable else { return }
         // The replica judges the caller, so it is asked once at least.
-        guard !hasAsked || next <= last && remaining > 0 else { return call.finish() }
-        hasAsked = true
+        guard !isAllowed || next <= last && remaining > 0 else { return call.finish() }
         isReading = true
-        member.assumeIsolated { [self] in
-            $0.ask(.log(from: next, maxBytes: Self.sliceBytes), by: call, for: .log(self))
+        member.assumeIsolated { [self] member in
+            let slice = Request.Body.log(from: next, maxBytes: Self.sliceBytes)
+            member.logReads.enter(call, work: { [self] in member.ask(slice, by: call, for: .queued(member.logReads, .log(self))) })
         }
     }
 
     func receive(_ result: Answer.Result, codec: Wire.Codec) {
         isReading = false
+        // Other answers have filled the connection: the slice is read again when the client has taken them.
+        guard call.hasRoom else { return call.whenRoom { self.readSlice() } }
         switch result.log {
         case .success((let entries, _)):
+            isAllowed = true
             for entry in entries where remaining > 0 && entry.index <= last {
                 call.send(codec.encode(Wire.LogRecord(entry, isCommitted: entry.index <= commitIndex)))
                 next = entry.index.next

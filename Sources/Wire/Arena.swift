@@ -72,12 +72,14 @@ struct Arena: ~Copyable {
     /// `text` in UTF-8, for as long as the arena is not reset.
     func copy(_ text: String) -> ProtobufCBinaryData {
         var text = text
-        return text.withUTF8 { utf8 in
-            guard utf8.count > 0 else { return ProtobufCBinaryData(len: 0, data: nil) }
-            let memory = allocate(UInt8.self, count: utf8.count)
-            memory.update(from: utf8.baseAddress!, count: utf8.count)
-            return ProtobufCBinaryData(len: utf8.count, data: memory)
-        }
+        return text.withUTF8 { copy(UnsafeRawBufferPointer($0)) }
+    }
+
+    func copy(_ bytes: UnsafeRawBufferPointer) -> ProtobufCBinaryData {
+        guard bytes.count > 0 else { return ProtobufCBinaryData(len: 0, data: nil) }
+        let memory = allocate(UInt8.self, count: bytes.count)
+        UnsafeMutableRawBufferPointer(start: memory, count: bytes.count).copyMemory(from: bytes)
+        return ProtobufCBinaryData(len: bytes.count, data: memory)
     }
 
     private struct State {

@@ -477,8 +477,37 @@ def check_a_follow_of_too_many_changes_is_refused_whole(_, store):
         request = field(1, 1) + b"".join(field(2, change) for change in changes) + field(5, 1)
         code = store.channel.unary_unary("/swiftwater.v1.Mirror/Follow").future(request, timeout=20).code()
         return code, store.kv.Range(rpc.RangeRequest(key=b"0"), timeout=20).header.revision
-    equal(follow(100_000), (grpc.StatusCode.INVALID_ARGUMENT, 1))
+    equal(follow(55_001), (grpc.StatusCode.INVALID_ARGUMENT, 1))
     equal(follow(15_000), (grpc.StatusCode.OK, 15_001))
+
+
+def check_large_follows_wait_for_each_other_and_their_deletions_count(_, store):
+    changes = field(2, field(1, 1) + field(2, b"none") + field(4, 2)) * 55_000
+    stub = store.channel.unary_unary("/swiftwater.v1.Mirror/Follow")
+    calls = [stub.future(field(1, 1) + changes + field(5, 1), timeout=60, compression=grpc.Compression.Gzip) for _ in range(20)]
+    equal({call.code() for call in calls}, {grpc.StatusCode.OK})
+    equal(stub.future(field(1, 1) + changes * 2, timeout=60).code(), grpc.StatusCode.INVALID_ARGUMENT)
+
+
+def check_a_list_of_many_items_is_cheap_to_read_as_json(cluster, store):
+    """Ten reads of this list took 1.5 s."""
+    items = ["\"\\\n\x01\x7f\u00e9\U0001f30a"] + [""] * 700_000
+    store.channel.unary_unary("/swiftwater.v1.KV/Set")(field(1, b"list") + field(2, field(2, b"".join(field(1, item.encode()) for item in items))), timeout=20)
+    before = processor_seconds(cluster)
+    answer = store.kv.Txn(rpc.TxnRequest(success=[{"request_range": {"key": b"list"}}] * 10), timeout=60)
+    true((taken := processor_seconds(cluster) - before) < 0.6, f"{taken} s of processor time")
+    equal(json.loads(answer.responses[9].response_range.kvs[0].value), items)
+
+
+def check_unread_request_logs_do_not_fill_the_member(cluster, store):
+    store.put(b"large", bytes(1_400_000))
+    with socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20) as connection:
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(call(2 * n + 1, b"/swiftwater.v1.Cluster/RequestLog", b"") for n in range(500)))
+        wait_for_headers(connection, 1)
+        # Connections take turns, so this one is served after a slice or two.
+        for _ in range(100):
+            true(sum(map(len, store.channel.unary_stream("/swiftwater.v1.Cluster/RequestLog")(b"", timeout=20))) > 1_400_000, "a short log")
+    true(peak_mib(cluster) < 200, f"{peak_mib(cluster)} MiB")
 
 
 def main():

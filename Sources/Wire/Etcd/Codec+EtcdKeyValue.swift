@@ -19,8 +19,19 @@ extension Wire.Codec {
     func buildEtcd(_ value: Value) -> ProtobufCBinaryData {
         switch value {
         case .data(let data): ProtobufCBinaryData(borrowing: data)
-        case .list(let items): arena.copy(JSONText.array(items.map { .string($0.utf8String ?? "") }).text)
+        case .list(let items): buildJSON(items)
         }
+    }
+
+    private func buildJSON(_ items: ItemList) -> ProtobufCBinaryData {
+        var writer = ByteWriter(capacity: items.packed.count + items.count + 2)
+        writer.write(UInt8(ascii: "["))
+        for item in items {
+            if writer.count > 1 { writer.write(UInt8(ascii: ",")) }
+            JSONText.write(string: item, into: &writer)
+        }
+        writer.write(UInt8(ascii: "]"))
+        return writer.withUnsafeBytes { arena.copy($0) }
     }
 }
 
