@@ -40,7 +40,10 @@ extension Replica {
             // On a full disk the rest of the last segment is kept for what the cluster needs to go on: terms, votes, no-ops,
             // configurations. A follower that took commands until nothing more fits could not even vote; so it takes none, as
             // a leader proposes none, until there is space.
-            if storage.isFull || isSnapshotShortOfRoom, entries[place].kind == .command || entries[place].kind == .lease { return place }
+            if storage.isFull || isSnapshotShortOfRoom, [.command, .lease, .mirror].contains(entries[place].kind) {
+                commitWhenRefused = append.leaderCommit
+                return place
+            }
             guard limits.sabotage != .unknownEntryTaken, let objection = objection(to: entries[place]) else { continue }
             let index = entries[place].index
             if index != refusedEntry, isWatched {

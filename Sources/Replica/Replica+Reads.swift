@@ -68,12 +68,11 @@ extension Replica {
         }
     }
 
-    /// One that never comes to hold what it was told to read, as it was removed or is cut off, does not let its callers wait
-    /// for ever.
+    /// Answers reads once their index is applied. Fails them after `leaderWait`, or at once when the disk has no room for that index.
     mutating func answerConfirmedReads(into effects: inout ReplicaEffects) {
         while let round = confirmed.first {
             let isApplied = round.index <= keyspace.appliedIndex
-            guard isApplied || round.expiry <= now else { return }
+            guard isApplied || round.expiry <= now || isDiskFull && round.index > raft.lastIndex else { return }
             confirmed.removeFirst()
             for waiting in round.requests {
                 if !isApplied {

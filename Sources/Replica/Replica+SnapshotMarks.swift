@@ -7,9 +7,13 @@ import Storage
 // stores by one checksum (docs/decisions/repair.md).
 extension Replica {
     mutating func proposeSnapshotMark() {
-        guard raft.role == .leader, !isMarkUnderWay, case .none = snapshotting, case .none = marked, !storage.isFull,
-            maySnapshot,
-            wantsSnapshotMark || input.tookSnapshot == nil && isMarkWorthwhile && storage.logBytesSinceSnapshot >= logBytesForMark
+        guard raft.role == .leader else { return }
+        // A member whose disk is full takes a snapshot of its own. When it has room again, all need a common one.
+        let hearsOfFullDisk = raft.hearsOfFullDisk
+        if hearsOfFullDisk { wantsSnapshotMark = true }
+        guard !isMarkUnderWay, case .none = snapshotting, case .none = marked, !storage.isFull, maySnapshot,
+            wantsSnapshotMark && !hearsOfFullDisk
+                || input.tookSnapshot == nil && isMarkWorthwhile && storage.logBytesSinceSnapshot >= logBytesForMark
         else { return }
         wantsSnapshotMark = false
         input.proposals.append(Proposal(kind: .noOperation, version: hasOtherMembers ? Entry.snapshotMarkVersion : 1, data: Bytes()))

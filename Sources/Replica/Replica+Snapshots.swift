@@ -46,15 +46,18 @@ extension Replica {
         isSnapshotDemanded = false
         storage.beginSnapshot(index: index, term: frozen.point.term)
         if limits.sabotage == .logCutBeforeSnapshot { storage.compact(through: index) }
+        // A snapshot that begins late has only the room that the log has left.
+        let span = min(snapshotSpan.length, allowedLogBytes - storage.logBytesSinceSnapshot)
         snapshotting = Snapshotting(
             number: snapshotNumber, point: frozen.point, isMarked: frozen.isMarked, keyCount: frozen.encoder.head.keyCount,
             pastBytes: frozen.pastBytes,
             rest: .init(frozen.encoder),
-            pace: SnapshotPace(
-                bytes: nextSnapshotBytes, logBytes: storage.logBytesSinceSnapshot, span: snapshotSpan.length, now: now))
+            pace: SnapshotPace(bytes: nextSnapshotBytes, logBytes: storage.logBytesSinceSnapshot, span: span, now: now))
     }
 
     private mutating func nextSnapshot() -> FrozenSnapshot? {
+        // A snapshot from the middle of a replay lets little of the log go. With restarts in quick succession the log would fill the disk.
+        guard keyspace.appliedIndex >= successionRecord.recovered.committed || isSnapshotDemanded else { return nil }
         let newest = max(raft.snapshotIndex, storage.snapshot?.index ?? 0)
         if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, maySnapshot { return frozen }
         guard maySnapshot && (storage.isFull && logWorthGivingBack || isSnapshotDue || needsSnapshotToMend) || isSnapshotDemanded,
@@ -119,6 +122,8 @@ extension Replica {
         if let current = snapshotting, current.point.index == index {
             snapshotting = nil
             (keysInSnapshot, pastInSnapshot) = (current.keyCount, current.pastBytes)
+            // No other member has the chunks of an unmarked snapshot, so this one asks for a common one when it leads.
+            if !current.isMarked || raft.role != .leader { wantsSnapshotMark = !current.isMarked && hasOtherMembers }
             input.tookSnapshot = current.point
             cutLog(behind: current.point)
         } else {

@@ -111,6 +111,8 @@ public struct Replica: ~Copyable {
     var snapshotRetryAt = Instant.zero
     /// The index of the leader's snapshot that last found no room here.
     var unfitSnapshot: Index = 0
+    /// The leader's commit index when entries last found no room here.
+    var commitWhenRefused: Index = 0
     /// `Keyspace.pastBytes` when a snapshot last failed.
     var pastWhenFailed = 0
     /// Until then a full disk is expected to have room again, as a snapshot lets the log go.
@@ -347,6 +349,8 @@ public struct Replica: ~Copyable {
     /// The disk has no room for commands and nothing is left to give back, or it has none for the snapshot that this member needs.
     public var isDiskFull: Bool { storage.isFull && !(now < makingRoomUntil && storage.hasRoomInHand) || lacksRoomToCatchUp }
     var lacksRoomToCatchUp: Bool { keyspace.appliedIndex < unfitSnapshot }
+    /// The others have committed entries for which this disk has no room.
+    public var isLeftBehind: Bool { isDiskFull && raft.lastIndex < max(commitWhenRefused, unfitSnapshot) }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
     public func leaderHeard(before now: Instant) -> Interval? { raft.leaderHeard(before: now) }

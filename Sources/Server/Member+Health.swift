@@ -6,11 +6,12 @@ import GRPC
 
 // The health service (proto/grpc/health/v1/health.proto) and the gateway's /readyz give the same answer.
 extension Member {
-    /// Whether clients should be sent here: not to a member that knows no leader, cannot connect to it, or has lost entries.
+    /// Whether clients should be sent here: not to a member that knows no leader, cannot connect to it, or lacks entries.
     public var isReady: Bool { whyNotReady == nil }
 
     public var whyNotReady: String? {
         if node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and waits for them" }
+        if node.replica.isLeftBehind { return "this member's disk is full, and the others have gone on" }
         if input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
         return node.replica.leader == nil ? "no leader is known" : nil
     }

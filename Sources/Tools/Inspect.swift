@@ -19,7 +19,7 @@ struct InspectArguments: ParsableCommand {
             holds. Nothing is changed, not even what a start would tidy up. A member that runs has its directory locked: \
             stop it first, or look at a copy. Of a file it says whether it is a whole backup.
 
-            Ends with 0 when a member can start here; with 65 when something is damaged or newer than this program, which \
+            Ends with 0 when all is whole; with 65 when something is missing, damaged or newer than this program, which \
             is named by file and byte; with 69 when the member runs; with 74 when the disk fails. --output json prints \
             each entry of --records as an object on a line, and one object for the rest at the end.
             """)

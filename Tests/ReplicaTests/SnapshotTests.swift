@@ -210,6 +210,19 @@ struct SnapshotTests {
         #expect(member.replica!.replica.view.snapshotIndex == before)
     }
 
+    @Test("a member that starts with too long a log takes its snapshot at the end of the replay, not at its beginning")
+    func afterReplay() throws {
+        let cluster = VirtualCluster(1)
+        let member = cluster.electLeader()
+        fill(cluster, 300)
+        (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.growingLogBytes) = (6_000, 0, 0)
+        member.limits.applyEntriesPerTurn = 5
+        cluster.restart(1, losing: .nothing)
+        var taken: Index { member.replica!.replica.view.snapshotIndex }
+        #expect(cluster.run(for: .seconds(3)) { taken > 0 })
+        #expect(taken > 290)
+    }
+
     @Test("no snapshot begins in a term that the disk does not know yet")
     func termOnDisk() throws {
         let cluster = cluster(3)

@@ -147,6 +147,22 @@ def check_a_follower_without_room_for_the_snapshot_that_it_needs_says_that_its_d
         says(member, "the disk has space again")
 
 
+def check_a_full_follower_that_is_left_behind_says_so_and_gets_a_common_snapshot_afterwards(options):
+    """It takes a snapshot of its own to make room, which no other member could repair."""
+    with Store(options.binaries, 3) as store, small_disk(store, store["n3"]) as foreign:
+        member = store["n3"]
+        store.start()
+        store.transfer(store["n1"])
+        wait_for("it is not ready", lambda: fill_and_write(foreign, store["n1"]) and http(member, "/readyz")[0] == 503, pause=0)
+        true("disk is full" in http(member, "/readyz")[1], "it does not say why")
+        # Sooner than a member that merely lags gives up.
+        equal(member.kv.Get.future(kv_pb2.GetRequest(key=b"large"), timeout=2.5).code(), grpc.StatusCode.UNAVAILABLE)
+        foreign.unlink()
+        newest = lambda: {path.name for each in store.members for path in snapshots(each)[-1:] or [each.data]}  # noqa: E731
+        wait_for("all have the same snapshot", lambda: len(newest()) == 1 and snapshots(member))
+        equal(http(member, "/readyz")[0], 200)
+
+
 def check_a_repair_needs_no_room_for_a_second_copy_while_a_quorum_runs(options):
     with Store(options.binaries, 3, "--snapshot-after", "1MiB") as store, small_disk(store, store["n3"]) as foreign:
         member = store["n3"]
