@@ -225,7 +225,7 @@ extension ServerSession: TimeoutTarget {
             // The delay was ours.
             core.lifeSigns.schedule(lifeSign, at: waited + options.handshakeTimeout)
         } else if !hasSettings {
-            let awaited = options.security == nil ? "HTTP/2 settings" : "TLS handshake with a request behind it"
+            let awaited = options.security == nil ? "HTTP/2 settings" : "TLS handshake and HTTP/2 settings"
             fail("no \(awaited) within \(options.handshakeTimeout.milliseconds) ms")
         } else if bytesReceived != bytesAtLastSign {
             bytesAtLastSign = bytesReceived

@@ -43,6 +43,12 @@ extension Replica {
         else { return }
         let index = frozen.point.index
         snapshotNumber += 1
+        if frozen.isMarked {
+            if raft.role != .leader { wantsSnapshotMark = false }
+        } else if hasOtherMembers, !isSnapshotDemanded {
+            // No other member could repair this snapshot, so this one asks for a common one when it leads.
+            wantsSnapshotMark = true
+        }
         isSnapshotDemanded = false
         storage.beginSnapshot(index: index, term: frozen.point.term)
         if limits.sabotage == .logCutBeforeSnapshot { storage.compact(through: index) }
@@ -122,8 +128,6 @@ extension Replica {
         if let current = snapshotting, current.point.index == index {
             snapshotting = nil
             (keysInSnapshot, pastInSnapshot) = (current.keyCount, current.pastBytes)
-            // No other member has the chunks of an unmarked snapshot, so this one asks for a common one when it leads.
-            if !current.isMarked || raft.role != .leader { wantsSnapshotMark = !current.isMarked && hasOtherMembers }
             input.tookSnapshot = current.point
             cutLog(behind: current.point)
         } else {
