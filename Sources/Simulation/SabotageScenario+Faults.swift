@@ -22,6 +22,7 @@ extension Sabotage {
         case .fullDiskLeads: scenario.fullDisks()
         case .campaignsDoNotWait: scenario.deathsWithSlowDisks()
         case .learnerRefusesVotes: scenario.missedPromotion()
+        case .changeWithoutQuorum: scenario.removalBesideLoss()
         case .olderSnapshotInstalled: scenario.overtakenSnapshots()
         case .logNotKept: scenario.slowNewcomer()
         case .unknownEntryTaken:
@@ -184,6 +185,13 @@ private struct Scenario {
         add(at, .strikeChange(.lose(afterEffects: 1 + draw(below: 3))))
         add(at, .strikeChange(.pause(.milliseconds(1))))
         add(at, .addServer(4, learner: false))
+    }
+
+    /// One of three members loses its disk, and an operator has one of the other two removed.
+    mutating func removalBesideLoss() {
+        let lost = 1 + draw(below: 3)
+        add(1_500, .transfer(to: lost, .lose(afterEffects: 1)))
+        add(3_500, .removeServer(lost % 3 + 1, stopped: false))
     }
 
     /// A member needs a snapshot, and its disk hangs when all of it is in; its leader dies, and another one, whose log reaches

@@ -105,7 +105,7 @@ extension Sabotage {
     fileprivate var members: Int {
         switch self {
         case .singleNotDurable: 1
-        case .learnerRefusesVotes, .campaignsDoNotWait: 3
+        case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum: 3
         default: 5
         }
     }
@@ -129,7 +129,7 @@ extension Sabotage {
     fileprivate var storm: Interval {
         switch self {
         case .staleLeaderUnanswered: .seconds(7)
-        case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken: .seconds(30)
+        case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum: .seconds(30)
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
         default: .seconds(120)

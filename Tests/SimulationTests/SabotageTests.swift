@@ -33,7 +33,7 @@ struct SabotageTests {
         #expect(Self.rows.map(\.name) == Sabotage.allCases.map(\.rawValue))
         for (row, bug) in zip(Self.rows, Sabotage.allCases) {
             #expect(row.pitfall == bug.pitfall && row.breaks == bug.breaks && row.source == bug.source, "\(row.name)")
-            #expect(row.seed <= 200, "\(row.name)")
+            #expect(row.seed <= 100, "\(row.name)")
         }
         #expect(PlantableBug.all.map(\.name) == Self.rows.map(\.name))
         #expect(Sabotage.allCases.count >= 22)
