@@ -65,7 +65,8 @@ extension Replica {
         // A snapshot from the middle of a replay lets little of the log go. With restarts in quick succession the log would fill the disk.
         guard keyspace.appliedIndex >= successionRecord.recovered.committed || isSnapshotDemanded else { return nil }
         let newest = max(raft.snapshotIndex, storage.snapshot?.index ?? 0)
-        if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, maySnapshot { return frozen }
+        // A mark comes once, so it is tried though the last snapshot has just failed, unless the disk is still full.
+        if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, maySnapshot || !storage.isFull { return frozen }
         guard maySnapshot && (storage.isFull && logWorthGivingBack || isSnapshotDue || needsSnapshotToMend) || isSnapshotDemanded,
             keyspace.appliedIndex > newest || keyspace.appliedIndex == newest && diskHealth.isSnapshotDamaged
         else { return nil }
