@@ -212,15 +212,15 @@ struct SnapshotTests {
 
     @Test("a member that starts with too long a log takes its snapshot at the end of the replay, not at its beginning")
     func afterReplay() throws {
-        let cluster = VirtualCluster(1)
-        let member = cluster.electLeader()
+        let cluster = VirtualCluster(3)
+        let member = cluster.members[cluster.electLeader().number % 3]
         fill(cluster, 300)
         (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.growingLogBytes) = (6_000, 0, 0)
-        member.limits.applyEntriesPerTurn = 5
-        cluster.restart(1, losing: .nothing)
-        var taken: Index { member.replica!.replica.view.snapshotIndex }
-        #expect(cluster.run(for: .seconds(3)) { taken > 0 })
-        #expect(taken > 290)
+        member.limits.applyBytesPerTurn = 500
+        cluster.restart(member.number, losing: .nothing)
+        cluster.run(for: .seconds(3))
+        let (begun, index) = (member.replica!.replica.snapshotNumber, member.replica!.replica.view.snapshotIndex)
+        #expect(begun == 1 && index > 290, "\(begun) snapshots, the last at \(index)")
     }
 
     @Test("no snapshot begins in a term that the disk does not know yet")
