@@ -20,7 +20,7 @@ enum HistoryAPI {
 
     private static func ask(_ request: LocalRequest, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         let answer = await member.submit(request, within: limits.patience)
-        let outcome = try KVAPI.outcome(answer, inTransaction: false).get()
+        let outcome = try answer.applied().get()
         guard case .compacted(let compacted) = outcome.result else { throw Failure.otherRequest }
         return .json(200, ["revision": outcome.revision, "compacted": compacted])
     }

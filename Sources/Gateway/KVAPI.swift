@@ -33,24 +33,12 @@ enum KVAPI {
         let answer = await member.submitted(asked, within: limits.patience)
         var isTransaction = false
         if case .transact = request.operation { isTransaction = true }
-        let outcome = try outcome(answer.result, inTransaction: isTransaction).get()
+        let outcome = try answer.result.applied(inTransaction: isTransaction).get()
         switch (outcome.result, isTransaction) {
         case (.single(let result), false): return (result, outcome.revision, answer.age)
         case (.transaction(let results, let succeeded), true):
             return (.transaction(results, succeeded: succeeded), outcome.revision, answer.age)
         default: throw Failure.otherRequest
-        }
-    }
-
-    static func outcome(_ answer: Answer.Result, inTransaction: Bool) -> Result<Outcome, Failure> {
-        switch answer.outcome {
-        case .success(let outcome):
-            if case .failed(let failure) = outcome.result {
-                return .failure(failure.refusal(inTransaction: inTransaction))
-            }
-            return .success(outcome)
-        case .failure(let failure):
-            return .failure(failure)
         }
     }
 

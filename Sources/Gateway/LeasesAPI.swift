@@ -39,7 +39,7 @@ enum LeasesAPI {
     }
 
     private static func ask(_ body: LocalRequest, _ member: Member, _ limits: GatewayLimits) async throws(Failure) -> Outcome {
-        try KVAPI.outcome(await member.submit(body, within: limits.patience), inTransaction: false).get()
+        try await member.submit(body, within: limits.patience).applied().get()
     }
 
     private static func frozen(for right: Right, _ member: Member, _ limits: GatewayLimits) async throws(Failure) -> FrozenKeyspace {

@@ -8,7 +8,7 @@ import Server
 enum ListsAPI {
     static func get(_ key: Bytes, _ member: Member, _ limits: GatewayLimits) async -> Reply {
         let answer = await member.submit(.read(.single(.get(key: key)), .linearizable), within: limits.patience)
-        switch KVAPI.outcome(answer, inTransaction: false) {
+        switch answer.applied() {
         case .success(let outcome):
             guard case .single(.value(let value, _, _, _, _)) = outcome.result else {
                 preconditionFailure("a get is answered with a value")
@@ -31,7 +31,7 @@ enum ListsAPI {
         }
         let answer = await member.submit(
             .write(Command.single(operation).encode(), version: Command.version), within: limits.patience)
-        switch KVAPI.outcome(answer, inTransaction: false) {
+        switch answer.applied() {
         case .success: return Reply(204)
         case .failure(let failure): return plain(failure)
         }

@@ -147,13 +147,19 @@ public struct Answer: Sendable {
 extension Answer.Result {
     /// The answer to a proposal, or to a read of a command.
     public var outcome: Swift.Result<Outcome, Failure> { typed { if case .outcome(let outcome) = $0 { outcome } else { nil } } }
-    /// As `outcome`, but an entry that failed when it was applied is a failure, too. Any entry can: its caller may have lost a right.
-    public var applied: Swift.Result<Outcome, Failure> {
-        outcome.flatMap { if case .failed(let failed) = $0.result { .failure(failed.refusal(inTransaction: false)) } else { .success($0) } }
+    /// As `outcome`, but a command that failed when it was applied is a failure, too. Any entry can fail: its caller may have lost a right.
+    public func applied(inTransaction: Bool = false) -> Swift.Result<Outcome, Failure> {
+        outcome.flatMap { outcome in
+            if case .failed(let failed) = outcome.result {
+                .failure(failed.refusal(inTransaction: inTransaction))
+            } else {
+                .success(outcome)
+            }
+        }
     }
     /// The id of a session that was opened.
     public var session: Swift.Result<UInt64, Failure> {
-        applied.map { if case .session(let id) = $0.result { id } else { preconditionFailure("a session that was opened has an id") } }
+        applied().map { if case .session(let id) = $0.result { id } else { preconditionFailure("a session that was opened has an id") } }
     }
     public var frozen: Swift.Result<FrozenKeyspace, Failure> { typed { if case .frozen(let keyspace) = $0 { keyspace } else { nil } } }
     public var log: Swift.Result<(entries: [Entry], commitIndex: Index), Failure> {

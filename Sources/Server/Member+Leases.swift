@@ -41,7 +41,7 @@ extension Member {
     }
 
     func reply(to call: ServerCall, _ asked: LeaseCall, _ result: Answer.Result) {
-        switch result.applied {
+        switch result.applied() {
         case .success(let outcome): reply(to: call, asked, outcome)
         case .failure(let failure): call.fail(failure)
         }

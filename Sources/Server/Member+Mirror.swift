@@ -25,7 +25,7 @@ extension Member {
         }
         let body = Request.Body.mirror(batch)
         let waiter = PendingCalls.Waiter.then { [self] answer in
-            switch answer.applied {
+            switch answer.applied() {
             case .success(let outcome): call.reply(codec.encodeFollowResponse(revision: outcome.revision))
             case .failure(let failure): call.fail(failure)
             }

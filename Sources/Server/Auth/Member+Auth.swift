@@ -91,7 +91,7 @@ extension Member {
         call.visit?.note("\(change)")
         let waiter = PendingCalls.Waiter.then { [self] result in
             do throws(Failure) {
-                _ = try result.applied.get()
+                _ = try result.applied().get()
                 // So the change holds at this member's gate when its client hears of it.
                 catchUp { _ in call.reply(answer()) }
             } catch {
