@@ -46,7 +46,7 @@ extension Replica {
         if frozen.isMarked {
             if raft.role != .leader { wantsSnapshotMark = false }
         } else if hasOtherMembers, !isSnapshotDemanded {
-            // No other member could repair this snapshot, so this one asks for a common one when it leads.
+            // No other member has this snapshot to repair it from. This member proposes a mark when it leads.
             wantsSnapshotMark = true
         }
         isSnapshotDemanded = false
@@ -65,7 +65,7 @@ extension Replica {
         // A snapshot from the middle of a replay lets little of the log go. With restarts in quick succession the log would fill the disk.
         guard keyspace.appliedIndex >= successionRecord.recovered.committed || isSnapshotDemanded else { return nil }
         let newest = max(raft.snapshotIndex, storage.snapshot?.index ?? 0)
-        // A mark comes once, so it is tried though the last snapshot has just failed, unless the disk is still full.
+        // The log names each mark once. So a marked snapshot skips the pause after a failed one, unless the disk is still full.
         if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, maySnapshot || !storage.isFull { return frozen }
         guard maySnapshot && (storage.isFull && logWorthGivingBack || isSnapshotDue || needsSnapshotToMend) || isSnapshotDemanded,
             keyspace.appliedIndex > newest || keyspace.appliedIndex == newest && diskHealth.isSnapshotDamaged

@@ -481,7 +481,7 @@ def check_a_follow_of_too_many_changes_is_refused_whole(_, store):
     equal(follow(15_000), (grpc.StatusCode.OK, 15_001))
 
 
-def check_large_follows_wait_for_each_other_and_their_deletions_count(_, store):
+def check_many_large_follows_are_all_answered_and_their_deletions_count(_, store):
     changes = field(2, field(1, 1) + field(2, b"none") + field(4, 2)) * 55_000
     stub = store.channel.unary_unary("/swiftwater.v1.Mirror/Follow")
     calls = [stub.future(field(1, 1) + changes + field(5, 1), timeout=60, compression=grpc.Compression.Gzip) for _ in range(20)]
