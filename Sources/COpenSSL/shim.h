@@ -11,6 +11,8 @@
 static inline int swiftwater_tls_set_up(SSL_CTX *context) {
     SSL_CTX_set_options(context, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    /* One read takes a record's header and its body. */
+    SSL_CTX_set_read_ahead(context, 1);
     /* Sessions are resumed by tickets alone, which cost the server no memory. */
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     /* No finite fields: one ffdhe8192 would hold up the loop. Before 3.5 OpenSSL does not know the first name, and refuses the whole list. */
@@ -21,6 +23,8 @@ static inline int swiftwater_tls_set_up(SSL_CTX *context) {
     return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1
         && SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
 }
+
+static inline void swiftwater_tls_keep_buffers(SSL *connection) { SSL_clear_mode(connection, SSL_MODE_RELEASE_BUFFERS); }
 
 static inline void swiftwater_tls_name_server(SSL *connection, const char *name) {
     SSL_set_tlsext_host_name(connection, name);

@@ -3,7 +3,7 @@ import COpenSSL
 public import EventLoop
 
 /// TLS between a connection and the wire. OpenSSL reads from the connection's own read buffer, and writes into one that all connections of
-/// the loop share: a connection at rest has none of its own.
+/// the loop share: a connection at rest needs none of its own.
 ///
 /// Confined to the connection's loop.
 public final class TLSFilter: ByteFilter {
@@ -41,6 +41,7 @@ public final class TLSFilter: ByteFilter {
     private var hasBegun = false
     private var isReady = false
     private var hasSaidGoodbye = false
+    private var keepsBuffers = false
     /// What was to be sent before the two had agreed on keys.
     private var early = Bytes()
     /// What came over the wire and nobody wanted yet.
@@ -87,6 +88,7 @@ public final class TLSFilter: ByteFilter {
 
     deinit {
         if isServer, hasBegun, !isReady, !isPlain { count("unfinished") }
+        if keepsBuffers { buffers.keepers -= 1 }
         SSL_free(connection)
     }
 
@@ -179,6 +181,11 @@ public final class TLSFilter: ByteFilter {
         if let reason { throw FilterFailure(reason) }
         guard result == 1 else { return }
         isReady = true
+        if buffers.keepers < TLSBuffers.mostKeepers {
+            keepsBuffers = true
+            buffers.keepers += 1
+            swiftwater_tls_keep_buffers(connection)
+        }
         guard !early.isEmpty else { return }
         let waiting = early
         early = Bytes()
@@ -206,7 +213,7 @@ public final class TLSFilter: ByteFilter {
     private func readPlain() throws(FilterFailure) -> Int {
         var count = 0
         // To ask OpenSSL in vain costs as much as a small record.
-        while count < TLSBuffers.plainBytes, !lent.isEmpty || SSL_pending(connection) > 0 {
+        while count < TLSBuffers.plainBytes, !lent.isEmpty || SSL_has_pending(connection) == 1 {
             let result = SSL_read(connection, buffers.plain + count, Int32(TLSBuffers.plainBytes - count))
             guard result <= 0 else {
                 count += Int(result)
@@ -283,7 +290,10 @@ public final class TLSFilter: ByteFilter {
 /// What the connections of one loop need while one of them is at work. Confined to the loop.
 private final class TLSBuffers {
     static let plainBytes = 64 << 10
+    /// So many connections keep OpenSSL's 34 KiB of record buffers. For the others it allocates and frees one with each record.
+    static let mostKeepers = 16
 
+    var keepers = 0
     let plain = UnsafeMutableRawPointer.allocate(byteCount: plainBytes, alignment: 64)
     private(set) var wire = UnsafeMutableRawPointer.allocate(byteCount: 256 << 10, alignment: 64)
     private var room = 256 << 10

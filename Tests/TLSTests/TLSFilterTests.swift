@@ -161,6 +161,22 @@ struct TLSFilterTests {
         }
     }
 
+    @Test("Records that OpenSSL has read ahead are delivered though nothing more comes")
+    func readAhead() async throws {
+        let authority = try Authority()
+        defer { #expect(throws: Never.self) { try authority.remove() } }
+        let member = try authority.make("n1", .member(hosts: ["localhost"]))
+        let nobody = try authority.nobody()
+        try await onLoop { loop in
+            let wires = Wires(.server(member, on: loop), .client(nobody, to: "localhost", on: loop))
+            try wires.exchange()
+            for byte in UInt8(0)..<3 { wires.client.say([byte]) }
+            wires.client.endWriting()
+            try wires.exchange()
+            #expect(wires.heard.server == [0, 1, 2] && wires.server.hasEnded)
+        }
+    }
+
     @Test("A wire that changes a byte is found out: nothing wrong is ever read")
     func spoilt() async throws {
         let authority = try Authority()
