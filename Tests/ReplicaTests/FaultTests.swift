@@ -217,6 +217,29 @@ struct FaultTests {
         #expect(full.replica!.replica.revision == 201)
     }
 
+    @Test("a follower on a full disk takes no more entries of a mirror")
+    func fullFollowerOfMirror() {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        cluster.run(for: .milliseconds(200))
+        let full = cluster.members[leader.number % 3]
+        full.disk.capacity = full.disk.used
+        func follow() {
+            let revision = leader.replica!.replica.revision + 1
+            let value = Value.data(Bytes([UInt8](repeating: 7, count: 1 << 10)))
+            let entry = KeyEntry(
+                key: Bytes(utf8: "k\(revision)"), value: value, created: revision, modified: revision, version: 1, lease: 0)
+            let batch = MirrorBatch(after: revision - 1, changes: [KeyChange(key: entry.key, revision: revision, now: entry)], begins: true)
+            #expect(cluster.answer(to: cluster.ask(leader.number, .mirror(batch)), at: leader.number)?.outcome?.revision == revision)
+            cluster.run(for: .milliseconds(10))
+        }
+        for _ in 0..<1_000 where !full.replica!.replica.isDiskFull { follow() }
+        let last = full.replica!.replica.view.lastIndex
+        follow()
+        let isRefused = full.replica!.replica.isDiskFull && full.replica!.replica.view.lastIndex == last
+        #expect(isRefused)
+    }
+
     @Test("a follower whose disk was full when it went away costs the others their past no longer")
     func fullAndGone() throws {
         let cluster = VirtualCluster(3)

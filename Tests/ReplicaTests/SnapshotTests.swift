@@ -223,6 +223,20 @@ struct SnapshotTests {
         #expect(begun == 1 && index > 290, "\(begun) snapshots, the last at \(index)")
     }
 
+    @Test("a snapshot that begins when the log is already too long is not spread over further writes")
+    func latePace() throws {
+        let cluster = VirtualCluster(3)
+        let member = cluster.members[cluster.electLeader().number % 3]
+        fill(cluster, 300)
+        (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.growingLogBytes) = (6_000, 0, 0)
+        (member.limits.snapshotChunkBytes, member.limits.snapshotWorkBytes) = (700, 700)
+        cluster.restart(member.number, losing: .nothing)
+        cluster.run(for: .seconds(3)) { member.replica!.replica.snapshotNumber > 0 }
+        let begun = member.replica!.replica.snapshotting?.pace
+        let pace = try #require(begun)
+        #expect(pace.isDue(bytesDone: pace.bytes, logBytes: pace.logBytes + 1))
+    }
+
     @Test("no snapshot begins in a term that the disk does not know yet")
     func termOnDisk() throws {
         let cluster = cluster(3)
