@@ -40,6 +40,8 @@ public struct Input: Sendable {
     public var removedAt: Index?
     /// Reads that want an index: `Effects.reads` answers each exactly once, now or in a later turn.
     public var reads: [ReadToken] = []
+    /// Several clients' reads share this turn's token: a leader is busy, and saves messages where it can.
+    public var areReadsShared = false
     /// Somebody reads by lease: a leader is to hold one for some seconds (`Raft.leaseReadIndex`).
     public var wantsLease = false
     /// This member's disk takes no commands until it has more room.
@@ -76,6 +78,7 @@ public struct Input: Sendable {
         forcesConfiguration = false
         removedAt = nil
         reads.clear()
+        areReadsShared = false
         wantsLease = false
         isDiskFull = false
         diskRoom = nil

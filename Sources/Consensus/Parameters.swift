@@ -49,6 +49,9 @@ public struct Parameters: Sendable, Equatable {
     /// How many reads may wait for an index on one member; more are refused.
     public var maxWaitingReads = 1 << 17
 
+    /// How long a leader waits for the quickest voters to confirm reads, before it asks all voters.
+    public var quickPatience: Interval = .milliseconds(5)
+
     /// How long a follower waits for the answer to its ReadIndex before it asks anew.
     public var readRetryInterval: Interval = .milliseconds(100)
 

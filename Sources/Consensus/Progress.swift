@@ -30,7 +30,9 @@ public struct Progress: Sendable {
     var hasAnswered = false
     /// The newest round of heartbeats that it answered (6.4).
     var round: UInt64 = 0
-    /// The newest one since which it votes for nobody, for as long as it was asked to (6.4.1).
+    /// It was of the quorum that confirmed the last round for reads. Each tick of the heartbeat clears this, so all voters race again.
+    var isQuick = false
+    /// The newest round since which it votes for nobody, for as long as it was asked to (6.4.1).
     var silentRound: UInt64 = 0
     /// An AppendEntries must go out this turn even if it carries no entries: a heartbeat or a round for reads.
     var owesHeartbeat = true

@@ -18,18 +18,31 @@ extension Raft {
     /// "If the leader has not yet marked an entry from its current term committed, it waits until it has done so";
     /// then "the leader saves its current commit index in a local variable readIndex" and "issues a new round of
     /// heartbeats and waits for their acknowledgments from a majority of the cluster" (6.4).
-    mutating func startReadRound(into effects: inout Effects) {
+    mutating func startReadRound(isBusy: Bool, into effects: inout Effects) {
         guard !reads.gathering.isEmpty, reads.round == nil,
             commitIndex >= leading.termStart || sabotage == .readBeforeNoop
         else { return }
         leading.round += 1
         reads.startRound(leading.round, index: commitIndex, now: now)
         effects.note(.readRoundStarted(leading.round, readIndex: commitIndex))
-        for place in peers.indices where electorate.includes(peers[place].id) {
-            peers[place].owesHeartbeat = true
+        // A quorum is enough, so a busy leader first asks only the voters that confirmed the last round (docs/decisions/read-rounds.md).
+        let quick = peers.count { $0.isQuick && electorate.includes($0.id) }
+        if isBusy, quick + (electorate.includesSelf ? 1 : 0) >= electorate.quorum {
+            for place in peers.indices where peers[place].isQuick { peers[place].owesHeartbeat = true }
+            leading.askAllAt = now + parameters.quickPatience
+        } else {
+            askAllVoters()
         }
         // A cluster of one has nobody to ask.
         confirmReads(into: &effects)
+    }
+
+    /// Sends the current round to each voter that has not answered it.
+    mutating func askAllVoters() {
+        leading.askAllAt = .never
+        for place in peers.indices where electorate.includes(peers[place].id) && peers[place].round < leading.round {
+            peers[place].owesHeartbeat = true
+        }
     }
 
     /// Answers the batch once a quorum answered its round or a later one: nobody else led when they were asked.
@@ -38,6 +51,8 @@ extension Raft {
         let isConfirmed = confirmedRound >= round.number
         guard isConfirmed || sabotage == .readWithoutRound else { return }
         effects.note(.readRoundConfirmed(round.number, readIndex: round.index))
+        leading.askAllAt = .never
+        for place in peers.indices { peers[place].isQuick = peers[place].round >= round.number && electorate.includes(peers[place].id) }
         if isConfirmed { extendLease(by: round.number, from: round.start) }
         for waiting in reads.finish() { answer(waiting, .ready(round.index), into: &effects) }
     }

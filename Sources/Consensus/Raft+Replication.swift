@@ -43,17 +43,19 @@ extension Raft {
     // MARK: Sending
 
     /// The end of a leader's turn: everything that this turn gave it to say, in as few messages as possible.
-    mutating func lead(into effects: inout Effects) {
+    mutating func lead(isBusy: Bool, into effects: inout Effects) {
         if now >= leading.heartbeatDeadline {
             leading.heartbeatDeadline = now + parameters.heartbeatInterval
             for place in peers.indices {
                 peers[place].owesHeartbeat = true
                 peers[place].isProbing = false
+                peers[place].isQuick = false
                 if peers[place].loadFailed { peers[place].load = nil }
             }
             startLeaseRound()
         }
-        startReadRound(into: &effects)
+        if now >= leading.askAllAt { askAllVoters() }
+        startReadRound(isBusy: isBusy, into: &effects)
         takeLeave(into: &effects)
         preferOthers(into: &effects)
         // Followers in step are sent the array that goes to the disk: packed once, gathered once.

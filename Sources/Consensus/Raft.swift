@@ -161,7 +161,7 @@ public struct Raft: ~Copyable {
         if input.wantsLease, role == .leader { wantLease() }
         if let target = input.transferTo { startTransfer(to: target, into: &effects) }
         issueWrite(into: &effects)
-        if role == .leader { lead(into: &effects) } else { askForReadIndex(into: &effects) }
+        if role == .leader { lead(isBusy: input.areReadsShared, into: &effects) } else { askForReadIndex(into: &effects) }
         if commitIndex > before.commitIndex { effects.commitIndex = commitIndex }
         if role != before.role { effects.roleChanged = role }
         effects.leaderChanged = leader != before.leader || hardState.term != before.hardState.term

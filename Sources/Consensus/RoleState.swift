@@ -61,6 +61,8 @@ struct Leading: Sendable {
     /// Counts rounds of heartbeats in this term (6.4).
     var round: UInt64 = 0
     var heartbeatDeadline = Instant.never
+    /// When a round for reads that went to a bare quorum goes to all voters.
+    var askAllAt = Instant.never
     /// By then a quorum must have been heard (6.2).
     var quorumDeadline = Instant.never
     var transfer: Transfer?
@@ -84,7 +86,7 @@ struct Leading: Sendable {
     var toldToCampaign = false
 
     func deadline(alone: Bool) -> Instant {
-        let own = alone ? Instant.never : min(heartbeatDeadline, quorumDeadline)
+        let own = alone ? Instant.never : min(heartbeatDeadline, quorumDeadline, askAllAt)
         return min(own, transfer?.deadline ?? .never)
     }
 }

@@ -36,6 +36,7 @@ extension Replica {
         lastReadToken += 1
         let token = ReadToken(lastReadToken)
         rounds.append(ReadRound(token: token, requests: gatheredReads))
+        input.areReadsShared = gatheredReads.count > 1
         gatheredReads = []
         gatheredReads.reserveCapacity(rounds.last?.requests.count ?? 0)
         input.reads.append(token)

@@ -120,10 +120,10 @@ final class TestCluster {
         turn(member)
     }
 
-    func read(_ member: TestMember) -> ReadToken {
+    func read(_ member: TestMember, isShared: Bool = false) -> ReadToken {
         defer { nextRead += 1 }
         let token = ReadToken(nextRead)
-        turn(member) { $0.reads = [token] }
+        turn(member) { ($0.reads, $0.areReadsShared) = ([token], isShared) }
         return token
     }
 

@@ -33,6 +33,20 @@ struct ReadTests {
         #expect(cluster.sent.count - sent <= 8, "100 reads took \(cluster.sent.count - sent) messages")
     }
 
+    @Test("a round that reads share goes to one follower of two, and that of a lone read to both", arguments: [1, 10])
+    func whoIsAsked(reads: Int) {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        cluster.run(for: .milliseconds(200))
+        let asked = (0..<20).map { _ in
+            let sent = cluster.sent.count
+            let ids = (0..<reads).map { _ in cluster.read(.get(key: "a"), at: leader.number) }
+            cluster.run(for: .milliseconds(20)) { ids.allSatisfy { leader.answers[$0] != nil } }
+            return cluster.sent.dropFirst(sent).filter { $0.from == leader.id }.count
+        }
+        #expect(asked.min() == (reads == 1 ? 2 : 1), "\(asked)")
+    }
+
     @Test("transactions that list many keys share the turns with all others, whether they write or only read", arguments: [true, false])
     func longTransactions(areWrites: Bool) throws {
         let cluster = VirtualCluster(1)
