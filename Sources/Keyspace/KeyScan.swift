@@ -38,15 +38,14 @@ public struct KeyScan: Sendable {
     ) {
         precondition(maxKeys > 0 && maxBytes > 0, "a slice of a scan holds at least one key")
         guard !isFinished else { return }
-        let range = keys
-        let start = keys.bounds.start
+        let (start, end) = keys.bounds
         let most = min(UInt64(maxKeys), remaining)
         var count: UInt64 = 0
         var bytes = 0
         var ended = true
         var last: Bytes?
         func add(_ record: Record) -> Bool {
-            guard !range.isOver(at: record) else { return false }
+            guard record.isBefore(end) else { return false }
             guard count < most, bytes < maxBytes else {
                 ended = false
                 return false
@@ -64,7 +63,7 @@ public struct KeyScan: Sendable {
             }
         } else {
             contents.forEach(from: start, after: after, at: revision) { now, then in
-                guard !range.isOver(at: now) else { return false }
+                guard now.isBefore(end) else { return false }
                 guard budget > 0 else {
                     ended = false
                     return false
@@ -100,6 +99,9 @@ public struct KeyScan: Sendable {
     }
 }
 
-extension KeyRange {
-    fileprivate func isOver(at record: Record) -> Bool { record.withKey { isOver(at: $0) } }
+extension Record {
+    /// Nil: the end of all keys.
+    fileprivate func isBefore(_ end: Bytes?) -> Bool {
+        end?.withUnsafeBytes { end in withKey { Bytes.order($0, end) < 0 } } ?? true
+    }
 }

@@ -19,7 +19,7 @@ extension KeyspaceContents {
         for operation in transaction.otherwise where left >= 0 { estimate(operation, &left) }
     }
 
-    fileprivate func estimate(_ operation: Operation, _ left: inout Int) {
+    func estimate(_ operation: Operation, _ left: inout Int) {
         switch operation {
         case .transact(let inner): estimate(inner, &left)
         case .past(_, let inner): estimate(inner, &left)
@@ -37,7 +37,9 @@ extension KeyspaceContents {
         guard case .span(let start, let end) = keys else { return 0 }
         return 1 + min(map.count(from: start, before: end), limit == 0 ? .max : Int(clamping: limit))
     }
+}
 
+extension FeatureLevel {
     /// What it costs beyond one to compare a key of so many bytes. Entries of earlier levels were applied without it.
-    func surcharge(ofKey bytes: Int) -> Int { featureLevel >= .successions ? bytes / 512 : 0 }
+    func surcharge(ofKey bytes: Int) -> Int { self >= .successions ? bytes / 512 : 0 }
 }

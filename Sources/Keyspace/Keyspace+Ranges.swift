@@ -59,10 +59,10 @@ extension KeyspaceContents {
             throw OperationFailure(operation: number, reason: .looksTooMuch)
         }
         var found: [Record] = []
-        var left = changes.reduce(Condition.costCeiling) { $0 - surcharge(ofKey: $1.key.count) }
+        var left = changes.reduce(Condition.costCeiling) { $0 - featureLevel.surcharge(ofKey: $1.key.count) }
         map.forEach(in: keys) { record in
             found.append(record)
-            left -= record.withKey { surcharge(ofKey: $0.count) }
+            left -= record.withKey { featureLevel.surcharge(ofKey: $0.count) }
         }
         guard left >= 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
         let page = KeyPage(wantsBefore ? found.map { KeyEntry($0) } : [], count: UInt64(found.count))

@@ -161,7 +161,7 @@ extension KeyspaceContents {
             guard condition.keys.contains(record.key) else { return false }
             isEmpty = false
             do throws(OperationFailure) {
-                try course.addComparison(cost: condition.cost(of: record) + record.withKey { surcharge(ofKey: $0.count) })
+                try course.addComparison(cost: condition.cost(of: record) + record.withKey { featureLevel.surcharge(ofKey: $0.count) })
                 holds = condition.holds(for: record)
             } catch {
                 failure = error

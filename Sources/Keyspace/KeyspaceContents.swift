@@ -45,6 +45,10 @@ struct KeyspaceContents: Sendable {
     private func read(_ operation: Operation, looked: inout Int) throws(OperationFailure) -> OperationResult {
         switch operation {
         case .range(let query):
+            // A long list fails before its first key, not after the last that the budget allows. The estimate counts one too many.
+            var left = RangeQuery.mostLookedAt + 1
+            if query.revision == 0 { estimate(operation, &left) }
+            guard left >= 0 else { throw OperationFailure(operation: 0, reason: .looksTooMuch) }
             var budget = RangeQuery.mostLookedAt
             defer { looked += RangeQuery.mostLookedAt - budget }
             return try read(query, at: 0, &budget)

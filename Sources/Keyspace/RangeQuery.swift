@@ -111,7 +111,7 @@ extension KeyspaceContents {
             page.count = UInt64(count(query.keys, at: revision, &budget))
             if query.content != .count {
                 guard budget > 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
-                page.entries = try collect(query, at: revision, maxBytes: maxBytes, number: number, &budget)
+                page.entries = try collect(query, among: Int(page.count), at: revision, maxBytes: maxBytes, number: number, &budget)
             }
         }
         if featureLevel >= .successions { budget -= page.costOfSorting(query) }
@@ -122,16 +122,19 @@ extension KeyspaceContents {
 
     /// What the filters leave, in the order of the keys: one more than the limit allows, unless all are needed.
     private func collect(
-        _ query: RangeQuery, at revision: UInt64, maxBytes: Int, number: Int, _ budget: inout Int
+        _ query: RangeQuery, among count: Int, at revision: UInt64, maxBytes: Int, number: Int, _ budget: inout Int
     ) throws(OperationFailure) -> [KeyEntry] {
         let needsAll = query.isFiltered || query.order.map { !$0.isAfterLimit } ?? false
         var scan = KeyScan(query.keys, limit: needsAll || query.limit == 0 ? 0 : query.limit &+ 1, at: revision)
         var entries: [KeyEntry] = []
+        if !query.isFiltered { entries.reserveCapacity(min(count, budget, Int(clamping: scan.remaining))) }
         var (looked, extra) = (0, 0)
+        // Swift 6.3 would copy all of `self` and of `query` for each key, if the closure named them.
+        let (level, created, modified) = (featureLevel, query.created, query.modified)
         scan.next(in: self, maxKeys: budget, maxBytes: maxBytes, &budget) { record in
             looked += 1
-            extra += record.withKey { surcharge(ofKey: $0.count) }
-            guard query.takes(record) else { return 0 }
+            extra += level.surcharge(ofKey: record.withKey(\.count))
+            guard created.contains(record.created), modified.contains(record.modified) else { return 0 }
             entries.append(KeyEntry(record))
             return record.cell.count
         }
@@ -149,8 +152,9 @@ extension KeyspaceContents {
         let (start, end) = keys.bounds
         var count = map.count(from: start, before: end)
         guard revision > 0 else { return count }
+        let level = featureLevel
         history.forEachChange(after: revision) { change, key in
-            budget -= 1 + surcharge(ofKey: key.count)
+            budget -= 1 + level.surcharge(ofKey: key.count)
             let wasThere = change.flags.contains(.existed)
             if wasThere == change.flags.contains(.deletes), keys.contains(key) { count += wasThere ? 1 : -1 }
             return budget >= 0
