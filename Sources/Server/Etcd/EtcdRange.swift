@@ -5,12 +5,17 @@ import Wire
 
 /// A page of a store, and how long its keys are in an answer. One thread at a time has it: a class, so that the loop never copies the page.
 final class FoundRange: @unchecked Sendable {
-    var page: KeyPage
-    var size = 0
+    let page: KeyPage
+    let size: Int
+    /// How many of its entries were handed out.
+    private var taken = 0
 
-    init(page: KeyPage) { self.page = page }
+    init(page: KeyPage) {
+        self.page = page
+        size = Wire.Codec().sizeInEtcdRange(page.entries)
+    }
 
-    /// To let go of what a client has not read takes as long as it took to find: not on the loop.
+    /// To let go of the entries takes as long as it took to find them: not on the loop.
     deinit {
         if !page.entries.isEmpty { Task.detached(priority: .background) { [page] in withExtendedLifetime(page) {} } }
     }
@@ -18,31 +23,27 @@ final class FoundRange: @unchecked Sendable {
     static func search(_ keyspace: FrozenKeyspace, _ query: RangeQuery) -> Result<FoundRange, OperationFailure> {
         do throws(OperationFailure) {
             let found = FoundRange(page: try keyspace.find(query))
-            let codec = Wire.Codec()
-            for start in stride(from: 0, to: found.page.entries.count, by: 1_000) {
-                found.size += codec.sizeInEtcdRange(Array(found.page.entries[start...].prefix(1_000)))
-            }
             // gRPC counts a message's bytes in 32 bits.
             guard found.size < Int(UInt32.max) - 1_000 else { throw OperationFailure(operation: 0, reason: .resultTooLarge) }
-            // They are taken off at the end, as they are sent.
-            found.page.entries.reverse()
             return .success(found)
         } catch {
             return .failure(error)
         }
     }
-}
 
-extension [KeyEntry] {
-    /// Takes off the next ones, of about so many bytes; they stand last first.
-    fileprivate mutating func takeNext(_ bytes: Int) -> [KeyEntry] {
-        var next: [KeyEntry] = []
-        var size = 0
-        while size < bytes, let entry = popLast() {
-            size += entry.key.count + entry.value.size + 32
-            next.append(entry)
+    var isTaken: Bool { taken == page.entries.count }
+
+    /// The next entries, of about so many bytes.
+    func takeNext(_ bytes: Int) -> ArraySlice<KeyEntry> {
+        let first = taken
+        page.entries.withUnsafeBufferPointer { entries in
+            var size = 0
+            while size < bytes, taken < entries.count {
+                size += entries[taken].key.count + entries[taken].value.size + 32
+                taken += 1
+            }
         }
-        return next
+        return page.entries[first..<taken]
     }
 }
 
@@ -65,7 +66,7 @@ struct EtcdRangeMessage: MessageSource {
         self.codec = codec
     }
 
-    mutating func next() -> Bytes { head.take() ?? codec.encodeEtcdRange(found.page.entries.takeNext(Self.pieceBytes)) }
+    mutating func next() -> Bytes { head.take() ?? codec.encodeEtcdRange(found.takeNext(Self.pieceBytes)) }
 }
 
 /// The answer to RangeStream: keys in as many messages as it takes, and in the last one the rest.
@@ -94,8 +95,8 @@ final class EtcdRangeStream {
 
     private func goOn() {
         while call.isWritable {
-            let entries = found.page.entries.takeNext(Self.messageBytes)
-            guard found.page.entries.isEmpty else {
+            let entries = Array(found.takeNext(Self.messageBytes))
+            guard found.isTaken else {
                 call.send(codec.encodeEtcdRangeStream(entries))
                 continue
             }

@@ -83,7 +83,7 @@ extension Member {
             call.reply(codec.encodeEtcdRange(entry, header))
         case (_, .single(.range(let page))):
             let header = etcdHeader(revision: outcome.revision)
-            call.reply(codec.encodeEtcdRange(page.entries, count: page.count, hasMore: page.hasMore, header))
+            call.reply(codec.encodeEtcdRange(page.entries[...], count: page.count, hasMore: page.hasMore, header))
         case (.single(.range(let query)), .failed(let failure)) where failure.isTooMuch:
             // What this member has now is newer than what it was asked for.
             find(query, .local, for: call, asStream: false)
@@ -102,7 +102,7 @@ extension Member {
             case .success((.success(let found), let header)):
                 unreadRanges.append(UnreadRange(call, size: found.size, written: node.replica.bytesWritten))
                 if asStream { return EtcdRangeStream.begin(call, found, header, codec) }
-                call.reply(EtcdRangeMessage(found, header, codec), holding: found.page.entries.count * EtcdRangeMessage.entryBytes)
+                call.reply(EtcdRangeMessage(found, header, codec), holding: found.page.entries.capacity * EtcdRangeMessage.entryBytes)
             }
         }
     }

@@ -5,14 +5,12 @@ public import Keyspace
 
 // What etcd's KV service answers.
 extension Wire.Codec {
-    /// The answer to Range; or a part of it: parts of a message may stand behind each other.
-    public func encodeEtcdRange(
-        _ entries: [KeyEntry], count: UInt64 = 0, hasMore: Bool = false, _ header: Wire.Etcd.Header? = nil
-    ) -> Bytes {
-        withExtendedLifetime(entries) { pack(build(entries, count: count, hasMore: hasMore, header.map { build($0) })) }
+    /// The answer to Range without its keys.
+    func encodeEtcdRangeHead(count: UInt64, hasMore: Bool, _ header: Wire.Etcd.Header?) -> Bytes {
+        pack(build([], count: count, hasMore: hasMore, header.map { build($0) }))
     }
 
-    /// The same for one key.
+    /// The answer to a Range of one key.
     public func encodeEtcdRange(_ entry: KeyEntry, _ header: Wire.Etcd.Header) -> Bytes {
         withExtendedLifetime(entry) {
             let message = arena.make(etcdserverpb__range_response__init)
@@ -21,14 +19,6 @@ extension Wire.Codec {
             message.pointee.kvs[0] = buildEtcd(entry)
             (message.pointee.n_kvs, message.pointee.count) = (1, 1)
             return pack(message)
-        }
-    }
-
-    /// How many bytes keys take in the answer to Range.
-    public func sizeInEtcdRange(_ entries: [KeyEntry]) -> Int {
-        withExtendedLifetime(entries) {
-            defer { arena.reset() }
-            return etcdserverpb__range_response__get_packed_size(build(entries))
         }
     }
 

@@ -15,23 +15,34 @@ extension Wire.Codec {
         return message
     }
 
-    /// Data as it is, a list as a JSON array of strings.
     func buildEtcd(_ value: Value) -> ProtobufCBinaryData {
         switch value {
         case .data(let data): ProtobufCBinaryData(borrowing: data)
-        case .list(let items): buildJSON(items)
+        case .list(let items): items.json.withUnsafeBytes { arena.copy($0) }
         }
     }
+}
 
-    private func buildJSON(_ items: ItemList) -> ProtobufCBinaryData {
-        var writer = ByteWriter(capacity: items.packed.count + items.count + 2)
+extension Value {
+    /// Data as it is, a list as a JSON array of strings.
+    var forEtcd: Bytes {
+        switch self {
+        case .data(let data): data
+        case .list(let items): items.json
+        }
+    }
+}
+
+extension ItemList {
+    fileprivate var json: Bytes {
+        var writer = ByteWriter(capacity: packed.count + count + 2)
         writer.write(UInt8(ascii: "["))
-        for item in items {
+        for item in self {
             if writer.count > 1 { writer.write(UInt8(ascii: ",")) }
             JSONText.write(string: item, into: &writer)
         }
         writer.write(UInt8(ascii: "]"))
-        return writer.withUnsafeBytes { arena.copy($0) }
+        return writer.finish()
     }
 }
 
