@@ -6,6 +6,7 @@
 Three members each, as they come, fsync on. Measured, for each store:
 
   memory      resident bytes of each member when all keys are there and it has been quiet for five seconds
+  lists       of 10,000 keys through etcd's API by h2load, at the leader, one request at a time: whole, and in pages of 500
   restart     kill -9 of a follower; from its start to the first answer, from its own store, that holds the last key
   catch-up    a new member with an empty disk, while writers write: from its start until it has all keys and all that was
               written before its start, by its own word
@@ -31,7 +32,7 @@ import time
 import urllib.request
 
 import grpc
-from bench_vs_etcd import ETCD, ROOT, Broken, field, free_ports, parse, varint
+from bench_vs_etcd import ETCD, ROOT, Broken, field, free_ports, h2load, parse, varint
 
 PREFIX = b"bench/"
 OPTIONS = [("grpc.use_local_subchannel_pool", 1), ("grpc.min_reconnect_backoff_ms", 1000), ("grpc.initial_reconnect_backoff_ms", 20),
@@ -83,6 +84,21 @@ class Store:
             text = pathlib.Path(f"/proc/{process.pid}/status").read_text()
             found[i] = next(int(line.split()[1]) * 1024 for line in text.splitlines() if line.startswith("VmRSS:"))
         return found
+
+    def lists(self, page):
+        """Lists a second. Each page asks for the rest of the range, as Kubernetes does."""
+        leader, path, seconds = self.leader(), "/etcdserverpb.KV/Range", 0
+        listed = min(10_000, self.chosen.keys)
+        start = (self.chosen.keys - listed) // 2
+        for first in range(start, start + listed, page):
+            body = field(1, key(first)) + field(2, key(start + listed)) + field(3, page)
+            sample = self.call(leader, path, body)
+            took, _, data_bytes = h2load(self.ports[leader], path, body, 1, 1, 100)
+            left = start + listed - first
+            if parse(sample).get(4) != left or len(sample) < min(page, left) * self.chosen.value_size or data_bytes != 100 * (5 + len(sample)):
+                raise Broken(f"a page of {page} from key {first} on is not whole")
+            seconds += took
+        return 100 / seconds
 
     def restart(self):
         """Seconds until a follower that was killed serves again."""
@@ -351,6 +367,9 @@ def measure(store, chosen):
         wait_for(f"all keys at {i}", lambda: store.has_all(i, mark))
     time.sleep(5)
     found["resident"] = sorted(store.resident().values())
+    before = [store.turns(i) for i in range(3)] if isinstance(store, Swiftwater) else []
+    found["lists_whole"], found["lists_paged"] = store.lists(10_000), store.lists(500)
+    found["long_turns_of_lists"] = sum(store.turns(i)[0.02] - old[0.02] for i, old in enumerate(before))
     found["restart_s"] = store.restart()
     found["catch_up_s"], found["p99_before_s"], found["p99_during_s"] = store.catch_up()
     if isinstance(store, Swiftwater):
@@ -396,11 +415,13 @@ def main():
 def report(results):
     rows = [("resident, the largest member, MiB", lambda found: found["resident"][-1] / 2**20), ("kill -9 and start to serving, s", lambda found: found["restart_s"]),
             ("new empty member has it all, s", lambda found: found["catch_up_s"]), ("p99 of writes before, ms", lambda found: found["p99_before_s"] * 1000),
-            ("p99 of writes meanwhile, ms", lambda found: found["p99_during_s"] * 1000), ("loading, s", lambda found: found["load_s"])]
+            ("p99 of writes meanwhile, ms", lambda found: found["p99_during_s"] * 1000), ("loading, s", lambda found: found["load_s"]),
+            ("lists of 10,000 a second, whole", lambda found: found["lists_whole"]), ("and in pages", lambda found: found["lists_paged"])]
     print(f"\n{'':36}" + "".join(f"{name:>12}" for name in results))
     for label, value in rows:
         print(f"{label:36}" + "".join(f"{value(found):12.2f}" for found in results.values()))
     if found := results.get("swiftwater"):
+        print(f"\nturns of the loops over 20 ms during the lists: {found['long_turns_of_lists']}")
         rates = found["per_second"]
         median = statistics.median(rates)
         print(f"\nwrites a second through snapshots: median {median:.0f}, slowest {min(rates)} ({100 * min(rates) / median:.0f} %)")
