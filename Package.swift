@@ -138,7 +138,7 @@ let package = Package(
             resources: [.copy("Golden")]),
         tests("SimulationTests", ["Simulation", "Replica", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
         tests("EventLoopTests", ["EventLoop", "CUV", "Base"]),
-        tests("TLSTests", ["TLS", "EventLoop", "Base"]),
+        tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
         tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Base"], resources: [.copy("grpcio_client.py")]),
         tests("WireTests", ["Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
         tests("ServerTests", ["Server", "EventLoop", "Storage", "Replica", "Keyspace", "Consensus", "Base", logging]),

@@ -11,6 +11,10 @@
 static inline int swiftwater_tls_set_up(SSL_CTX *context) {
     SSL_CTX_set_options(context, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+#ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
+    /* HandshakeLimits could not look into a compressed chain. */
+    SSL_CTX_set_options(context, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION);
+#endif
     /* One read takes a record's header and its body. */
     SSL_CTX_set_read_ahead(context, 1);
     /* Sessions are resumed by tickets alone, which cost the server no memory. */
@@ -23,6 +27,8 @@ static inline int swiftwater_tls_set_up(SSL_CTX *context) {
     return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1
         && SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
 }
+
+static inline void swiftwater_tls_limit_chain(SSL *connection, long bytes) { SSL_set_max_cert_list(connection, bytes); }
 
 static inline void swiftwater_tls_keep_buffers(SSL *connection) { SSL_clear_mode(connection, SSL_MODE_RELEASE_BUFFERS); }
 

@@ -28,7 +28,7 @@ public final class TLSFilter: ByteFilter {
 
     public var isResumed: Bool { SSL_session_reused(connection) == 1 }
 
-    private let connection: OpaquePointer
+    let connection: OpaquePointer
     private let credentials: Credentials
     private let buffers: TLSBuffers
     private let ledger: TLSLedger
@@ -42,6 +42,14 @@ public final class TLSFilter: ByteFilter {
     private var isReady = false
     private var hasSaidGoodbye = false
     private var keepsBuffers = false
+    /// Why OpenSSL was kept from parsing a message.
+    private var objection: String?
+    /// Handshake messages after the handshake, in this read.
+    private var lateMessages = 0
+    /// A record of the handshake has come, and the message in it is not whole yet.
+    private var isHalfSent = false {
+        didSet { if isHalfSent != oldValue { buffers.halfSent += isHalfSent ? 1 : -1 } }
+    }
     /// What was to be sent before the two had agreed on keys.
     private var early = Bytes()
     /// What came over the wire and nobody wanted yet.
@@ -83,12 +91,15 @@ public final class TLSFilter: ByteFilter {
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         BIO_set_init(bio, 1)
         SSL_set_bio(connection, bio, bio)
+        SSL_set_msg_callback(connection, screenMessage)
+        if isServer { swiftwater_tls_limit_chain(connection, HandshakeLimits.messageBytes) }
         if isServer { SSL_set_accept_state(connection) } else { SSL_set_connect_state(connection) }
     }
 
     deinit {
         if isServer, hasBegun, !isReady, !isPlain { count("unfinished") }
         if keepsBuffers { buffers.keepers -= 1 }
+        if isHalfSent { buffers.halfSent -= 1 }
         SSL_free(connection)
     }
 
@@ -155,6 +166,7 @@ public final class TLSFilter: ByteFilter {
             lent = UnsafeRawBufferPointer(start: nil, count: 0)
         }
         guard hasBegun else { return }
+        lateMessages = 0
         if !isReady { try shakeHands(first: wire.first) }
         while isReady, !hasEnded, isWanted() {
             let count = try readPlain()
@@ -179,6 +191,10 @@ public final class TLSFilter: ByteFilter {
         let reason = result == 1 ? nil : complaint(about: result, first)
         flush()
         if let reason { throw FilterFailure(reason) }
+        if isServer, isHalfSent, buffers.halfSent > HandshakeLimits.halfSent {
+            count("crowded")
+            throw FilterFailure("too many handshakes wait for the rest of a message")
+        }
         guard result == 1 else { return }
         isReady = true
         if buffers.keepers < TLSBuffers.mostKeepers {
@@ -190,6 +206,21 @@ public final class TLSFilter: ByteFilter {
         let waiting = early
         early = Bytes()
         waiting.withSpan(send)
+    }
+
+    /// Sees what has come before OpenSSL parses it. The callback cannot return an error, so it overwrites a message that is refused:
+    /// OpenSSL then fails at the first field, and sends an alert.
+    fileprivate func screen(_ message: UnsafeMutableRawBufferPointer, ofType type: Int32) {
+        guard type == SSL3_RT_HANDSHAKE else {
+            if type == SSL3_RT_HEADER, !isReady { isHalfSent = true }
+            return
+        }
+        isHalfSent = false
+        if isReady { lateMessages += 1 }
+        if lateMessages > HandshakeLimits.lateMessages { objection = "too many messages after the handshake" }
+        let isVersion13 = SSL_version(connection) == TLS1_3_VERSION
+        objection = objection ?? HandshakeLimits.objection(to: UnsafeRawBufferPointer(message), isVersion13: isVersion13)
+        if objection != nil { for place in message.indices.dropFirst(4) { message[place] = 0xff } }
     }
 
     /// What is wrong with the peer's certificate that OpenSSL has not looked at.
@@ -236,6 +267,11 @@ public final class TLSFilter: ByteFilter {
     private func complaint(about result: Int32, _ first: UInt8?) -> String? {
         let kind = SSL_get_error(connection, result)
         guard kind != SSL_ERROR_WANT_READ, kind != SSL_ERROR_WANT_WRITE else { return nil }
+        if let objection {
+            ERR_clear_error()
+            count("too costly")
+            return objection
+        }
         let verdict = SSL_get_verify_result(connection)
         if verdict != Int(X509_V_OK) {
             ERR_clear_error()
@@ -287,43 +323,6 @@ public final class TLSFilter: ByteFilter {
     fileprivate func write(_ bytes: UnsafeRawBufferPointer) { buffers.add(bytes) }
 }
 
-/// What the connections of one loop need while one of them is at work. Confined to the loop.
-private final class TLSBuffers {
-    static let plainBytes = 64 << 10
-    /// So many connections keep OpenSSL's 34 KiB of record buffers. For the others it allocates and frees one with each record.
-    static let mostKeepers = 16
-
-    var keepers = 0
-    let plain = UnsafeMutableRawPointer.allocate(byteCount: plainBytes, alignment: 64)
-    private(set) var wire = UnsafeMutableRawPointer.allocate(byteCount: 256 << 10, alignment: 64)
-    private var room = 256 << 10
-    var wireCount = 0
-
-    deinit {
-        plain.deallocate()
-        wire.deallocate()
-    }
-
-    static func shared(on loop: Loop) -> TLSBuffers {
-        let name = ObjectIdentifier(Self.self)
-        if let known = loop.residents[name] as? TLSBuffers { return known }
-        let new = TLSBuffers()
-        loop.residents[name] = new
-        return new
-    }
-
-    func add(_ bytes: UnsafeRawBufferPointer) {
-        while room - wireCount < bytes.count {
-            let larger = UnsafeMutableRawPointer.allocate(byteCount: room * 2, alignment: 64)
-            larger.copyMemory(from: wire, byteCount: wireCount)
-            wire.deallocate()
-            (wire, room) = (larger, room * 2)
-        }
-        (wire + wireCount).copyMemory(from: bytes.baseAddress!, byteCount: bytes.count)
-        wireCount += bytes.count
-    }
-}
-
 /// OpenSSL's side of the wire: a BIO that reads what a filter lends, and writes into the loop's buffer.
 private enum Wire {
     nonisolated(unsafe) static let method: OpaquePointer = {
@@ -354,4 +353,13 @@ private func writeWire(_ bio: OpaquePointer?, _ bytes: UnsafePointer<CChar>?, _ 
     let filter = TLSFilter.of(bio)
     if count > 0 { filter.write(UnsafeRawBufferPointer(start: bytes, count: Int(count))) }
     return count
+}
+
+private func screenMessage(
+    _ isWritten: Int32, _: Int32, _ type: Int32, _ bytes: UnsafeRawPointer?, _ count: Int, _ connection: OpaquePointer?,
+    _: UnsafeMutableRawPointer?
+) {
+    guard isWritten == 0 else { return }
+    let message = UnsafeMutableRawBufferPointer(start: UnsafeMutableRawPointer(mutating: bytes), count: count)
+    TLSFilter.of(SSL_get_rbio(connection)).screen(message, ofType: type)
 }

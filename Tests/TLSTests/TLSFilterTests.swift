@@ -1,8 +1,10 @@
 import Base
+import COpenSSL
 import EventLoop
 import Foundation
-import TLS
 import Testing
+
+@testable import TLS
 
 /// Certificates of one authority, in a directory of their own.
 private struct Authority {
@@ -174,6 +176,53 @@ struct TLSFilterTests {
             wires.client.endWriting()
             try wires.exchange()
             #expect(wires.heard.server == [0, 1, 2] && wires.server.hasEnded)
+        }
+    }
+
+    @Test("A peer may change its keys as often as it likes, but not in a flood")
+    func keyUpdates() async throws {
+        let authority = try Authority()
+        defer { #expect(throws: Never.self) { try authority.remove() } }
+        let member = try authority.make("n1", .member(hosts: ["localhost"]))
+        let nobody = try authority.nobody()
+        try await onLoop { loop in
+            let wires = Wires(.server(member, on: loop), .client(nobody, to: "localhost", on: loop))
+            func update(times: Int) throws(FilterFailure) {
+                for _ in 0..<times {
+                    SSL_key_update(wires.client.connection, SSL_KEY_UPDATE_NOT_REQUESTED)
+                    wires.client.say([1])
+                }
+                try wires.exchange()
+            }
+            try wires.exchange()
+            for _ in 0..<3 { try update(times: 32) }
+            #expect(wires.heard.server.count == 96)
+            #expect(throws: FilterFailure("too many messages after the handshake")) { try update(times: 33) }
+        }
+    }
+
+    @Test("Only so many handshakes may wait in the middle of a message; one that comes whole is served beside them")
+    func halfSent() async throws {
+        let authority = try Authority()
+        defer { #expect(throws: Never.self) { try authority.remove() } }
+        let member = try authority.make("n1", .member(hosts: ["localhost"]))
+        let nobody = try authority.nobody()
+        try await onLoop { loop in
+            // A record with the head of a ClientHello of 128 KiB.
+            let head: [UInt8] = [22, 3, 1, 0, 4, 1, 2, 0, 0]
+            func begin() throws(FilterFailure) -> TLSFilter {
+                let filter = TLSFilter.server(member, on: loop)
+                try filter.receive(head.span.bytes, whileWanted: { true }) { _ in }
+                return filter
+            }
+            var waiting = try (0..<HandshakeLimits.halfSent).map { _ in try begin() }
+            #expect(throws: FilterFailure.self) { try begin() }
+            let wires = Wires(.server(member, on: loop), .client(nobody, to: "localhost", on: loop))
+            wires.client.say([1])
+            try wires.exchange()
+            #expect(wires.heard.server == [1])
+            waiting.removeLast()
+            waiting.append(try begin())
         }
     }
 

@@ -401,6 +401,30 @@ def check_many_handshakes(cluster, certificates):
     equal(status()["term"], before)
 
 
+def check_costly_chains(cluster, certificates):
+    """OpenSSL decodes the keys of a stranger's chain before it verifies any. 97 KB of keys on chosen curves held a member for 52 s."""
+    directory = pathlib.Path(certificates.file("ca.crt")).parent
+    subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:explicit -nodes -subj /CN=curve"
+                   " -keyout curve.key -out curve.crt".split(), cwd=directory, capture_output=True, check=True)
+    log = lambda: (cluster.directory / "n1.log").read_text()  # noqa: E731
+
+    def is_served(version, others):
+        (directory / "chain.crt").write_text("".join((directory / f"{name}.crt").read_text() for name in ["ann", *others]))
+        context = ssl.create_default_context(cafile=directory / "ca.crt")
+        context.maximum_version = version
+        context.load_cert_chain(directory / "chain.crt", directory / "ann.key")
+        try:
+            with context.wrap_socket(socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20), server_hostname="localhost") as wire:
+                wire.sendall(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                return wire.recv(12) == b"HTTP/1.1 200"
+        except (ssl.SSLError, ConnectionError):
+            return False
+
+    for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+        equal([is_served(version, others) for others in (["ca"] * 9, ["ca"] * 10, ["curve"])], [True, False, False])
+    patiently(lambda: true("too many certificates" in log(), "the log says why"), 10)
+
+
 def check_squatters(cluster, certificates):
     """Strangers take all the memory for unfinished requests, each a little: a client's large write makes them pay, and not itself."""
     context, encoder = ssl.create_default_context(cafile=certificates.file("ca.crt")), hpack.Encoder()
@@ -713,6 +737,7 @@ def main():
                     ("a certificate that may serve makes no member by itself", check_outsiders_who_may_serve),
                     ("another authority's certificate opens no method and no route, nor does one that has ended", check_others_certificates),
                     ("no version before 1.2, no weak cipher, no compression", check_versions_and_ciphers),
+                    ("a long chain and a curve without a name are refused unread", check_costly_chains),
                     ("plain text and endless greetings harm nobody else", check_wrong_protocol),
                     ("all certificates and the authority are exchanged under load", check_exchange),
                     ("a key that does not fit changes nothing", check_half_written),
