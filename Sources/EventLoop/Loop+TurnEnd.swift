@@ -1,5 +1,6 @@
 import Base
 import CUV
+import DequeModule
 
 /// When, at the end of a turn, a handler runs: first those that work on what the turn gathered, then those
 /// that send what the work brought forth.
@@ -44,8 +45,9 @@ extension Loop {
             if let handler = turnEnd.handler { handler() } else { cancelled = true }
         }
         if cancelled { turnEnds.removeAll { $0.handler == nil } }
-        if !postponed.isEmpty || !handshakes.isEmpty || lock.locked({ !jobs.isEmpty && !isClosed }) { wake() }
         readBudget.endTurn()
+        unpark()
+        if !postponed.isEmpty || !handshakes.isEmpty || !parked.isEmpty || lock.locked({ !jobs.isEmpty && !isClosed }) { wake() }
         measureTurn()
     }
 

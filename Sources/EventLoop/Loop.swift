@@ -37,6 +37,8 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var running: [Job] = []
     var turnEnds: [TurnEnd] = []
     var readBudget = ReadBudget()
+    /// See `unpark`.
+    var parked = Deque<TCPConnection>()
     /// Connections whose handshakes wait, and how many of them are closed by now.
     var handshakes: [TCPConnection] = []
     var closedHandshakes = 0
@@ -148,6 +150,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
         turnEnds = []
         postponed = []
         handshakes = []
+        parked = []
         while uv_run(uv, UV_RUN_DEFAULT) != 0 {}
         Self.require(uv_loop_close(uv), "uv_loop_close")
         isFinished = true

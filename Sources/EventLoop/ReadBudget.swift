@@ -4,7 +4,7 @@ import Base
 /// timers, the disk's outcomes and the answers to what was read have theirs in between. Who had to wait comes before all that
 /// came later, so that nobody waits for ever.
 ///
-/// The kernel reports a socket in every turn until all was read from it: waiting costs nothing but to be passed over.
+/// The kernel reports a socket in every turn until all was read from it: a connection that waits is only passed over.
 struct ReadBudget {
     /// From the first read of a turn on, by the clock.
     static let perTurn = Interval.milliseconds(2)
@@ -44,6 +44,16 @@ struct ReadBudget {
         // Only now: to pass over thousands who came later may take longer than this by itself.
         if end == nil { end = now + Self.perTurn }
         return true
+    }
+
+    /// How many connections have a place.
+    var count: Int { before.reduce(0) { $0 + $1.count } + waiting.reduce(0) { $0 + $1.count } }
+
+    /// Between two turns: gives a connection a place behind all that wait.
+    mutating func keep(_ place: inout Place?) {
+        leave(&place)
+        place = Place(since: turn - 1, asked: turn - 1)
+        Self.add(1, turn - 1, to: &before)
     }
 
     /// Whether a connection still has its place in the queue: it asked to read in this turn or the last.

@@ -48,6 +48,8 @@ public final class TCPConnection: Handle {
     var isReading = false
     /// While it has something to read, and waits for a turn that has time for it.
     var place: ReadBudget.Place?
+    /// See `Loop.unpark`.
+    var isParked = false
     /// See `Loop.doHandshakes`.
     var handshakeBytes = Bytes()
     var shookHandsAt: Instant?
@@ -104,10 +106,15 @@ public final class TCPConnection: Handle {
 
     /// Starts reading, or goes on after `pauseReading()`.
     public func resumeReading() {
-        guard let stream, isUsable, !isReading, !hasEnded else { return }
+        guard stream != nil, isUsable, !isReading, !hasEnded else { return }
         isReading = true
+        if !isParked { startPolling() }
+        resumeFilter()
+    }
+
+    func startPolling() {
         let failure = uv_read_start(stream, lendBuffer, readDone)
-        if failure != 0 { fail(.read, failure) } else { resumeFilter() }
+        if failure != 0 { fail(.read, failure) }
     }
 
     /// Lets the peer wait: what it sends fills the kernel's buffers, then its own.
@@ -119,10 +126,12 @@ public final class TCPConnection: Handle {
     }
 
     /// It has something to read, and the last turn had no time for it.
-    public var waitsForTurn: Bool { loop.readBudget.holds(place) }
+    public var waitsForTurn: Bool { isParked || loop.readBudget.holds(place) }
 
-    /// False: later, it is asked again in the next turn.
-    fileprivate func mayRead() -> Bool { isReadFirst || loop.readBudget.allows(&place, now: loop.now) }
+    /// False: later. It keeps a place for the next turn, or is to be parked.
+    fileprivate func mayRead() -> Bool {
+        isReadFirst || (waitsForTurn || !loop.isCrowded) && loop.readBudget.allows(&place, now: loop.now)
+    }
 
     fileprivate func didRead(_ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {
         guard !isClosing else { return }
@@ -137,7 +146,9 @@ public final class TCPConnection: Handle {
             // Behind the end of a handshake may stand a request.
             if shookHandsAt != nil { shakeHands() }
             peerEnded()
-        } else if count < 0, count != Int(UV_ENOBUFS.rawValue) {
+        } else if count == Int(UV_ENOBUFS.rawValue) {
+            if !waitsForTurn { park() }
+        } else if count < 0 {
             fail(.read, Int32(count))
         }
     }

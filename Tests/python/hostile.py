@@ -458,6 +458,39 @@ def check_calls_on_a_thousand_streams_at_once(world):
     world.honest()
 
 
+def check_thousands_of_connections_that_speak_at_once_are_all_read(world):
+    """While they waited for their turn, the loop polled them again and again: that took several times the work itself."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    pid = world.cluster.processes[0].pid
+    seconds = lambda: sum(map(int, pathlib.Path(f"/proc/{pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")  # noqa: E731
+
+    def cost(count, rounds):
+        """Processor time for `count` connections that each send 2,000 frames of an unknown type and a PING."""
+        before = seconds()
+        for _ in range(rounds):
+            os.kill(pid, signal.SIGSTOP)
+            try:
+                for connection in connections[:count]:
+                    connection.sendall(frame(0x55, 0, 0, b"") * 2000 + frame(PING, 0, 0, b"answered"))
+            finally:
+                os.kill(pid, signal.SIGCONT)
+            for connection in connections[:count]:
+                said = b""
+                while not said.endswith(b"answered"):
+                    if not (more := connection.recv(1000)):
+                        raise AssertionError("a connection was closed")
+                    said += more
+        return seconds() - before
+
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(world.http2()) for _ in range(6000)]
+        few, many = cost(300, 20), cost(6000, 1)
+    print(f"      300 at a time: {few:.2f} s, 6,000 at once: {many:.2f} s")
+    if many > 3 * few:
+        raise AssertionError("the crowd costs more than three times its work")
+    world.honest()
+
+
 def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
