@@ -38,10 +38,12 @@ struct BrowserGuard: Sendable {
     }
 
     /// Images, scripts and frames name no origin, but browsers say where they are wanted (Fetch Metadata, W3C). A link to the
-    /// dashboard may stand anywhere.
+    /// dashboard or the metrics may stand anywhere. Not one to a key: the page that opens it could tell whether the key exists.
     private static func isFetchedByAnotherPage(_ request: HummingbirdCore.Request) -> Bool {
         let site = request.headers[.fetchSite]
-        let isLink = request.headers[.fetchMode] == "navigate" && request.headers[.fetchDestination] ?? "document" == "document"
+        let isLink =
+            request.headers[.fetchMode] == "navigate" && request.headers[.fetchDestination] ?? "document" == "document"
+            && ["/", "/metrics"].contains(request.uri.path)
         return (site == "cross-site" || site == "same-site") && !isLink
     }
 }

@@ -374,8 +374,10 @@ def check_pages_from_elsewhere_are_refused(member):
 
 def check_what_another_page_embeds_is_refused(member):
     for site, mode, status in [("cross-site", "no-cors", 403), ("same-site", "no-cors", 403), ("same-origin", "cors", 200), ("none", "navigate", 200),
-                               ("cross-site", "navigate", 200)]:
+                               ("cross-site", "navigate", 403), ("same-site", "navigate", 403)]:
         equal((site, mode, member.get("/v1/cluster/status", headers={"Sec-Fetch-Site": site, "Sec-Fetch-Mode": mode}).status_code), (site, mode, status))
+    for path in ("/", "/metrics"):
+        equal(member.get(path, headers={"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate"}).status_code, 200)
 
 
 def check_a_name_that_is_not_the_members_is_refused(member):
