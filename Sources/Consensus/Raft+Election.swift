@@ -32,6 +32,9 @@ extension Raft {
         mayCampaign && (isTermDurable || sabotage == .campaignsDoNotWait) ? electionDeadline : .never
     }
 
+    /// When this member acts on its leader's silence. A learner cannot campaign: it only forgets the leader, so that its clients move on.
+    var silenceDeadline: Instant { !mayCampaign && leader != nil ? electionDeadline : campaignDeadline }
+
     /// The stream by which `member` sent entries has ended. If that is the leader, its process has most likely died: the kernel
     /// closes its connections at once, so that nobody need wait for an election timeout. Should it live, those who still hear it
     /// refuse their pre-votes.
@@ -57,11 +60,12 @@ extension Raft {
             if role == .leader { checkDisk(into: &effects) }
             if role == .leader { yieldToFullDisks(into: &effects) }
         case .follower, .preCandidate, .candidate:
-            guard now >= campaignDeadline else { return }
+            guard now >= silenceDeadline else { return }
             if leader != nil, overslept(electionDeadline, into: &effects) {
                 electionDeadline = now + parameters.heartbeatInterval
                 return
             }
+            guard mayCampaign else { return becomeFollower(term: term, leader: nil, into: &effects) }
             guard !hasLostEntries else { return awaitHolder(into: &effects) }
             if vainCampaigns == 0, now - following.lastContact >= parameters.electionTimeout.lowerBound {
                 effects.note(.electionTimedOut)

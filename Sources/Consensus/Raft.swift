@@ -225,7 +225,7 @@ public struct Raft: ~Copyable {
         let own: Instant
         switch role {
         case .leader: own = leading.deadline(alone: peers.isEmpty)
-        case .follower, .preCandidate, .candidate: own = campaignDeadline
+        case .follower, .preCandidate, .candidate: own = silenceDeadline
         }
         return min(own, reads.deadline(patience: parameters.readPatience))
     }

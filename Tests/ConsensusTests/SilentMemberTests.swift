@@ -27,6 +27,21 @@ struct SilentMemberTests {
         #expect(change(cluster, without: 2, isForced: true) == 2)
     }
 
+    @Test("a learner that hears nothing forgets its leader, asks for no votes, and follows again when it hears")
+    func learnerCutOff() {
+        let cluster = TestCluster(voters: 3, learners: 1)
+        let learner = cluster.members[3]
+        _ = cluster.elect(cluster.members[0], by: cluster.members)
+        cluster.run(.seconds(1))
+        #expect(learner.raft.leader == 1)
+        cluster.cut = [.init(from: 1, to: 4)]
+        cluster.run(.seconds(1))
+        #expect(learner.raft.leader == nil && learner.raft.role == .follower && learner.raft.deadline == .never)
+        cluster.cut = []
+        cluster.run(.milliseconds(60))
+        #expect(learner.raft.leader == 1)
+    }
+
     @Test("a refusal names no round of an earlier term: it could confirm reads that began later")
     func oldRound() throws {
         let cluster = TestCluster(voters: 3)
