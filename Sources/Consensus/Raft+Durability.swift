@@ -63,6 +63,12 @@ extension Raft {
         }
     }
 
+    /// Whether this follower's disk has finished nothing for two `diskPatience`s, while the others have committed entries that it lacks.
+    public var lagsByHungDisk: Bool {
+        guard role != .leader, following.leaderCommit > commitIndex, let since = durability.waitingSince else { return false }
+        return now - since >= parameters.diskPatience + parameters.diskPatience
+    }
+
     /// Hands this step's changes to the disk, as one write.
     mutating func issueWrite(into effects: inout Effects) {
         let first = durability.writtenIndex.next

@@ -254,7 +254,7 @@ public struct Replica: ~Copyable {
         keyspace.sweep()
         watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)
         turn.watches.clear()
-        watchers.tell(keyspace, now: now, hasLeader: raft.leader != nil, into: &effects.news)
+        watchers.tell(keyspace, now: now, hasLeader: isFollowing, into: &effects.news)
         watchRights.note(effects.news)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)
@@ -351,6 +351,9 @@ public struct Replica: ~Copyable {
     var lacksRoomToCatchUp: Bool { keyspace.appliedIndex < unfitSnapshot }
     /// The others have committed entries for which this disk has no room.
     public var isLeftBehind: Bool { isDiskFull && raft.lastIndex < max(commitWhenRefused, unfitSnapshot) }
+    public var lagsByHungDisk: Bool { raft.lagsByHungDisk }
+    /// Whether this member learns of changes: it knows a leader, and its disk takes the entries.
+    var isFollowing: Bool { raft.leader != nil && !isLeftBehind && !lagsByHungDisk }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
     public func leaderHeard(before now: Instant) -> Interval? { raft.leaderHeard(before: now) }

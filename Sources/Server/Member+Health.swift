@@ -3,6 +3,7 @@ import Node
 import Base
 import EventLoop
 import GRPC
+import Logging
 
 // The health service (proto/grpc/health/v1/health.proto) and the gateway's /readyz give the same answer.
 extension Member {
@@ -12,9 +13,12 @@ extension Member {
     public var whyNotReady: String? {
         if node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and waits for them" }
         if node.replica.isLeftBehind { return "this member's disk is full, and the others have gone on" }
+        if node.replica.lagsByHungDisk { return Self.hungDisk }
         if input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
         return node.replica.leader == nil ? "no leader is known" : nil
     }
+
+    private static let hungDisk = "this member's disk finishes no write, and the others have gone on"
 
     /// An election takes a few hundred ms, and no other member serves meanwhile: that is no reason to turn clients away.
     private static let electionPatience = Interval.seconds(1)
@@ -32,6 +36,7 @@ extension Member {
             let serves = lastReady.map { now - $0 < Self.electionPatience } ?? false
             guard serves != isServing else { return }
             isServing = serves
+            if !serves, node.replica.lagsByHungDisk { log.warning("\(Self.hungDisk): check the device") }
             setHealth(serves ? .serving : .notServing)
         }
         healthTimer.start(after: .zero, repeating: .milliseconds(250))

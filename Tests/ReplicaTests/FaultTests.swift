@@ -33,6 +33,23 @@ struct FaultTests {
         #expect(cluster.answer(to: read, at: old.number)?.value == .data("1"))
     }
 
+    @Test("a follower whose disk hangs stops following, but only when the others have gone on", arguments: [1, 2])
+    func hungDiskOfFollowers(hung: Int) {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        cluster.run(for: .milliseconds(200))
+        let followers = cluster.members.filter { $0.number != leader.number }.prefix(hung)
+        for follower in followers { follower.isDiskHung = true }
+        for _ in 0..<3 {
+            cluster.write(.set(key: "a", value: .data("1")), at: leader.number)
+            cluster.run(for: .seconds(1))
+        }
+        #expect(followers.allSatisfy { $0.replica!.replica.isFollowing == (hung == 2) })
+        for follower in followers { follower.isDiskHung = false }
+        cluster.run(for: .seconds(1))
+        #expect(followers.allSatisfy { $0.replica!.replica.isFollowing })
+    }
+
     @Test("where every disk takes longer than a leader's patience, writes go on at the disks' pace")
     func slowDisksEverywhere() {
         let cluster = VirtualCluster(3)
