@@ -42,6 +42,17 @@ static inline STACK_OF(X509) *swiftwater_tls_intermediates(SSL_CTX *context) {
     return chain;
 }
 
+static inline _Bool swiftwater_names_relative_crl(X509 *certificate) {
+    CRL_DIST_POINTS *points = X509_get_ext_d2i(certificate, NID_crl_distribution_points, NULL, NULL);
+    _Bool isRelative = 0;
+    for (int place = 0; place < sk_DIST_POINT_num(points); place++) {
+        DIST_POINT_NAME *name = sk_DIST_POINT_value(points, place)->distpoint;
+        if (name != NULL && name->type == 1) isRelative = 1;
+    }
+    CRL_DIST_POINTS_free(points);
+    return isRelative;
+}
+
 static inline void swiftwater_bio_clear_retry(BIO *bio) { BIO_clear_retry_flags(bio); }
 static inline void swiftwater_bio_retry_read(BIO *bio) { BIO_set_retry_read(bio); }
 

@@ -47,6 +47,7 @@ public final class Credentials: @unchecked Sendable {
         SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256")
         // A server asks for a certificate and takes connections without one: what they may do is for others to say. A client insists.
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil)
+        SSL_CTX_set_cert_verify_callback(context, { check, _ in HandshakeLimits.verify(check) }, nil)
         // Sessions with certificates are resumed only where they were made.
         let name: [UInt8] = Array("swiftwater".utf8)
         SSL_CTX_set_session_id_context(context, name, UInt32(name.count))

@@ -9,6 +9,7 @@ final class TLSBuffers {
     var keepers = 0
     /// See `HandshakeLimits.halfSent`.
     var halfSent = 0
+    var lastHalfSent = 0
     let plain = UnsafeMutableRawPointer.allocate(byteCount: plainBytes, alignment: 64)
     private(set) var wire = UnsafeMutableRawPointer.allocate(byteCount: 256 << 10, alignment: 64)
     private var room = 256 << 10

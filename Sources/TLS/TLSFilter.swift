@@ -47,9 +47,12 @@ public final class TLSFilter: ByteFilter {
     /// Handshake messages after the handshake, in this read.
     private var lateMessages = 0
     /// A record of the handshake has come, and the message in it is not whole yet.
-    private var isHalfSent = false {
-        didSet { if isHalfSent != oldValue { buffers.halfSent += isHalfSent ? 1 : -1 } }
+    private var isHalfSent = false
+    /// While it waits for the rest of that message: its number among all that ever did so on this loop.
+    private var halfSentNumber: Int? {
+        didSet { buffers.halfSent += (halfSentNumber == nil ? 0 : 1) - (oldValue == nil ? 0 : 1) }
     }
+    private unowned let loop: Loop
     /// What was to be sent before the two had agreed on keys.
     private var early = Bytes()
     /// What came over the wire and nobody wanted yet.
@@ -86,6 +89,7 @@ public final class TLSFilter: ByteFilter {
         self.credentials = credentials
         self.isServer = isServer
         self.takesPlain = takesPlain
+        self.loop = loop
         buffers = TLSBuffers.shared(on: loop)
         ledger = TLSLedger.shared(on: loop)
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
@@ -99,7 +103,7 @@ public final class TLSFilter: ByteFilter {
     deinit {
         if isServer, hasBegun, !isReady, !isPlain { count("unfinished") }
         if keepsBuffers { buffers.keepers -= 1 }
-        if isHalfSent { buffers.halfSent -= 1 }
+        if halfSentNumber != nil { buffers.halfSent -= 1 }
         SSL_free(connection)
     }
 
@@ -191,10 +195,7 @@ public final class TLSFilter: ByteFilter {
         let reason = result == 1 ? nil : complaint(about: result, first)
         flush()
         if let reason { throw FilterFailure(reason) }
-        if isServer, isHalfSent, buffers.halfSent > HandshakeLimits.halfSent {
-            count("crowded")
-            throw FilterFailure("too many handshakes wait for the rest of a message")
-        }
+        if isServer, isHalfSent, halfSentNumber == nil { waitForRest() }
         guard result == 1 else { return }
         isReady = true
         if buffers.keepers < TLSBuffers.mostKeepers {
@@ -208,6 +209,20 @@ public final class TLSFilter: ByteFilter {
         waiting.withSpan(send)
     }
 
+    /// The oldest go, not the newest: an honest client's message may come in pieces, too.
+    private func waitForRest() {
+        buffers.lastHalfSent += 1
+        halfSentNumber = buffers.lastHalfSent
+        guard buffers.halfSent > HandshakeLimits.halfSent else { return }
+        let oldest = buffers.lastHalfSent - HandshakeLimits.halfSent / 2
+        loop.closeConnections {
+            guard let other = $0 as? TLSFilter, let number = other.halfSentNumber, number < oldest else { return nil }
+            other.halfSentNumber = nil
+            other.count("crowded")
+            return FilterFailure("too many handshakes wait for the rest of a message")
+        }
+    }
+
     /// Sees what has come before OpenSSL parses it. The callback cannot return an error, so it overwrites a message that is refused:
     /// OpenSSL then fails at the first field, and sends an alert.
     fileprivate func screen(_ message: UnsafeMutableRawBufferPointer, ofType type: Int32) {
@@ -215,7 +230,7 @@ public final class TLSFilter: ByteFilter {
             if type == SSL3_RT_HEADER, !isReady { isHalfSent = true }
             return
         }
-        isHalfSent = false
+        (isHalfSent, halfSentNumber) = (false, nil)
         if isReady { lateMessages += 1 }
         if lateMessages > HandshakeLimits.lateMessages { objection = "too many messages after the handshake" }
         let isVersion13 = SSL_version(connection) == TLS1_3_VERSION

@@ -201,31 +201,6 @@ struct TLSFilterTests {
         }
     }
 
-    @Test("Only so many handshakes may wait in the middle of a message; one that comes whole is served beside them")
-    func halfSent() async throws {
-        let authority = try Authority()
-        defer { #expect(throws: Never.self) { try authority.remove() } }
-        let member = try authority.make("n1", .member(hosts: ["localhost"]))
-        let nobody = try authority.nobody()
-        try await onLoop { loop in
-            // A record with the head of a ClientHello of 128 KiB.
-            let head: [UInt8] = [22, 3, 1, 0, 4, 1, 2, 0, 0]
-            func begin() throws(FilterFailure) -> TLSFilter {
-                let filter = TLSFilter.server(member, on: loop)
-                try filter.receive(head.span.bytes, whileWanted: { true }) { _ in }
-                return filter
-            }
-            var waiting = try (0..<HandshakeLimits.halfSent).map { _ in try begin() }
-            #expect(throws: FilterFailure.self) { try begin() }
-            let wires = Wires(.server(member, on: loop), .client(nobody, to: "localhost", on: loop))
-            wires.client.say([1])
-            try wires.exchange()
-            #expect(wires.heard.server == [1])
-            waiting.removeLast()
-            waiting.append(try begin())
-        }
-    }
-
     @Test("A wire that changes a byte is found out: nothing wrong is ever read")
     func spoilt() async throws {
         let authority = try Authority()

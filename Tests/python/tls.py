@@ -406,7 +406,9 @@ def check_costly_chains(cluster, certificates):
     directory = pathlib.Path(certificates.file("ca.crt")).parent
     subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:explicit -nodes -subj /CN=curve"
                    " -keyout curve.key -out curve.crt".split(), cwd=directory, capture_output=True, check=True)
-    log = lambda: (cluster.directory / "n1.log").read_text()  # noqa: E731
+    (directory / "relative.cnf").write_text("[req]\ndistinguished_name=name\n[name]\n[v3]\ncrlDistributionPoints=point\n[point]\nrelativename=rdn\n[rdn]\nCN=x\n")
+    subprocess.run("openssl req -x509 -key ann.key -subj /CN=relative -config relative.cnf -extensions v3 -out relative.crt".split(),
+                   cwd=directory, capture_output=True, check=True)
 
     def is_served(version, others):
         (directory / "chain.crt").write_text("".join((directory / f"{name}.crt").read_text() for name in ["ann", *others]))
@@ -421,8 +423,38 @@ def check_costly_chains(cluster, certificates):
             return False
 
     for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
-        equal([is_served(version, others) for others in (["ca"] * 9, ["ca"] * 10, ["curve"])], [True, False, False])
-    patiently(lambda: true("too many certificates" in log(), "the log says why"), 10)
+        equal([is_served(version, others) for others in (["ca"] * 9, ["ca"] * 10, ["curve"], ["relative"])], [True, False, False, False])
+    patiently(lambda: true("too many certificates" in (cluster.directory / "n1.log").read_text(), "the log says why"), 10)
+
+
+def hello_with(algorithms):
+    """A ClientHello of TLS 1.2 that offers ECDSA with SHA-256 so many times, in its record."""
+    def vector(data, width=2):
+        return len(data).to_bytes(width, "big") + data
+    extensions = b"\0\x0a" + vector(vector(b"\0\x17")) + b"\0\x0d" + vector(vector(b"\4\3" * algorithms))
+    return b"\x16\3\1" + vector(b"\1" + vector(b"\3\3" + bytes(32) + b"\0" + vector(b"\xc0\x2b") + b"\1\0" + vector(extensions), 3))
+
+
+def check_costly_hellos(cluster, _):
+    """A hello with long lists gets an alert. Of many that stay unfinished the oldest are closed, and one that comes in pieces is answered."""
+    handshake, alert = b"\x16", b"\x15"
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with contextlib.ExitStack() as stack:
+        def say(data):
+            connection = stack.enter_context(socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20))
+            connection.sendall(data)
+            return connection
+
+        equal([say(hello_with(count)).recv(1) for count in (255, 256)], [handshake, alert])
+        hello = hello_with(1)
+        for _ in range(1100):
+            say(hello[:20])
+        metrics = lambda: curl(cluster.certificates, f"https://{cluster.endpoints[0]}/metrics")[0]  # noqa: E731
+        patiently(lambda: true('reason="crowded"' in metrics(), "some are closed"), 10)
+        honest = say(hello[:20])
+        metrics()
+        honest.sendall(hello[20:])
+        equal(honest.recv(1), handshake)
 
 
 def check_squatters(cluster, certificates):
@@ -737,7 +769,8 @@ def main():
                     ("a certificate that may serve makes no member by itself", check_outsiders_who_may_serve),
                     ("another authority's certificate opens no method and no route, nor does one that has ended", check_others_certificates),
                     ("no version before 1.2, no weak cipher, no compression", check_versions_and_ciphers),
-                    ("a long chain and a curve without a name are refused unread", check_costly_chains),
+                    ("chains that would be costly to decode are refused", check_costly_chains),
+                    ("hellos with long lists or without an end harm nobody else", check_costly_hellos),
                     ("plain text and endless greetings harm nobody else", check_wrong_protocol),
                     ("all certificates and the authority are exchanged under load", check_exchange),
                     ("a key that does not fit changes nothing", check_half_written),
