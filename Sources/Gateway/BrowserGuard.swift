@@ -44,7 +44,9 @@ struct BrowserGuard: Sendable {
         let isLink =
             request.headers[.fetchMode] == "navigate" && request.headers[.fetchDestination] ?? "document" == "document"
             && ["/", "/metrics"].contains(request.uri.path)
-        return (site == "cross-site" || site == "same-site") && !isLink
+        // A prefetch that a page has asked for names no site.
+        let isPrefetch = site == "none" && request.headers[.purpose] != nil
+        return (site == "cross-site" || site == "same-site" || isPrefetch) && !isLink
     }
 }
 
@@ -140,5 +142,6 @@ extension HTTPField.Name {
     fileprivate static let otherHost = HTTPField.Name("Host")!
     static let fetchSite = HTTPField.Name("Sec-Fetch-Site")!
     fileprivate static let fetchDestination = HTTPField.Name("Sec-Fetch-Dest")!
+    fileprivate static let purpose = HTTPField.Name("Sec-Purpose")!
     fileprivate static let fetchMode = HTTPField.Name("Sec-Fetch-Mode")!
 }

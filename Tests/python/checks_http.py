@@ -376,6 +376,8 @@ def check_what_another_page_embeds_is_refused(member):
     for site, mode, status in [("cross-site", "no-cors", 403), ("same-site", "no-cors", 403), ("same-origin", "cors", 200), ("none", "navigate", 200),
                                ("cross-site", "navigate", 403), ("same-site", "navigate", 403)]:
         equal((site, mode, member.get("/v1/cluster/status", headers={"Sec-Fetch-Site": site, "Sec-Fetch-Mode": mode}).status_code), (site, mode, status))
+    prefetch = {"Sec-Fetch-Site": "none", "Sec-Fetch-Mode": "navigate", "Sec-Purpose": "prefetch"}
+    equal(member.get("/v1/cluster/status", headers=prefetch).status_code, 403)
     for path in ("/", "/metrics"):
         equal(member.get(path, headers={"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate"}).status_code, 200)
 
