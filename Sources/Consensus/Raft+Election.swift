@@ -33,7 +33,11 @@ extension Raft {
     }
 
     /// When this member acts on its leader's silence. A learner cannot campaign: it only forgets the leader, so that its clients move on.
-    var silenceDeadline: Instant { !mayCampaign && leader != nil ? electionDeadline : campaignDeadline }
+    /// It waits two timeouts longer, as learners often stand behind slow links.
+    var silenceDeadline: Instant {
+        guard !mayCampaign, leader != nil else { return campaignDeadline }
+        return electionDeadline + parameters.electionTimeout.upperBound + parameters.electionTimeout.upperBound
+    }
 
     /// The stream by which `member` sent entries has ended. If that is the leader, its process has most likely died: the kernel
     /// closes its connections at once, so that nobody need wait for an election timeout. Should it live, those who still hear it
@@ -61,11 +65,11 @@ extension Raft {
             if role == .leader { yieldToFullDisks(into: &effects) }
         case .follower, .preCandidate, .candidate:
             guard now >= silenceDeadline else { return }
+            guard mayCampaign else { return becomeFollower(term: term, leader: nil, into: &effects) }
             if leader != nil, overslept(electionDeadline, into: &effects) {
                 electionDeadline = now + parameters.heartbeatInterval
                 return
             }
-            guard mayCampaign else { return becomeFollower(term: term, leader: nil, into: &effects) }
             guard !hasLostEntries else { return awaitHolder(into: &effects) }
             if vainCampaigns == 0, now - following.lastContact >= parameters.electionTimeout.lowerBound {
                 effects.note(.electionTimedOut)

@@ -201,6 +201,7 @@ private struct Tally<Value: Equatable & Sendable>: Sendable {
 extension Watchers {
     /// Tells what has changed since the last call, as far as a turn has time for it.
     mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, hasLeader: Bool, into news: inout [WatchNews]) {
+        if hasLeader { wasLeaderless = false }
         if outbox.isEmpty {
             var found: [WatchNews] = []
             find(keyspace, now, hasLeader, &found)

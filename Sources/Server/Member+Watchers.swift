@@ -161,7 +161,8 @@ extension WatchNews.Ending {
         case .compacted(let earliest):
             Status(.outOfRange, "revision \(revision + 1) is compacted: read the keys, and watch from \(earliest + 1) on")
         case .forbidden(let refusal): Status(refusal.failure)
-        case .leaderless: Status(.unavailable, "this member has heard from no leader for a while: go on with another")
+        case .leaderless:
+            Status(.unavailable, "this member has heard from no leader for a while, or its disk lags: go on with another")
         }
     }
 }

@@ -35,7 +35,9 @@ struct SilentMemberTests {
         cluster.run(.seconds(1))
         #expect(learner.raft.leader == 1)
         cluster.cut = [.init(from: 1, to: 4)]
-        cluster.run(.seconds(1))
+        cluster.run(.milliseconds(900))
+        #expect(learner.raft.leader == 1, "a slow link is no reason")
+        cluster.run(.milliseconds(400))
         #expect(learner.raft.leader == nil && learner.raft.role == .follower && learner.raft.deadline == .never)
         cluster.cut = []
         cluster.run(.milliseconds(60))

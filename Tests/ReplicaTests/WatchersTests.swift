@@ -325,4 +325,17 @@ struct WatchersTests {
         #expect(hall.last(1)?.ending == .leaderless && hall.last(2)?.ending == .leaderless)
         #expect(hall.watchers.count == 0 && hall.watchers.deadline == .never)
     }
+
+    @Test("Short times without a leader end no watch, though each falls on a report of progress")
+    func blips() throws {
+        var hall = try Hall()
+        hall.turn(.begin(1, .init(.key("quiet")), from: 2))
+        for _ in 0..<3 {
+            (hall.hasLeader, hall.now) = (false, hall.watchers.deadline)
+            hall.turn()
+            hall.hasLeader = true
+            hall.turn()
+        }
+        #expect(hall.watchers.count == 1)
+    }
 }
