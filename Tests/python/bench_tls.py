@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What TLS costs: two clusters of three, one with mutual TLS 1.3 on all connections, under `swiftwater bench` in short turns.
 
-    bench_tls.py BINARIES [--rounds 50]
+    bench_tls.py BINARIES [--rounds 50] [--seconds 0.3] [--only "writes 100"]
 
 Turns are many and short, because the speed of a shared machine swings from second to second.
 """
@@ -35,6 +35,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binaries")
     parser.add_argument("--rounds", type=int, default=50)
+    parser.add_argument("--seconds", type=float, default=0.3, help="of one turn, which begins with new connections")
+    parser.add_argument("--only", default="", help="one load, by its kind and its clients")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="swiftwater-certs-") as directory:
         certificates = Certificates(options.binaries, directory)
@@ -44,12 +46,15 @@ def main():
             programs = [at_leader(plain, []), at_leader(secure, certificates.flags("ann"))]
             # Reads come first: a cluster that was written to may write a snapshot during the other one's turn.
             for kind, clients, inflight in [("reads", 1, 1), ("reads", 100, 10), ("writes", 1, 1), ("writes", 100, 10)]:
-                words = ["bench", "--fill", "--keys", 100, "--clients", clients, "--inflight", inflight, "--seconds", 0.3, "--reads", int(kind == "reads")]
+                if options.only not in ("", f"{kind} {clients}"):
+                    continue
+                words = ["bench", "--fill", "--keys", 100, "--clients", clients, "--inflight", inflight, "--seconds", options.seconds,
+                         "--reads", int(kind == "reads")]
                 counts = [0, 0]
                 for turn in range(options.rounds):
                     for place in (turn % 2, 1 - turn % 2):
                         counts[place] += ask(programs[place], *words)[kind]["count"]
-                seconds = 0.3 * options.rounds
+                seconds = options.seconds * options.rounds
                 print(f"{kind:6} {clients:3} x {inflight:<2}  {counts[1] / counts[0]:.0%} of plain text ({counts[1] / seconds:,.0f} and {counts[0] / seconds:,.0f} /s)", flush=True)
 
 
