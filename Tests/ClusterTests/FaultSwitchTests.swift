@@ -206,7 +206,10 @@ extension ClusterTests {
                 try await cluster.client(follower).expireElectionTimer()
                 let log = cluster.log(of: follower)
                 try await eventually("the follower asks for votes") {
-                    try String(contentsOf: log, encoding: .utf8).contains("asking whether an election could be won")
+                    if try String(contentsOf: log, encoding: .utf8).contains("asking whether an election could be won") { return true }
+                    // An order is lost while the follower writes its vote for the other survivor.
+                    try await cluster.client(follower).expireElectionTimer()
+                    return false
                 }
                 // By itself it would not have asked yet.
                 #expect(monotonicNanoseconds() - start < 4_000_000_000)

@@ -383,7 +383,8 @@ def only_ours(cluster):
         file, directory = cluster.directory / "saved.db", cluster.directory / "restored"
         subprocess.run([ETCDCTL, "--endpoints", cluster.endpoints[1], "snapshot", "save", file], check=True, capture_output=True)
         subprocess.run([cluster.binaries / "swiftwater", "restore", file, "--data-dir", directory], check=True, capture_output=True)
-        file.write_bytes(file.read_bytes()[:-1] + b"x")
+        saved = file.read_bytes()
+        file.write_bytes(saved[:-1] + bytes([saved[-1] ^ 1]))
         damaged = subprocess.run([cluster.binaries / "swiftwater", "restore", file, "--data-dir", f"{directory}2"], check=False, capture_output=True)
         expect(damaged.returncode, 65)
 
