@@ -205,10 +205,17 @@ extension ClusterTests {
                 let start = monotonicNanoseconds()
                 try await cluster.client(follower).expireElectionTimer()
                 let log = cluster.log(of: follower)
+                func orderAgain() async throws {
+                    do {
+                        try await cluster.client(follower).expireElectionTimer()
+                    } catch let failure as CallFailure where failure.status.code == .failedPrecondition {
+                        // It has been elected meanwhile.
+                    }
+                }
                 try await eventually("the follower asks for votes") {
                     if try String(contentsOf: log, encoding: .utf8).contains("asking whether an election could be won") { return true }
                     // An order is lost while the follower writes its vote for the other survivor.
-                    try await cluster.client(follower).expireElectionTimer()
+                    try await orderAgain()
                     return false
                 }
                 // By itself it would not have asked yet.
@@ -216,7 +223,7 @@ extension ClusterTests {
                 // Both have promised the leader that they heard their silence, and keep it (6.4.1): then an order is enough.
                 try await eventually("somebody is elected") {
                     if try await cluster.client(follower).status().term > term { return true }
-                    try await cluster.client(follower).expireElectionTimer()
+                    try await orderAgain()
                     return false
                 }
             }
