@@ -254,7 +254,7 @@ public struct Replica: ~Copyable {
         keyspace.sweep()
         watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)
         turn.watches.clear()
-        watchers.tell(keyspace, now: now, hasLeader: isFollowing, into: &effects.news)
+        watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
         watchRights.note(effects.news)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)

@@ -200,18 +200,18 @@ private struct Tally<Value: Equatable & Sendable>: Sendable {
 // What they hear.
 extension Watchers {
     /// Tells what has changed since the last call, as far as a turn has time for it.
-    mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, hasLeader: Bool, into news: inout [WatchNews]) {
-        if hasLeader { wasLeaderless = false }
+    mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, isFollowing: Bool, into news: inout [WatchNews]) {
+        if isFollowing { wasLeaderless = false }
         if outbox.isEmpty {
             var found: [WatchNews] = []
-            find(keyspace, now, hasLeader, &found)
+            find(keyspace, now, isFollowing, &found)
             if !found.isEmpty { outbox.add(found) }
         }
         if !outbox.isEmpty { outbox.send(most: limits.watchMessagesPerTurn, into: &news) }
         while outbox.isEmpty, let question = questions.popFirst() { answer(question.watchers, keyspace, &news) }
     }
 
-    private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ hasLeader: Bool, _ news: inout [WatchNews]) {
+    private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {
         if deadline == .never { (nextProgress, wasLeaderless) = (now + Self.progressInterval, false) }
         if !places.isEmpty { tellAudiences(keyspace, now, &news) }
         while let wake = wakes.min, wake.revision <= keyspace.revision {
@@ -219,7 +219,7 @@ extension Watchers {
             if let one = early.remove(wake.id) { laggards.append(one) }
         }
         if !laggards.isEmpty || !gatherers.isEmpty { tellLaggards(keyspace, now, &news) }
-        if now >= deadline { tellProgress(now, hasLeader, &news) }
+        if now >= deadline { tellProgress(now, isFollowing, &news) }
     }
 
     private mutating func tellAudiences(_ keyspace: borrowing Keyspace, _ now: Instant, _ news: inout [WatchNews]) {
@@ -356,10 +356,10 @@ extension Watchers {
         return nil
     }
 
-    private mutating func tellProgress(_ now: Instant, _ hasLeader: Bool, _ news: inout [WatchNews]) {
+    private mutating func tellProgress(_ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {
         nextProgress = now + Self.progressInterval
-        defer { wasLeaderless = !hasLeader }
-        if !hasLeader, wasLeaderless {
+        defer { wasLeaderless = !isFollowing }
+        if !isFollowing, wasLeaderless {
             endAudiences(.leaderless, &news)
             for one in early.all { news.append(WatchNews(watchers: [one.id], revision: one.cursor.revision, ending: .leaderless)) }
             (early, wakes) = (Line(), Heap())

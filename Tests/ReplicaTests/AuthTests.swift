@@ -110,7 +110,7 @@ struct AuthTests {
         try keyspace.apply(.auth, AuthChange.role("app", .revoke(.prefix("a/"))).encode())
         try keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
         rights.pass([], to: &watchers, keyspace, into: &news)
-        watchers.tell(keyspace, now: .zero, hasLeader: true, into: &news)
+        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
         #expect(news.map(\.ending) == [.forbidden(.denied)])
     }
 

@@ -11,7 +11,7 @@ struct WatchersTests {
         var space = Keyspace()
         var watchers = Watchers()
         var now = Instant(nanoseconds: 1_000_000_000)
-        var hasLeader = true
+        var isFollowing = true
         var news: [WatchNews] = []
 
         init() throws { try apply(.featureLevel, FeatureLevel.history.encode()) }
@@ -29,7 +29,7 @@ struct WatchersTests {
         /// One turn.
         mutating func turn(_ inputs: WatchInput...) {
             for input in inputs { watchers.take(input) }
-            watchers.tell(space, now: now, hasLeader: hasLeader, into: &news)
+            watchers.tell(space, now: now, isFollowing: isFollowing, into: &news)
         }
 
         /// Turns until all is told; how many that were.
@@ -317,7 +317,7 @@ struct WatchersTests {
     func leaderless() throws {
         var hall = try Hall()
         hall.turn(.begin(1, .init(.key("quiet")), from: 2), .begin(2, Self.all, from: 50))
-        hall.hasLeader = false
+        hall.isFollowing = false
         for _ in 0..<3 {
             hall.now = min(hall.watchers.deadline, hall.now + .seconds(20))
             hall.turn()
@@ -331,9 +331,9 @@ struct WatchersTests {
         var hall = try Hall()
         hall.turn(.begin(1, .init(.key("quiet")), from: 2))
         for _ in 0..<3 {
-            (hall.hasLeader, hall.now) = (false, hall.watchers.deadline)
+            (hall.isFollowing, hall.now) = (false, hall.watchers.deadline)
             hall.turn()
-            hall.hasLeader = true
+            hall.isFollowing = true
             hall.turn()
         }
         #expect(hall.watchers.count == 1)
