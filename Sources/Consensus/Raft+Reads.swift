@@ -105,13 +105,11 @@ extension Raft {
 
     // MARK: Follower
 
-    /// One ReadIndex at a time for all that wait. It is repeated, under a new id, when no answer came.
+    /// One ReadIndex at a time for all that wait. It is repeated under the same id: on a long link the answer to the first
+    /// one comes after the repeat, and must still count.
     mutating func askForReadIndex(into effects: inout Effects) {
-        if let request = reads.request {
-            guard now >= request.retryAt else { return }
-            reads.askAgain()
-        }
-        guard let leader, leader != id, !reads.gathering.isEmpty else { return }
+        guard let leader, leader != id else { return reads.askAgain() }
+        guard reads.request.map({ now >= $0.retryAt }) ?? !reads.gathering.isEmpty else { return }
         let request = reads.startRequest(
             retryAt: now + parameters.readRetryInterval, reusesNumber: sabotage == .readNumberReused)
         send(.readIndex(ReadIndex(requestID: request)), to: leader, into: &effects)

@@ -19,7 +19,7 @@ struct ReadQueue: Sendable {
 
     /// On a leader: the round that confirms `asked`, and the index that they will get.
     private(set) var round: (number: UInt64, index: Index, start: Instant)?
-    /// On a follower: the request that is on its way for `asked`, and when it is given up for lost.
+    /// On a follower: the request that is on its way for `asked`, and when it is repeated.
     private(set) var request: (id: UInt64, retryAt: Instant)?
     /// The next request's id: never reused within one start, and beginning anywhere, so that the answer to a request
     /// of before a restart is not taken for one of now.
@@ -45,11 +45,13 @@ struct ReadQueue: Sendable {
         round = (number, index, now)
     }
 
-    /// Gives the id to ask with: another one each time, unless that bug is planted.
+    /// Gives the id to ask with: the open request's, or else a new one for a new batch (unless that bug is planted).
     mutating func startRequest(retryAt: Instant, reusesNumber: Bool = false) -> UInt64 {
-        moveOn()
-        let id = nextRequest
-        if !reusesNumber { nextRequest &+= 1 }
+        let id = request?.id ?? nextRequest
+        if request == nil {
+            moveOn()
+            if !reusesNumber { nextRequest &+= 1 }
+        }
         request = (id, retryAt)
         return id
     }

@@ -50,6 +50,20 @@ struct FaultTests {
         #expect(followers.allSatisfy { $0.replica!.replica.isFollowing })
     }
 
+    @Test("a follower far from its leader answers reads, though it repeats its request before the answer comes", arguments: [30, 150])
+    func farFollower(millisecondsOneWay: UInt64) {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        _ = cluster.answer(to: cluster.write(.set(key: "a", value: .data("1")), at: leader.number), at: leader.number)
+        // Little by little: a sudden delay would end the leader's term.
+        for delay in 1...millisecondsOneWay {
+            cluster.delay = { _ in .milliseconds(delay) }
+            cluster.run(for: .milliseconds(10))
+        }
+        let follower = leader.number % 3 + 1
+        #expect(cluster.answer(to: cluster.read(.get(key: "a"), at: follower), at: follower)?.value == .data("1"))
+    }
+
     @Test("where every disk takes longer than a leader's patience, writes go on at the disks' pace")
     func slowDisksEverywhere() {
         let cluster = VirtualCluster(3)
