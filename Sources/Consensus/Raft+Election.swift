@@ -32,10 +32,10 @@ extension Raft {
         mayCampaign && (isTermDurable || sabotage == .campaignsDoNotWait) ? electionDeadline : .never
     }
 
-    /// When this member acts on its leader's silence. A learner cannot campaign: it only forgets the leader, so that its clients move on.
-    /// It waits two timeouts longer, as learners often stand behind slow links.
+    /// When this member acts on its leader's silence. A learner cannot campaign, nor can a voter whose disk still writes its term: they
+    /// only forget the leader, so that their clients move on. They wait two timeouts longer, as learners often stand behind slow links.
     var silenceDeadline: Instant {
-        guard !mayCampaign, leader != nil else { return campaignDeadline }
+        guard campaignDeadline == .never, leader != nil else { return campaignDeadline }
         return electionDeadline + parameters.electionTimeout.upperBound + parameters.electionTimeout.upperBound
     }
 
@@ -65,7 +65,7 @@ extension Raft {
             if role == .leader { yieldToFullDisks(into: &effects) }
         case .follower, .preCandidate, .candidate:
             guard now >= silenceDeadline else { return }
-            guard mayCampaign else { return becomeFollower(term: term, leader: nil, into: &effects) }
+            guard now >= campaignDeadline else { return becomeFollower(term: term, leader: nil, into: &effects) }
             if leader != nil, overslept(electionDeadline, into: &effects) {
                 electionDeadline = now + parameters.heartbeatInterval
                 return
