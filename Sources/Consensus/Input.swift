@@ -24,6 +24,8 @@ public struct Input: Sendable {
     public var snapshotsSent: [SnapshotSent] = []
     /// In the order of their arrival.
     public var messages: [Message] = []
+    /// Part of a message from this member has come; the rest is on its way.
+    public var partFrom: MemberID?
     /// The transport lost its stream to these: what was on its way may be lost.
     public var unreachable: [MemberID] = []
     /// The streams by which these sent entries have ended: a leader among them has most likely died.
@@ -70,6 +72,7 @@ public struct Input: Sendable {
         compactThrough = nil
         snapshotsSent.clear()
         messages.clear()
+        partFrom = nil
         unreachable.clear()
         hungUp.clear()
         proposals.clear()

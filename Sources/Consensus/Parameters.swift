@@ -25,7 +25,7 @@ public struct Parameters: Sendable, Equatable {
     /// still fills in a few round trips.
     public var maxBatchesPerStep = 2
 
-    /// What a probe carries at most (or a single larger entry): it is sent on a guess, so it is small.
+    /// What a probe carries at most: it is sent on a guess, so it is small.
     public var maxProbeBytes = 64 << 10
 
     /// How many AppendEntries with entries may be on their way to one follower.
@@ -52,7 +52,7 @@ public struct Parameters: Sendable, Equatable {
     /// How long a leader waits for the quickest voters to confirm reads, before it asks all voters.
     public var quickPatience: Interval = .milliseconds(5)
 
-    /// How long a follower waits for the answer to its ReadIndex before it asks anew.
+    /// How long a follower waits for the answer to its ReadIndex before it repeats the request.
     public var readRetryInterval: Interval = .milliseconds(100)
 
     /// How long a read may wait for its index before it is answered `noLeader`.
@@ -63,6 +63,9 @@ public struct Parameters: Sendable, Equatable {
 
     /// How long a leader's disk may finish nothing, while a follower's has, before it hands over.
     public var diskPatience: Interval = .seconds(1)
+
+    /// How long a follower may fail to catch up before its clients are sent elsewhere.
+    public var stallPatience: Interval = .seconds(2)
 
     /// How long a leader goes on speaking to a member that was removed, so that it hears of it.
     public var farewellPatience: Interval = .seconds(10)

@@ -22,8 +22,6 @@ public struct Progress: Sendable {
     var mode = Mode.probe
     /// A probe was sent since the last answer or the last tick of the heartbeat.
     var isProbing = false
-    /// The present guess was sent once, with entries.
-    var hasProbed = false
     /// When it was last heard from in this term; before its first answer, when this leader began to speak to it.
     var lastContact: Instant
     /// It has answered this leader, and the stream to it has not broken since.
@@ -113,7 +111,6 @@ public struct Progress: Sendable {
     mutating func probe(from: Index? = nil) {
         mode = .probe
         isProbing = false
-        hasProbed = false
         next = max(from ?? 0, match.next)
         load = nil
         transfer = nil

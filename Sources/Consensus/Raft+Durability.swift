@@ -63,11 +63,8 @@ extension Raft {
         }
     }
 
-    /// Whether this follower's disk has finished nothing for two `diskPatience`s, while the others have committed entries that it lacks.
-    public var lagsByHungDisk: Bool {
-        guard role != .leader, following.leaderCommit > commitIndex, let since = durability.waitingSince else { return false }
-        return now - since >= parameters.diskPatience + parameters.diskPatience
-    }
+    /// Whether the disk has finished no write of the log for `diskPatience`.
+    public var isDiskHung: Bool { durability.waitingSince.map { now - $0 >= parameters.diskPatience } ?? false }
 
     /// Hands this step's changes to the disk, as one write.
     mutating func issueWrite(into effects: inout Effects) {

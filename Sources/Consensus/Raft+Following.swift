@@ -34,6 +34,7 @@ extension Raft {
                 effects.note(.conflict(at: term == 0 ? index : previous, term: term))
             }
             following.round = max(following.round, request.round)
+            advanceCommit(toward: request.leaderCommit, into: &effects)
             reply(result, round: request.round, into: &effects)
             return
         }
@@ -42,6 +43,16 @@ extension Raft {
         following.verified = max(following.verified, end)
         advanceCommit(toward: request.leaderCommit, into: &effects)
         acknowledge(request, end: end, into: &effects)
+    }
+
+    /// Part of a message from `member` has come. On a thin link one large entry takes longer than an election timeout, and heartbeats
+    /// queue behind it. So the part counts as a heartbeat, and is answered as one (docs/DIVERGENCES.md).
+    mutating func receivePart(from member: MemberID, into effects: inout Effects) {
+        guard role == .follower, leader == member, now - following.lastContact >= parameters.heartbeatInterval else { return }
+        following.lastContact = now
+        following.trustedUntil = now + parameters.trust
+        resetElectionTimer()
+        reply(.success(matchIndex: promised), round: following.round, into: &effects)
     }
 
     /// Consecutive entries after `prevLogIndex`, terms that never fall and never exceed the leader's, configurations
@@ -123,9 +134,17 @@ extension Raft {
         following.leaderCommit = max(following.leaderCommit, index)
         let compared = sabotage == .commitUnverified ? log.lastIndex : following.verified
         let known = min(following.leaderCommit, compared)
-        guard known > commitIndex else { return }
-        commitIndex = known
-        committed(into: &effects)
+        if known > commitIndex {
+            commitIndex = known
+            committed(into: &effects)
+        }
+        if commitIndex >= following.leaderCommit || commitIndex > following.advanced.index { following.advanced = (commitIndex, now) }
+    }
+
+    /// Whether the leader has committed entries that this follower lacks, and none has come for `stallPatience`: its disk hangs, or it
+    /// waits for a snapshot.
+    public var isStalled: Bool {
+        role != .leader && following.leaderCommit > commitIndex && now - following.advanced.at >= parameters.stallPatience
     }
 
     /// Answers at once what asks for nothing of the disk, or what is durable already, or the first word of a round

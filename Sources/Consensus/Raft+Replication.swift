@@ -81,17 +81,14 @@ extension Raft {
         if peers[place].owesHeartbeat { sendAppendEntries(place, entries: [], into: &effects) }
     }
 
-    /// A guess where the logs agree, with as much as suits a guess. It is repeated with each heartbeat, then without an entry that is
-    /// larger than that: it may still be on its way.
+    /// A guess where the logs agree, with as much as suits a guess. It is repeated with each heartbeat.
     private mutating func sendProbe(_ place: Int, into effects: inout Effects) {
         let next = peers[place].next
         var entries: [Entry] = []
         if tail.holds(next) {
             let last = tail.lastIndex(from: next, through: log.lastIndex, maxBytes: parameters.maxProbeBytes)
-            let isLarge = tail.byteCount(from: next, through: last) > parameters.maxProbeBytes
-            if !isLarge || !peers[place].hasProbed { entries = tail.slice(from: next, through: last) }
+            if tail.byteCount(from: next, through: last) <= parameters.maxProbeBytes { entries = tail.slice(from: next, through: last) }
         }
-        peers[place].hasProbed = true
         peers[place].isProbing = true
         sendAppendEntries(place, entries: entries, into: &effects)
     }

@@ -145,6 +145,7 @@ public struct Raft: ~Copyable {
         for sent in input.snapshotsSent { receive(sent, into: &effects) }
         if let index = input.compactThrough { compact(through: index, into: &effects) }
         for message in input.messages { receive(message, into: &effects) }
+        if let peer = input.partFrom { receivePart(from: peer, into: &effects) }
         for peer in input.unreachable { lostStream(to: peer, into: &effects) }
         for peer in input.hungUp { hungUp(peer, into: &effects) }
         if let index = input.removedAt { learnRemoval(at: index, into: &effects) }

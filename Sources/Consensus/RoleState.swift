@@ -23,6 +23,8 @@ struct Following: Sendable {
     var verified: Index = 0
     /// The largest commit index that any leader told; the entries may still be on their way.
     var leaderCommit: Index = 0
+    /// The commit index, and when it last rose or was the leader's.
+    var advanced: (index: Index, at: Instant) = (0, .zero)
     /// What was acknowledged to the term's leader.
     var acknowledged: Index = 0
     /// The newest round of heartbeats, and whether it was answered.

@@ -248,6 +248,7 @@ extension ServerCall {
         guard outgoing.isFramed else { return onMessage?(bytes.bytes) ?? () }
         var rest = bytes
         while phase == .running, let message = nextMessage(&rest) { onMessage?(message.bytes) }
+        if phase == .running, assembler.isPartial { onPartOfMessage?() }
     }
 
     private func nextMessage(_ rest: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {

@@ -16,6 +16,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     public var context: AnyObject?
     /// Streams: each request message in turn, lent for the time of the call. Set it before the handler returns.
     public var onMessage: ((RawSpan) -> Void)?
+    /// Streams: bytes have come of a message that is not whole yet.
+    public var onPartOfMessage: (() -> Void)?
     /// Streams: the client has sent its last message.
     public var onHalfClose: (() -> Void)?
     /// The call ended before it was answered: the client cancelled it or went away, or its deadline passed (which
@@ -225,6 +227,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     /// Closures often hold the call itself: they must not outlive it.
     private func forgetHandlers() {
         if onMessage != nil { onMessage = nil }
+        if onPartOfMessage != nil { onPartOfMessage = nil }
         if onHalfClose != nil { onHalfClose = nil }
         if onCancel != nil { onCancel = nil }
         if onWritable != nil { onWritable = nil }

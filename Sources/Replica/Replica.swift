@@ -231,6 +231,7 @@ public struct Replica: ~Copyable {
         turn.hungUp.clear()
         swap(&input.electionTimerExpires, &turn.electionTimerExpires)
         turn.electionTimerExpires = false
+        input.partFrom = turn.partFrom.take()
         input.removedAt = turn.removedAt.take()
         if case .some = turn.snapshotWork, let work = turn.snapshotWork.take() { finish(work) }
         settle(&turn.snapshotsSent)
@@ -351,9 +352,10 @@ public struct Replica: ~Copyable {
     var lacksRoomToCatchUp: Bool { keyspace.appliedIndex < unfitSnapshot }
     /// The others have committed entries for which this disk has no room.
     public var isLeftBehind: Bool { isDiskFull && raft.lastIndex < max(commitWhenRefused, unfitSnapshot) }
-    public var lagsByHungDisk: Bool { raft.lagsByHungDisk }
-    /// Whether this member learns of changes: it knows a leader, and its disk takes the entries.
-    var isFollowing: Bool { raft.leader != nil && !isLeftBehind && !lagsByHungDisk }
+    public var isStalled: Bool { raft.isStalled }
+    public var lagsByHungDisk: Bool { raft.isStalled && raft.isDiskHung }
+    /// Whether this member learns of changes: it knows a leader, and takes its entries.
+    var isFollowing: Bool { raft.leader != nil && !isLeftBehind && !isStalled }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
     public func leaderHeard(before now: Instant) -> Interval? { raft.leaderHeard(before: now) }

@@ -11,6 +11,8 @@ public struct Turn: Sendable {
     public var wallMs: UInt64
     /// From peers, in order of arrival.
     public var messages: [Message] = []
+    /// See `Input.partFrom`.
+    public var partFrom: MemberID?
     /// Peers to which the stream broke.
     public var unreachable: [MemberID] = []
     /// See `Input.uncallable`.
@@ -45,7 +47,7 @@ public struct Turn: Sendable {
 
     /// Whether nothing has happened but time.
     @inlinable public var isEmpty: Bool {
-        requests.isEmpty && messages.isEmpty && forwardResults.isEmpty && unreachable.isEmpty
+        requests.isEmpty && messages.isEmpty && partFrom == nil && forwardResults.isEmpty && unreachable.isEmpty
             && greetings.isEmpty && watches.isEmpty && hungUp.isEmpty && removedAt == nil && !electionTimerExpires && snapshotWork == nil
             && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty && fetches.isEmpty
     }

@@ -15,7 +15,8 @@ extension Member {
         if node.replica.isLeftBehind { return "this member's disk is full, and the others have gone on" }
         if node.replica.lagsByHungDisk { return Self.hungDisk }
         if input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
-        return node.replica.leader == nil ? "no leader is known" : nil
+        if node.replica.leader == nil { return "no leader is known" }
+        return node.replica.isStalled ? "this member is behind its leader, and waits for entries or a snapshot" : nil
     }
 
     private static let hungDisk = "this member's disk finishes no write, and the others have gone on"

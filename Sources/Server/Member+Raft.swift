@@ -123,6 +123,10 @@ extension Member {
                 call.fail(error)
             }
         }
+        call.onPartOfMessage = { [unowned self] in
+            guard let leader = node.replica.leader, leaderStreams[leader] === call else { return }
+            if faults?.link(to: name(of: leader))?.dropsFrom != true { input.turn.partFrom = leader }
+        }
         forgetWhenCancelled(call)
         call.onHalfClose = { [unowned self] in
             forget(call)

@@ -63,4 +63,31 @@ struct SilentMemberTests {
         }
         #expect(answer.term > 1 && refusal.round == 0)
     }
+
+    @Test("a voter whose disk never writes the new term forgets a silent leader, too")
+    func hungThenCutOff() {
+        let cluster = TestCluster(voters: 3)
+        let hung = cluster.members[2]
+        cluster.disksHold = [3]
+        #expect(cluster.elect(cluster.members[0], by: [cluster.members[1]]))
+        cluster.run(.seconds(1))
+        #expect(hung.raft.leader == 1 && !hung.raft.isTermDurable)
+        cluster.cut = [.init(from: 1, to: 3)]
+        cluster.run(.seconds(2))
+        #expect(hung.raft.leader == nil && hung.raft.role == .follower)
+    }
+
+    @Test("while a long message is on its way its parts count as heartbeats, but only the leader's", arguments: [1, 2] as [MemberID])
+    func thinLink(sender: MemberID) {
+        let cluster = TestCluster(voters: 3)
+        _ = cluster.elect(cluster.members[0], by: cluster.members)
+        cluster.run(.milliseconds(60))
+        let term = cluster.members[0].raft.term
+        cluster.cut = [.init(from: 1, to: 2), .init(from: 1, to: 3)]
+        for _ in 0..<100 {
+            for follower in cluster.members[1...] { cluster.turn(follower) { $0.partFrom = sender } }
+            cluster.run(.milliseconds(20))
+        }
+        #expect(cluster.members.allSatisfy { $0.raft.leader == 1 && $0.raft.term == term } == (sender == 1))
+    }
 }

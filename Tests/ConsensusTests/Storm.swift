@@ -143,6 +143,7 @@ final class Storm {
         cluster.turn(cluster.leader ?? anyone()) { $0.unreachable = [lost] }
         let leader = cluster.leader?.id ?? lost
         cluster.turn(anyone()) { $0.hungUp = [leader] }
+        cluster.turn(anyone()) { $0.partFrom = leader }
     }
 
     private func transfer() {

@@ -127,6 +127,23 @@ struct SnapshotTests {
         expectSame(cluster)
     }
 
+    @Test("a follower whose disk hangs while it needs a snapshot stops following, until it has caught up")
+    func hungWhileInstalling() {
+        let cluster = cluster(3)
+        let leader = cluster.electLeader()
+        fill(cluster, 30)
+        let away = cluster[leader.number % 3 + 1]
+        cluster.isolate(away.number)
+        fill(cluster, 500, from: 30)
+        away.isDiskHung = true
+        cluster.heal()
+        cluster.run(for: .seconds(3))
+        #expect(away.replica!.replica.leader == leader.id)
+        #expect(away.replica!.replica.isFollowing == false)
+        away.isDiskHung = false
+        #expect(cluster.run { away.replica!.replica.isFollowing })
+    }
+
     @Test("a member that has one of its own to take at any time takes the leader's first")
     func yielding() throws {
         let (cluster, away) = slowSnapshots()
