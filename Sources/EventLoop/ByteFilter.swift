@@ -7,6 +7,8 @@ public protocol ByteFilter: AnyObject {
     var toWire: ((RawSpan) -> Void)? { get set }
     /// The peer has said that no more will come.
     var hasEnded: Bool { get }
+    /// False once it is certain that no more bytes of a client's handshake will come.
+    var mayBeHandshake: Bool { get }
 
     /// Whether these next bytes belong to a client's handshake, and may cost milliseconds.
     func isHandshake(_ wire: RawSpan) -> Bool

@@ -1,35 +1,72 @@
 import Base
+import CUV
+import DequeModule
 
 // One handshake may take milliseconds, and thousands may come at once. So their bytes are read and put aside, and each turn works on them
 // for a little while: established connections wait for none of them, and a client that has gone meanwhile costs nothing.
 extension Loop {
-    /// The newest first: whoever comes after a flood is not behind it.
     func doHandshakes() {
         guard !handshakes.isEmpty else { return }
         let end = now + Self.postponedTime
-        repeat { handshakes.popLast()?.shakeHands() } while !handshakes.isEmpty && now < end
-        if 2 * closedHandshakes > handshakes.count { (handshakes, closedHandshakes) = (handshakes.filter(\.isOpen), 0) }
+        repeat { handshakes.takeNext()?.shakeHands() } while !handshakes.isEmpty && now < end
+        guard 2 * closedHandshakes > handshakes.count else { return }
+        handshakes.keep(where: \.isOpen)
+        closedHandshakes = 0
+    }
+}
+
+/// Hosts take turns, so that one host's flood delays no other. Of one host the newest goes first, so that a client need not wait for a
+/// flood that is over.
+struct HandshakeQueue<Host: Hashable, Connection> {
+    private var hosts = Deque<Host>()
+    /// Invariant: has a connection for each of `hosts`, and no other host.
+    private var waiting: [Host: [Connection]] = [:]
+    private(set) var count = 0
+
+    var isEmpty: Bool { hosts.isEmpty }
+
+    mutating func add(_ connection: Connection, from host: Host) {
+        if waiting[host] == nil { hosts.append(host) }
+        waiting[host, default: []].append(connection)
+        count += 1
+    }
+
+    mutating func takeNext() -> Connection? {
+        guard let host = hosts.popFirst(), let connection = waiting[host]?.popLast() else { return nil }
+        if waiting[host]?.isEmpty == true { waiting[host] = nil } else { hosts.append(host) }
+        count -= 1
+        return connection
+    }
+
+    mutating func keep(where isKept: (Connection) -> Bool) {
+        waiting = waiting.mapValues { $0.filter(isKept) }.filter { !$0.value.isEmpty }
+        hosts = hosts.filter { waiting[$0] != nil }
+        count = waiting.values.reduce(0) { $0 + $1.count }
     }
 }
 
 extension TCPConnection {
-    /// More is not put aside for one connection.
+    /// No more is put aside for one connection: the rest waits in the kernel.
     private static let mostHandshakeBytes = 8 << 10
 
     /// Until when its handshake has waited for others; nil when it never has.
     public var handshakeWaitedUntil: Instant? { handshakeBytes.isEmpty ? shookHandsAt : loop.turnTime }
 
+    /// How many bytes may be read now.
+    var readRoom: Int { filter?.mayBeHandshake == true ? Self.mostHandshakeBytes - handshakeBytes.count : Loop.readBufferSize }
+
     func putAside(handshake wire: RawSpan) {
-        if handshakeBytes.isEmpty { loop.handshakes.append(self) }
+        if handshakeBytes.isEmpty { loop.handshakes.add(self, from: peerAddress?.host) }
         handshakeBytes = handshakeBytes.appending(Bytes(copying: wire))
-        if handshakeBytes.count > Self.mostHandshakeBytes { shakeHands() }
+        if readRoom == 0 { uv_read_stop(stream) }
     }
 
     func shakeHands() {
         guard let filter, isUsable, !handshakeBytes.isEmpty else { return }
-        let wire = handshakeBytes
+        let (wire, wasFull) = (handshakeBytes, readRoom == 0)
         // Only the first wait counts: a client that sends a byte at a time earns no more time.
         (handshakeBytes, shookHandsAt) = (Bytes(), shookHandsAt ?? loop.turnTime)
+        if wasFull, isReading, !isParked { startPolling() }
         wire.withSpan { receive($0, through: filter) }
     }
 }

@@ -40,7 +40,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     /// See `unpark`.
     var parked = Deque<TCPConnection>()
     /// Connections whose handshakes wait, and how many of them are closed by now.
-    var handshakes: [TCPConnection] = []
+    var handshakes = HandshakeQueue<String?, TCPConnection>()
     var closedHandshakes = 0
     /// See `postpone`.
     var postponed = Deque<() -> Void>()
@@ -149,7 +149,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
         turnEnds.forEach { $0.cancel() }
         turnEnds = []
         postponed = []
-        handshakes = []
+        handshakes = HandshakeQueue()
         parked = []
         while uv_run(uv, UV_RUN_DEFAULT) != 0 {}
         Self.require(uv_loop_close(uv), "uv_loop_close")

@@ -9,6 +9,13 @@ struct ReadBudget {
     /// From the first read of a turn on, by the clock.
     static let perTurn = Interval.milliseconds(2)
 
+    /// Extra time in each turn for the first reads of new connections. A member that connects is not known as one before it has
+    /// greeted, and would time out behind a thousand busy clients.
+    static let forNewcomers = Interval.milliseconds(1)
+    /// A connection is new until it has had either. Both are enough for the handshakes of TLS and HTTP/2, and a greeting.
+    static let readsOfNewcomer = 8
+    static let bytesOfNewcomer = 8 << 10
+
     /// What a connection holds while it waits.
     struct Place {
         /// The turn in which it was first passed over.
@@ -25,6 +32,7 @@ struct ReadBudget {
 
     private var turn: UInt64 = 1
     private var end: Instant?
+    private var spentOnNewcomers = Interval.zero
     /// Passed over in the last turn, and not asked in this one yet.
     private var before: [Group] = []
     /// Passed over in this turn.
@@ -45,6 +53,15 @@ struct ReadBudget {
         if end == nil { end = now + Self.perTurn }
         return true
     }
+
+    /// Whether a new connection may be read before those that wait.
+    mutating func allowsNewcomer(_ place: inout Place?) -> Bool {
+        guard spentOnNewcomers < Self.forNewcomers else { return false }
+        leave(&place)
+        return true
+    }
+
+    mutating func countNewcomer(_ time: Interval) { spentOnNewcomers = spentOnNewcomers + time }
 
     /// How many connections have a place.
     var count: Int { before.reduce(0) { $0 + $1.count } + waiting.reduce(0) { $0 + $1.count } }
@@ -76,7 +93,7 @@ struct ReadBudget {
 
     mutating func endTurn() {
         turn += 1
-        end = nil
+        (end, spentOnNewcomers) = (nil, .zero)
         swap(&before, &waiting)
         waiting.removeAll(keepingCapacity: true)
     }

@@ -48,6 +48,8 @@ public final class TCPConnection: Handle {
     var isReading = false
     /// While it has something to read, and waits for a turn that has time for it.
     var place: ReadBudget.Place?
+    /// See `ReadBudget.forNewcomers`.
+    private var readsAsNewcomer = ReadBudget.readsOfNewcomer
     /// See `Loop.unpark`.
     var isParked = false
     /// See `Loop.doHandshakes`.
@@ -113,6 +115,7 @@ public final class TCPConnection: Handle {
     }
 
     func startPolling() {
+        guard readRoom > 0 else { return }
         let failure = uv_read_start(stream, lendBuffer, readDone)
         if failure != 0 { fail(.read, failure) }
     }
@@ -130,7 +133,8 @@ public final class TCPConnection: Handle {
 
     /// False: later. It keeps a place for the next turn, or is to be parked.
     fileprivate func mayRead() -> Bool {
-        isReadFirst || (waitsForTurn || !loop.isCrowded) && loop.readBudget.allows(&place, now: loop.now)
+        if readsAsNewcomer > 0, loop.readBudget.allowsNewcomer(&place) { return true }
+        return isReadFirst || (waitsForTurn || !loop.isCrowded) && loop.readBudget.allows(&place, now: loop.now)
     }
 
     fileprivate func didRead(_ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {
@@ -138,6 +142,8 @@ public final class TCPConnection: Handle {
         if count > 0 {
             bytesRead &+= UInt64(count)
             lastRead = loop.turnTime
+            let start = readsAsNewcomer > 0 ? loop.now : nil
+            defer { if let start { didReadAsNewcomer(since: start) } }
             guard !isFinishing, let onRead else { return }
             let bytes = UnsafeRawBufferPointer(start: buffer?.pointee.base, count: count).bytes
             guard let filter else { return onRead(bytes) }
@@ -151,6 +157,11 @@ public final class TCPConnection: Handle {
         } else if count < 0 {
             fail(.read, Int32(count))
         }
+    }
+
+    private func didReadAsNewcomer(since start: Instant) {
+        readsAsNewcomer = bytesRead < ReadBudget.bytesOfNewcomer ? readsAsNewcomer - 1 : 0
+        loop.readBudget.countNewcomer(loop.now - start)
     }
 
     func peerEnded() {
@@ -246,7 +257,7 @@ private func lendBuffer(
     // Without a buffer libuv reads nothing and says UV_ENOBUFS.
     guard let handle, let connection = handle.pointee.data?.owner(as: TCPConnection.self), connection.mayRead() else { return }
     let shared = connection.loop.readBuffer.assumingMemoryBound(to: CChar.self)
-    buffer?.pointee = uv_buf_t(base: shared, len: Loop.readBufferSize)
+    buffer?.pointee = uv_buf_t(base: shared, len: connection.readRoom)
 }
 
 private func readDone(_ stream: UnsafeMutablePointer<uv_stream_t>?, _ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {

@@ -138,8 +138,10 @@ public final class TLSFilter: ByteFilter {
 
     // MARK: From the wire
 
+    public var mayBeHandshake: Bool { isServer && !isReady && !isPlain }
+
     public func isHandshake(_ wire: RawSpan) -> Bool {
-        isServer && !isReady && !isPlain && (hasBegun || wire.withUnsafeBytes { $0.first == Self.handshakeRecord })
+        mayBeHandshake && (hasBegun || wire.withUnsafeBytes { $0.first == Self.handshakeRecord })
     }
 
     public func begin() {
@@ -227,7 +229,7 @@ public final class TLSFilter: ByteFilter {
     /// OpenSSL then fails at the first field, and sends an alert.
     fileprivate func screen(_ message: UnsafeMutableRawBufferPointer, ofType type: Int32) {
         guard type == SSL3_RT_HANDSHAKE else {
-            if type == SSL3_RT_HEADER, !isReady { isHalfSent = true }
+            if type == SSL3_RT_HEADER { screen(recordOfType: message.first) }
             return
         }
         (isHalfSent, halfSentNumber) = (false, nil)
@@ -236,6 +238,17 @@ public final class TLSFilter: ByteFilter {
         let isVersion13 = SSL_version(connection) == TLS1_3_VERSION
         objection = objection ?? HandshakeLimits.objection(to: UnsafeRawBufferPointer(message), isVersion13: isVersion13)
         if objection != nil { for place in message.indices.dropFirst(4) { message[place] = 0xff } }
+    }
+
+    /// Only TLS 1.2 shows a record's true type after the handshake, and there one more handshake is a renegotiation. OpenSSL would
+    /// decline each of its messages and go on. Told that the peer has left, it drops the record and stops.
+    private func screen(recordOfType type: UInt8?) {
+        if !isReady {
+            isHalfSent = true
+        } else if type == Self.handshakeRecord {
+            objection = "it tries to renegotiate"
+            SSL_set_shutdown(connection, SSL_RECEIVED_SHUTDOWN)
+        }
     }
 
     /// What is wrong with the peer's certificate that OpenSSL has not looked at.
@@ -266,8 +279,8 @@ public final class TLSFilter: ByteFilter {
                 continue
             }
             // Not by SSL_get_error, which would believe what another connection has left in this thread's queue of errors.
-            if SSL_want(connection) == SSL_READING { break }
-            if SSL_get_error(connection, result) == SSL_ERROR_ZERO_RETURN {
+            if objection == nil, SSL_want(connection) == SSL_READING { break }
+            if objection == nil, SSL_get_error(connection, result) == SSL_ERROR_ZERO_RETURN {
                 hasEnded = true
             } else if let reason = complaint(about: result, nil) {
                 flush()
@@ -280,13 +293,13 @@ public final class TLSFilter: ByteFilter {
 
     /// Nil: it only waits for more.
     private func complaint(about result: Int32, _ first: UInt8?) -> String? {
-        let kind = SSL_get_error(connection, result)
-        guard kind != SSL_ERROR_WANT_READ, kind != SSL_ERROR_WANT_WRITE else { return nil }
         if let objection {
             ERR_clear_error()
             count("too costly")
             return objection
         }
+        let kind = SSL_get_error(connection, result)
+        guard kind != SSL_ERROR_WANT_READ, kind != SSL_ERROR_WANT_WRITE else { return nil }
         let verdict = SSL_get_verify_result(connection)
         if verdict != Int(X509_V_OK) {
             ERR_clear_error()

@@ -114,8 +114,7 @@ struct ReadBudgetTests {
                 let port = try serve(loop) { connection in
                     accepted.append(connection)
                     connection.onRead = { bytes in
-                        let start = Loop.now
-                        while Loop.now - start < .milliseconds(1) {}
+                        spin(.milliseconds(1))
                         reads += 1
                         total += bytes.byteCount
                     }
@@ -129,8 +128,36 @@ struct ReadBudgetTests {
                 }
             }
             #expect(total == connections * size)
-            // Two have read for two milliseconds; nothing is left for a third.
-            #expect(perTurn.allSatisfy { $0 <= 2 })
+            // One has read as a newcomer, and two for two milliseconds; nothing is left for a fourth.
+            #expect(perTurn.allSatisfy { $0 <= 3 })
+        }
+    }
+
+    @Test("lets a new connection be read before a crowd of busy ones")
+    func newcomer() async throws {
+        let crowd = 24
+        try await withTestLoop { test in
+            let readsBefore: Int = try await test.until { loop, done in
+                var (accepted, reads, readsAtArrival) = (0, 0, 0)
+                var port: UInt16 = 0
+                port = try serve(loop) { connection in
+                    accepted += 1
+                    connection.resumeReading()
+                    guard accepted <= crowd else {
+                        readsAtArrival = reads
+                        connection.onRead = { _ in done(reads - readsAtArrival) }
+                        return
+                    }
+                    connection.onRead = { _ in
+                        spin(.milliseconds(1))
+                        reads += 1
+                        if reads == 3 * crowd { dial(loop, port) { $0.write(pattern(from: 0, count: 1)) } }
+                    }
+                }
+                let much = pattern(from: 0, count: 16 * Loop.readBufferSize)
+                for _ in 0..<crowd { dial(loop, port) { $0.write(much) } }
+            }
+            #expect(readsBefore < crowd / 2)
         }
     }
 }

@@ -127,3 +127,9 @@ final class WitnessCount: @unchecked Sendable {
         return number
     }
 }
+
+/// Keeps the thread busy.
+func spin(_ time: Interval) {
+    let start = Loop.now
+    while Loop.now - start < time {}
+}
