@@ -457,6 +457,16 @@ def check_costly_hellos(cluster, _):
         equal(honest.recv(1), handshake)
 
 
+def check_renegotiation(cluster, certificates):
+    """OpenSSL alone would decline each of a flood of hellos, and go on: 100 strangers kept a leader from answering anybody."""
+    with subprocess.Popen(["openssl", "s_client", "-tls1_2", "-connect", cluster.endpoints[0]], stdin=subprocess.PIPE,
+                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as client:
+        client.stdin.write(b"R\n")
+        client.stdin.flush()
+        patiently(lambda: true("it tries to renegotiate" in (cluster.directory / "n1.log").read_text(), "the log says why"), 10)
+    equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez")[0], "alive\n")
+
+
 def check_squatters(cluster, certificates):
     """Strangers take all the memory for unfinished requests, each a little: a client's large write makes them pay, and not itself."""
     context, encoder = ssl.create_default_context(cafile=certificates.file("ca.crt")), hpack.Encoder()
@@ -706,6 +716,19 @@ def check_revoked_intermediate(binaries, directory):
         equal([curl(root, f"https://{cluster.endpoints[0]}/livez", name=name)[0] for name in ("clerk", "ann")], ["", "alive\n"])
 
 
+def check_intermediate_as_authority(binaries, directory):
+    """`--ca` names only the issuing intermediate, as etcd allows. Its clients get in, and the root's do not."""
+    root = with_intermediate(binaries, directory)
+    branch = copy.copy(root)
+    branch.directory = root.directory / "branch"
+    for kind in ("crt", "key"):
+        shutil.copy(root.file(f"ann.{kind}"), branch.directory)
+    with SecureCluster(binaries, branch, members=1) as cluster:
+        live = lambda name: curl(branch, f"https://{cluster.endpoints[0]}/livez", name=name)[0]  # noqa: E731
+        patiently(lambda: equal(live("clerk"), "alive\n"), 10)
+        equal(live("ann"), "")
+
+
 def check_changeover(binaries, directory):
     """A cluster without TLS gets it member by member, while clients go on; then nobody is served without."""
     certificates = Certificates(binaries, directory)
@@ -775,6 +798,7 @@ def main():
                     ("all certificates and the authority are exchanged under load", check_exchange),
                     ("a key that does not fit changes nothing", check_half_written),
                     ("certificates that have ended, not begun or are revoked open nothing", check_dates_and_revocation),
+                    ("a renegotiation ends its connection", check_renegotiation),
                     ("a SPIFFE ID names a user", check_spiffe),
                     ("a member whose certificate ends says so, and is well again with a new file", check_ended_member),
                     ("strangers who hold memory pay for it themselves", check_squatters),
@@ -785,6 +809,7 @@ def main():
         runner.check("unfinished handshakes drop no connection between members", check_unfinished_handshakes, binaries, certificates)
         runner.check("members whose certificates name a cluster keep to it", check_members_bound_to_a_cluster, binaries, directory + "/bound")
         runner.check("a revoked intermediate takes its certificates along", check_revoked_intermediate, binaries, directory + "/chain")
+        runner.check("an intermediate may stand alone as the authority", check_intermediate_as_authority, binaries, directory + "/alone")
         runner.check("a resumed session ends with its intermediate", check_ended_intermediate, binaries, directory + "/ending")
         runner.check("a cluster without TLS gets it member by member", check_changeover, binaries, directory + "/changeover")
     del stubs
