@@ -105,10 +105,11 @@ struct Responder {
             var held = 0
             defer { traffic.release(held) }
             do {
+                // The body comes first: a client that never sends it must hold no place in a queue.
+                if takesBody { asked.body = try await incoming.read(traffic, &held) }
                 let queues = queues(of: asked)
                 guard traffic.enter(queues) else { throw Failure.tooManyWaiting }
                 defer { traffic.leave(queues) }
-                if takesBody { asked.body = try await incoming.read(traffic, &held) }
                 if Routes.isForOperators(asked.path) { return try await handler(asked, member) }
                 guard !queues.isEmpty || traffic.begin() else { throw Failure.tooManyWaiting }
                 defer { if queues.isEmpty { traffic.end() } }

@@ -13,6 +13,8 @@ import pathlib
 import re
 import shutil
 import signal
+import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -204,6 +206,17 @@ def check_guessing_is_slow_and_many_clients_of_one_user_are_not(world):
         began = time.monotonic()
         codes = list(pool.map(lambda number: refusal(lambda: stranger.sign_in("guessed", str(number))), range(200)))
     true(set(codes) == {NOBODY, EXHAUSTED} and codes.count(NOBODY) <= 11 + time.monotonic() - began, codes)
+
+
+def check_sign_ins_without_a_body_keep_nobody_out(world):
+    world.root.change("ADD_USER", user="patient", password=PASSWORD)
+    context = ssl.create_default_context(cafile=world.certificates.file("ca.crt"))
+    with contextlib.ExitStack() as stack:
+        for _ in range(70):
+            wire = context.wrap_socket(socket.create_connection(tuple(world.endpoints[1].split(":")), 20), server_hostname="localhost")
+            stack.enter_context(wire).sendall(b"POST /v1/auth/sign-in HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n")
+            equal(wire.recv(12), b"HTTP/1.1 100")
+        equal(world.http("/v1/auth/sign-in", "-d", json.dumps({"user": "patient", "password": PASSWORD}))[0], 200)
 
 
 def check_a_user_over_its_quota_slows_itself_alone(world):
