@@ -81,7 +81,7 @@ struct CertificateDirectory {
 
     var authority: String { "\(path)/ca.crt" }
     private var authorityKey: String { "\(path)/ca.key" }
-    private var revocations: String { "\(path)/ca.crl" }
+    var revocations: String { "\(path)/ca.crl" }
     func certificate(_ name: String) -> String { "\(path)/\(name).crt" }
     func key(_ name: String) -> String { "\(path)/\(name).key" }
 
@@ -141,7 +141,7 @@ struct CertificateDirectory {
         ]
     }
 
-    private func writeRevocations(_ earlier: String?, adding revoked: String?) throws(Failure) {
+    func writeRevocations(_ earlier: String?, adding revoked: String?) throws(Failure) {
         let own = try ownPair()
         try writeSmallFile(
             revocations, try convert { () throws(TLSFailure) in try CertificateMaker(own).revocations(earlier, adding: revoked) })

@@ -119,7 +119,7 @@ struct UpPlan: Equatable, Sendable {
             + (usesTLS
                 ? [
                     "--ca", certificates.authority, "--cert", certificates.certificate(member.name), "--key",
-                    certificates.key(member.name),
+                    certificates.key(member.name), "--crl", certificates.revocations,
                 ] : [])
     }
 
