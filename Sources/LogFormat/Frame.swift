@@ -111,7 +111,7 @@ public enum Frame {
     ///
     /// Precondition: `payloadBytes` is the sum of the entries' sizes, and their indexes follow `firstIndex`.
     public static func encode(
-        segment: UInt64, sequence: UInt64, firstIndex: Index, entries: some Collection<Entry>, payloadBytes: Int,
+        segment: UInt64, sequence: UInt64, firstIndex: Index, entries: [Entry], payloadBytes: Int,
         member: MemberID, group: UInt64 = 0, restarts: Bool = false, previousTerm: Term = 0, committed: Index = 0, salt: UInt32 = 0
     ) -> (bytes: Bytes, header: FrameHeader) {
         var header = FrameHeader(

@@ -122,7 +122,7 @@ public struct Remains {
             frames.append(
                 Frame.encode(
                     segment: segment, sequence: log.sequence + 1 + UInt64(frames.count), firstIndex: previous.index.next,
-                    entries: rest.prefix(count), payloadBytes: bytes, member: identity.member, restarts: frames.isEmpty,
+                    entries: Array(rest.prefix(count)), payloadBytes: bytes, member: identity.member, restarts: frames.isEmpty,
                     previousTerm: previous.term, committed: committed, salt: state.salt))
             previous = rest.prefix(count).last?.position ?? previous
             rest.removeFirst(count)
