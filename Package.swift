@@ -119,7 +119,8 @@ let package = Package(
             ],
             swiftSettings: settings),
         .executableTarget(
-            name: "swiftwater", dependencies: ["CArguments", "Tools", "Client", "Base", argumentParser], swiftSettings: settings),
+            name: "swiftwater", dependencies: ["CArguments", "CJemalloc", "Tools", "Client", "Base", argumentParser],
+            swiftSettings: settings),
 
         // A member that fails as it is told, for the tests of what speaks to members.
         .target(
