@@ -60,8 +60,6 @@ public final class Credentials: @unchecked Sendable {
         guard SSL_CTX_load_verify_locations(context, file, nil) == 1 else {
             throw .ofOpenSSL("no authority's certificate can be read from \(file)")
         }
-        // Each certificate of the file ends a chain, an intermediate's too: so it is in Go, and so in etcd.
-        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), UInt(X509_V_FLAG_PARTIAL_CHAIN))
         // Told to clients, which choose their certificate by it.
         SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(file))
     }
