@@ -50,7 +50,7 @@ extension Raft {
     mutating func receivePart(from member: MemberID, into effects: inout Effects) {
         guard role == .follower, leader == member, now - following.lastContact >= parameters.heartbeatInterval else { return }
         following.lastContact = now
-        following.trustedUntil = now + parameters.trust
+        // It does not renew `trustedUntil`: the bytes may have left a leader that has died since, and others must be able to win.
         resetElectionTimer()
         reply(.success(matchIndex: promised), round: following.round, into: &effects)
     }

@@ -31,7 +31,7 @@ final class SessionLink: SessionCarrier {
     private var pieceBytes: Int { session.compresses ? 128 : 2 << 10 }
     /// How long one read may take.
     private static let timePerRead = Interval.milliseconds(2)
-    /// A peer that does not read its answers is not read from either, from so many bytes of answers on.
+    /// A client that does not read its answers is not read from either, from so many bytes of answers on.
     static let pauseReadingAbove = 4 << 20
     /// Nor one that does not read the acknowledgements of its PING and SETTINGS frames, from so many on.
     static let maxOwedAcknowledgements = 1000
@@ -157,8 +157,11 @@ final class SessionLink: SessionCarrier {
 
     /// Whether the peer is read from again only when it has read its answers, or when work that it gave up is done.
     private var mustWait: Bool {
-        session.isOverworked || isBlocked && (session.outboundBytes > Self.pauseReadingAbove || hasManyFrames)
+        session.isOverworked || isBlocked && (hasManyAnswers || hasManyFrames)
     }
+
+    /// A client reads on however many requests wait: a leader with a long backlog must hear its follower.
+    private var hasManyAnswers: Bool { session.outboundBytes > Self.pauseReadingAbove && session is ServerSession }
 
     private var hasManyFrames: Bool {
         session.owedAcknowledgements > Self.maxOwedAcknowledgements || session.queuedFrames > Self.maxQueuedFrames

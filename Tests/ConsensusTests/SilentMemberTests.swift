@@ -77,6 +77,19 @@ struct SilentMemberTests {
         #expect(hung.raft.leader == nil && hung.raft.role == .follower)
     }
 
+    @Test("parts of a dead leader's message keep no other member from being elected")
+    func ghost() {
+        let cluster = TestCluster(voters: 3)
+        _ = cluster.elect(cluster.members[0], by: cluster.members)
+        cluster.run(.milliseconds(60))
+        cluster.members[0].crash()
+        for _ in 0..<100 {
+            cluster.turn(cluster.members[1]) { $0.partFrom = 1 }
+            cluster.run(.milliseconds(20))
+        }
+        #expect(cluster.leader?.id == 3)
+    }
+
     @Test("while a long message is on its way its parts count as heartbeats, but only the leader's", arguments: [1, 2] as [MemberID])
     func thinLink(sender: MemberID) {
         let cluster = TestCluster(voters: 3)

@@ -49,6 +49,32 @@ struct StreamTests {
         await harness.stop()
     }
 
+    @Test("A client hears its server though megabytes wait to be sent to it")
+    func backlog() async throws {
+        let harness = try await Harness()
+        let loop = harness.serverThread.loop
+        let port = try await harness.onServer {
+            let listener = try TCPListener(loop, host: "127.0.0.1", port: 0)
+            listener.onAccept = { tcp in
+                let largeWindows = RawFrame.frame(4, [0, 4, 0x40, 0, 0, 0]) + RawFrame.windowUpdate(0, 1 << 30)
+                tcp.write(Bytes(largeWindows))
+                tcp.onRead = { _ in
+                    guard tcp.bytesRead > 1 << 20 else { return }
+                    tcp.pauseReading()
+                    // Meanwhile the client fills the kernel's buffers.
+                    Timer(loop) { tcp.write(Bytes(RawFrame.reset(1))) }.start(after: .milliseconds(200))
+                }
+                tcp.resumeReading()
+            }
+            return listener.port
+        }
+        let result = await harness.stream(await harness.channel(port: port), "/t.T/Collect") { stream in
+            for _ in 0..<40 { stream.send(Bytes(repeating: 1, count: 1 << 20)) }
+        }
+        #expect(result.status.code == .cancelled)
+        await harness.stop()
+    }
+
     @Test("Both sides talk: each message is answered before the next is sent")
     func chat() async throws {
         let harness = try await Harness()
