@@ -15,8 +15,8 @@ extension Loop {
     }
 }
 
-/// Hosts take turns, so that one host's flood delays no other. Of one host the newest goes first, so that a client need not wait for a
-/// flood that is over.
+/// Hosts take turns, so that one host's flood delays no other. The newest host goes first, and so does each host's newest connection: a client
+/// need not wait for a flood that is over.
 struct HandshakeQueue<Host: Hashable, Connection> {
     private var hosts = Deque<Host>()
     /// Invariant: has a connection for each of `hosts`, and no other host.
@@ -26,7 +26,7 @@ struct HandshakeQueue<Host: Hashable, Connection> {
     var isEmpty: Bool { hosts.isEmpty }
 
     mutating func add(_ connection: Connection, from host: Host) {
-        if waiting[host] == nil { hosts.append(host) }
+        if waiting[host] == nil { hosts.prepend(host) }
         waiting[host, default: []].append(connection)
         count += 1
     }

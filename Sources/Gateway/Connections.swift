@@ -1,3 +1,4 @@
+import Base
 import HTTPTypes
 import NIOCore
 import NIOHTTPTypes
@@ -5,7 +6,8 @@ import NIOHTTPTypes
 /// All connections of a gateway, so that nobody keeps others out by being connected:
 ///
 /// - While there are as many as may be, a new one takes the place of the one whose client has been silent for the longest;
-///   else that of the oldest stream that only waits for news, whose client goes on from where it was.
+///   else that of the oldest stream that only waits for news, whose client goes on from where it was. The host with the most such
+///   connections gives way.
 /// - While all of them are being answered, a new one is *spare*: it is for probes alone, and the oldest gives way to the next.
 /// - A client that takes too long to send its request, or to read its answer, loses its connection.
 /// - So does one that sends a long body in tiny pieces.
@@ -56,7 +58,9 @@ final class Connections {
 }
 
 extension [Connection] {
-    fileprivate func longestSilent(_ isWanted: (Connection) -> Bool) -> Connection? { filter(isWanted).min { $0.heardAt < $1.heardAt } }
+    fileprivate func longestSilent(_ isWanted: (Connection) -> Bool) -> Connection? {
+        filter(isWanted).largestGroup(by: \.host).min { $0.heardAt < $1.heardAt }
+    }
 }
 
 /// What is to be done when a client goes away before it is answered.
@@ -75,6 +79,8 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     private static let maxBytesBeyondASCII = 2 << 10
 
     private let connections: Connections
+    /// The hash of the client's host.
+    fileprivate let host: Int
     private var context: ChannelHandlerContext?
     /// Answers nothing but probes.
     fileprivate var isSpare = false
@@ -103,7 +109,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     /// Whether this handler has answered in Hummingbird's place; what either side still says is dropped.
     private var isRefused = false
 
-    init(_ connections: Connections) { self.connections = connections }
+    init(_ connections: Connections, from host: Substring) { (self.connections, self.host) = (connections, host.hashValue) }
 
     fileprivate var waitsForClient: Bool { unanswered == 0 || arrivingSince != nil }
     fileprivate var waitsForNews: Bool { isAnswering && unsent == 0 }

@@ -9,7 +9,7 @@ struct HTTPThread: Sendable {
     private let loop: any EventLoop
     private let connections: NIOLoopBoundBox<Connections>
     private let responder: Responder
-    private let configuration: HTTP1Channel.Configuration
+    private let limits: GatewayLimits
     private let log: Logger
     /// Looks at the connections every second.
     private let watch: RepeatedTask
@@ -23,16 +23,17 @@ struct HTTPThread: Sendable {
         let connections = NIOLoopBoundBox.makeBoxSendingValue(Connections(limits), eventLoop: loop)
         self.connections = connections
         watch = loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in connections.value.endStalled() }
-        configuration = HTTP1Channel.Configuration(
-            additionalChannelHandlers: [Connection(connections.value)],
-            idleTimeout: .seconds(limits.idleSeconds),
-            httpDecoderConfiguration: .init(
-                maxHeaderFieldSize: limits.headerBytes, maxHeaderListSize: limits.headerBytes, maxHeaderFieldCount: 100))
+        self.limits = limits
         self.responder = responder
     }
 
     /// Answers one client until the connection is closed.
     func serve(_ visitor: HTTPVisitor) async {
+        let configuration = HTTP1Channel.Configuration(
+            additionalChannelHandlers: [Connection(connections.value, from: visitor.host)],
+            idleTimeout: .seconds(limits.idleSeconds),
+            httpDecoderConfiguration: .init(
+                maxHeaderFieldSize: limits.headerBytes, maxHeaderListSize: limits.headerBytes, maxHeaderFieldCount: 100))
         let http = HTTP1Channel(
             responder: { request, writer, channel in
                 let response = await responder.respond(to: request, of: visitor, on: channel)

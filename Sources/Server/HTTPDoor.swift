@@ -2,7 +2,6 @@ import Base
 import EventLoop
 import GRPC
 import Logging
-import Logging
 import TLS
 
 /// A client that speaks HTTP/1.1 at the other end of a socket. Whoever gets it closes the socket.
@@ -13,6 +12,8 @@ public struct HTTPVisitor: Sendable {
     public var certificate: Certificate?
     /// It speaks TLS and shows no certificate.
     public var isStranger: Bool
+
+    public var host: Substring { peer.withoutPort }
 }
 
 /// Where clients that speak HTTP/1.1 come in: by the port that gRPC has too, told apart by what they say first, or by one of their own.
@@ -30,9 +31,10 @@ final class HTTPDoor {
     private var bridges: [ObjectIdentifier: Bridge] = [:]
     /// Requests over HTTP/2 that are being answered.
     private var exchanges = 0
-    private var exchangesByPeer: [String: Int] = [:]
-    /// Connections whose first request has not come over TLS yet, oldest first.
-    private var greeting: [TCPConnection] = []
+    /// Counted twice: by HOST:PORT, and by HOST.
+    private var exchangesByPeer: [Substring: Int] = [:]
+    /// Connections whose first request has not come over TLS yet, oldest first, each with its host's hash.
+    private var greeting: [(client: TCPConnection, host: Int?)] = []
     private var tick: EventLoop.Timer!
 
     /// How long a client may take until its first request comes over TLS.
@@ -67,19 +69,22 @@ final class HTTPDoor {
     /// Who a client is shows when TLS has begun: with its first request.
     private func awaitGreeting(of client: TCPConnection) {
         // They must not take the descriptors that the disk needs.
-        if greeting.count >= limit / 2, !greeting.isEmpty { greeting.removeFirst().close() }
-        greeting.append(client)
+        if greeting.count >= limit / 2, let oldest = greeting.largestGroup(by: \.host).first?.client {
+            greeting.removeAll { $0.client === oldest }
+            oldest.close()
+        }
+        greeting.append((client, client.peerAddress?.host.hashValue))
         let timer = EventLoop.Timer(loop) { [unowned client] in client.close() }
         timer.start(after: Self.greetingTime)
         client.onClose = { [self, unowned client] reason in
-            defer { greeting.removeAll { $0 === client } }
+            defer { greeting.removeAll { $0.client === client } }
             timer.close()
             guard case .refused(let failure) = reason else { return }
             log.note(ConnectionEvent(peer: client.peerAddress?.description ?? "unknown", kind: .dropped(failure.reason)))
         }
         client.onRead = { [self, unowned client] said in
             timer.close()
-            defer { greeting.removeAll { $0 === client } }
+            defer { greeting.removeAll { $0.client === client } }
             client.pauseReading()
             (client.onRead, client.onClose) = (nil, nil)
             enter(client, said: said.withUnsafeBytes { Bytes(copying: $0) })
@@ -109,17 +114,18 @@ final class HTTPDoor {
     /// Has the gateway answer a request that came over HTTP/2.
     func enter(_ call: ServerCall, _ request: WebRequest) {
         // Beyond half the limit the gateway ends connections, of one client's burst too: a refusal here says at least that nothing was done.
-        let peer = call.peerAddress
-        guard exchanges < limit, exchangesByPeer[peer, default: 0] < limit * 3 / 8, let exchange = WebExchange(call, request, on: loop)
+        let shares = [(peer: call.peerAddress[...], most: limit * 3 / 8), (peer: call.peerAddress.withoutPort, most: limit * 3 / 4)]
+        guard exchanges < limit, shares.allSatisfy({ exchangesByPeer[$0.peer, default: 0] < $0.most }),
+            let exchange = WebExchange(call, request, on: loop)
         else {
             call.respond(status: 503, [("retry-after", "1")])
             return call.finish()
         }
         exchanges += 1
-        exchangesByPeer[peer, default: 0] += 1
+        for (peer, _) in shares { exchangesByPeer[peer, default: 0] += 1 }
         exchange.onEnd = { [self] in
             exchanges -= 1
-            exchangesByPeer[peer] = exchangesByPeer[peer].flatMap { $0 > 1 ? $0 - 1 : nil }
+            for (peer, _) in shares { exchangesByPeer[peer] = exchangesByPeer[peer].flatMap { $0 > 1 ? $0 - 1 : nil } }
         }
         serve(HTTPVisitor(socket: exchange.socket, peer: call.peerAddress, certificate: call.certificate, isStranger: call.isStranger))
     }

@@ -23,13 +23,13 @@ struct HandshakeTests {
         }
     }
 
-    @Test("Hosts take turns, and of one host the newest goes first")
+    @Test("Hosts take turns, and the newest host and connection go first")
     func order() {
         var queue = HandshakeQueue<Character, String>()
         for name in ["a1", "b1", "a2", "a3", "c1", "a4", "b2"] { queue.add(name, from: name.first!) }
         queue.keep { $0 != "c1" && $0 != "a3" }
         #expect(queue.count == 5)
-        #expect(Array(AnyIterator { queue.takeNext() }) == ["a4", "b2", "a2", "b1", "a1"])
+        #expect(Array(AnyIterator { queue.takeNext() }) == ["b2", "a4", "b1", "a2", "a1"])
         #expect(queue.isEmpty && queue.count == 0)
     }
 

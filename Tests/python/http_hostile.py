@@ -202,6 +202,19 @@ def check_clients_that_send_or_read_nothing_more_keep_nobody_out(cluster, member
         connection.close()
 
 
+def check_a_host_with_hundreds_of_silent_connections_gives_way_before_another(cluster, members):
+    host, port = members[0].address.split(":")
+    with contextlib.ExitStack() as stack:
+        slow = stack.enter_context(socket.create_connection((host, port), 20, ("127.0.0.2", 0)))
+        whole = request("POST", "/v3/kv/range", b'{"key": "YQ=="}')
+        slow.sendall(whole[:-1])
+        for _ in range(700):
+            stack.enter_context(connect(members[0])).sendall(whole[:-1])
+        probe(members[0])
+        slow.sendall(whole[-1:])
+        equal(slow.recv(12), b"HTTP/1.1 200")
+
+
 def check_a_client_that_offers_http2_is_answered_and_told_to_connect_anew(cluster, members):
     """As Java's HttpClient does by default. NIO reads nothing behind such a request: it must not look as if one more could follow."""
     for headers in (["Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAEAAEAAAAIAAAAA"], ["Connection: Close"],

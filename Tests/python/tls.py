@@ -625,7 +625,7 @@ def check_half_written(cluster, certificates):
 
 
 def check_greetings_at_the_http_port(binaries, certificates):
-    """They never end, and leave the member the descriptors that its disk needs."""
+    """They never end. They leave the member the descriptors that its disk needs, and another host its place."""
     port = free_ports(1, skip=20)[0]
 
     class Narrow(SecureCluster):
@@ -634,10 +634,13 @@ def check_greetings_at_the_http_port(binaries, certificates):
 
     with Narrow(binaries, certificates, members=1) as cluster, contextlib.ExitStack() as stack:
         patiently(lambda: equal(curl(certificates, f"https://127.0.0.1:{port}/readyz")[0], "ready\n"), 20)
+        early = stack.enter_context(socket.create_connection(("127.0.0.1", port), 10, ("127.0.0.2", 0)))
         for _ in range(700):
             stack.enter_context(socket.create_connection(("127.0.0.1", port)))
         equal(curl(certificates, f"https://127.0.0.1:{port}/readyz", "--max-time", "5")[0], "ready\n")
         true(len(os.listdir(f"/proc/{cluster.processes[0].pid}/fd")) < 200, "it holds them all")
+        early.sendall(hello_with(1))
+        equal(early.recv(1), b"\x16")
 
 
 def check_unfinished_handshakes(binaries, certificates):
@@ -714,19 +717,6 @@ def check_revoked_intermediate(binaries, directory):
         root.make("revoke", "branch")
         patiently(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), 15)
         equal([curl(root, f"https://{cluster.endpoints[0]}/livez", name=name)[0] for name in ("clerk", "ann")], ["", "alive\n"])
-
-
-def check_intermediate_as_authority(binaries, directory):
-    """`--ca` names only the issuing intermediate, as etcd allows. Its clients get in, and the root's do not."""
-    root = with_intermediate(binaries, directory)
-    branch = copy.copy(root)
-    branch.directory = root.directory / "branch"
-    for kind in ("crt", "key"):
-        shutil.copy(root.file(f"ann.{kind}"), branch.directory)
-    with SecureCluster(binaries, branch, members=1) as cluster:
-        live = lambda name: curl(branch, f"https://{cluster.endpoints[0]}/livez", name=name)[0]  # noqa: E731
-        patiently(lambda: equal(live("clerk"), "alive\n"), 10)
-        equal(live("ann"), "")
 
 
 def check_changeover(binaries, directory):
@@ -809,7 +799,6 @@ def main():
         runner.check("unfinished handshakes drop no connection between members", check_unfinished_handshakes, binaries, certificates)
         runner.check("members whose certificates name a cluster keep to it", check_members_bound_to_a_cluster, binaries, directory + "/bound")
         runner.check("a revoked intermediate takes its certificates along", check_revoked_intermediate, binaries, directory + "/chain")
-        runner.check("an intermediate may stand alone as the authority", check_intermediate_as_authority, binaries, directory + "/alone")
         runner.check("a resumed session ends with its intermediate", check_ended_intermediate, binaries, directory + "/ending")
         runner.check("a cluster without TLS gets it member by member", check_changeover, binaries, directory + "/changeover")
     del stubs

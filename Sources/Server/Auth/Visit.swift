@@ -41,7 +41,7 @@ public final class Visit: @unchecked Sendable {
         self.init(by: call.caller, named: call.certificate?.user ?? Bytes(), from: call.peerAddress, to: call.method.bytes, call.clearance)
     }
 
-    public var host: Substring { peer[..<(peer.lastIndex(of: ":") ?? peer.endIndex)] }
+    public var host: Substring { peer.withoutPort }
 
     func note(_ subject: String) { if !notes.contains(subject) { notes.append(subject) } }
 
@@ -82,4 +82,9 @@ extension ServerCall {
     /// Nil where nothing has to be judged, counted or written down.
     var visit: Visit? { context.map { unsafeDowncast($0, to: Visit.self) } }
     var speaksEtcd: Bool { !method.bytes.hasPrefix("/swiftwater.") && !method.bytes.hasPrefix("/grpc.") }
+}
+
+extension String {
+    /// HOST of HOST:PORT.
+    var withoutPort: Substring { self[..<(lastIndex(of: ":") ?? endIndex)] }
 }
