@@ -66,12 +66,13 @@ struct StreamTests {
                 }
                 tcp.resumeReading()
             }
+            loop.onTurnEnd { withExtendedLifetime(listener) {} }
             return listener.port
         }
         let result = await harness.stream(await harness.channel(port: port), "/t.T/Collect") { stream in
             for _ in 0..<40 { stream.send(Bytes(repeating: 1, count: 1 << 20)) }
         }
-        #expect(result.status.code == .cancelled)
+        #expect(result.status == Status(.cancelled, "cancelled by the server"))
         await harness.stop()
     }
 
