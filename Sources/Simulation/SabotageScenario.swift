@@ -61,6 +61,8 @@ extension Plan {
             workload.reads = 5
             replicaLimits.maxRequests = 1_024
             replicaLimits.maxRequestBytes = 1 << 20
+            // At this rate the log outgrows a small bound during each snapshot's transfer, and a follower never catches up.
+            replicaLimits.keptLogBytesForOthers = 1 << 40
         }
         if sabotage == .logNotKept {
             checksCatchUp = true
