@@ -11,10 +11,10 @@ struct ReadBudget {
 
     /// Extra time in each turn for the first reads of new connections. A member that connects is not known as one before it has
     /// greeted, and would time out behind a thousand busy clients.
-    static let forNewcomers = Interval.milliseconds(1)
-    /// A connection is new until it has had either. Both are enough for the handshakes of TLS and HTTP/2, and a greeting.
-    static let readsOfNewcomer = 8
-    static let bytesOfNewcomer = 8 << 10
+    static let forNewConnections = Interval.milliseconds(1)
+    /// A connection is new for so many reads and bytes at most: enough for the handshakes of TLS and HTTP/2, and a greeting.
+    static let earlyReads = 8
+    static let earlyBytes = 8 << 10
 
     /// What a connection holds while it waits.
     struct Place {
@@ -32,7 +32,7 @@ struct ReadBudget {
 
     private var turn: UInt64 = 1
     private var end: Instant?
-    private var spentOnNewcomers = Interval.zero
+    private var spentOnEarlyReads = Interval.zero
     /// Passed over in the last turn, and not asked in this one yet.
     private var before: [Group] = []
     /// Passed over in this turn.
@@ -55,13 +55,13 @@ struct ReadBudget {
     }
 
     /// Whether a new connection may be read before those that wait.
-    mutating func allowsNewcomer(_ place: inout Place?) -> Bool {
-        guard spentOnNewcomers < Self.forNewcomers else { return false }
+    mutating func allowsEarlyRead(_ place: inout Place?) -> Bool {
+        guard spentOnEarlyReads < Self.forNewConnections else { return false }
         leave(&place)
         return true
     }
 
-    mutating func countNewcomer(_ time: Interval) { spentOnNewcomers = spentOnNewcomers + time }
+    mutating func countEarlyRead(_ time: Interval) { spentOnEarlyReads = spentOnEarlyReads + time }
 
     /// How many connections have a place.
     var count: Int { before.reduce(0) { $0 + $1.count } + waiting.reduce(0) { $0 + $1.count } }
@@ -93,7 +93,7 @@ struct ReadBudget {
 
     mutating func endTurn() {
         turn += 1
-        (end, spentOnNewcomers) = (nil, .zero)
+        (end, spentOnEarlyReads) = (nil, .zero)
         swap(&before, &waiting)
         waiting.removeAll(keepingCapacity: true)
     }

@@ -48,8 +48,8 @@ public final class TCPConnection: Handle {
     var isReading = false
     /// While it has something to read, and waits for a turn that has time for it.
     var place: ReadBudget.Place?
-    /// See `ReadBudget.forNewcomers`.
-    private var readsAsNewcomer = ReadBudget.readsOfNewcomer
+    /// See `ReadBudget.forNewConnections`.
+    private var earlyReadsLeft = ReadBudget.earlyReads
     /// See `Loop.unpark`.
     var isParked = false
     /// See `Loop.doHandshakes`.
@@ -133,7 +133,7 @@ public final class TCPConnection: Handle {
 
     /// False: later. It keeps a place for the next turn, or is to be parked.
     fileprivate func mayRead() -> Bool {
-        if readsAsNewcomer > 0, loop.readBudget.allowsNewcomer(&place) { return true }
+        if earlyReadsLeft > 0, loop.readBudget.allowsEarlyRead(&place) { return true }
         return isReadFirst || (waitsForTurn || !loop.isCrowded) && loop.readBudget.allows(&place, now: loop.now)
     }
 
@@ -142,8 +142,8 @@ public final class TCPConnection: Handle {
         if count > 0 {
             bytesRead &+= UInt64(count)
             lastRead = loop.turnTime
-            let start = readsAsNewcomer > 0 ? loop.now : nil
-            defer { if let start { didReadAsNewcomer(since: start) } }
+            let start = earlyReadsLeft > 0 ? loop.now : nil
+            defer { if let start { didReadEarly(since: start) } }
             guard !isFinishing, let onRead else { return }
             let bytes = UnsafeRawBufferPointer(start: buffer?.pointee.base, count: count).bytes
             guard let filter else { return onRead(bytes) }
@@ -159,9 +159,9 @@ public final class TCPConnection: Handle {
         }
     }
 
-    private func didReadAsNewcomer(since start: Instant) {
-        readsAsNewcomer = bytesRead < ReadBudget.bytesOfNewcomer ? readsAsNewcomer - 1 : 0
-        loop.readBudget.countNewcomer(loop.now - start)
+    private func didReadEarly(since start: Instant) {
+        earlyReadsLeft = bytesRead < ReadBudget.earlyBytes ? earlyReadsLeft - 1 : 0
+        loop.readBudget.countEarlyRead(loop.now - start)
     }
 
     func peerEnded() {

@@ -128,13 +128,13 @@ struct ReadBudgetTests {
                 }
             }
             #expect(total == connections * size)
-            // One has read as a newcomer, and two for two milliseconds; nothing is left for a fourth.
+            // One has read as a new connection, and two for two milliseconds; nothing is left for a fourth.
             #expect(perTurn.allSatisfy { $0 <= 3 })
         }
     }
 
     @Test("lets a new connection be read before a crowd of busy ones")
-    func newcomer() async throws {
+    func newConnection() async throws {
         let crowd = 24
         try await withTestLoop { test in
             let readsBefore: Int = try await test.until { loop, done in
