@@ -86,6 +86,8 @@ public struct Enrolment: Sendable {
     /// Whom to ask next: the leader, when somebody named it.
     var hint: String?
     var asked = ""
+    /// Whether `asked` came from a hint.
+    var followsHint = false
     var attempts = 0
     var isAsking = false
     var complaint = ""
@@ -117,6 +119,7 @@ extension Node {
         guard !current.isAsking, !known.isEmpty else { return }
         let target = (view.role == .leader ? nil : current.hint) ?? known[current.attempts % known.count]
         enrolment.update {
+            $0.followsHint = $0.hint != nil
             $0.hint = nil
             $0.asked = target
             $0.attempts += 1
@@ -133,7 +136,12 @@ extension Node {
         switch answer {
         case .success(.added): return
         case .success(.notLeader(let hint)):
-            if !hint.isEmpty { enrolment.update { $0.hint = hint } }
+            guard !hint.isEmpty else { return }
+            enrolment.update {
+                $0.hint = hint
+                // Ask the leader at once, but pause after a wrong hint: two members may name each other.
+                if !$0.followsHint { $0.deadline = now }
+            }
             return
         case .success(.late(let reason)): complaint = "\(current.asked): \(reason)"
         case .failure(let failure): complaint = "\(current.asked): \(failure.reason)"
