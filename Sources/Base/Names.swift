@@ -69,9 +69,9 @@ public struct Instant: Hashable, Comparable, Sendable {
     @inlinable public static func - (a: Instant, b: Instant) -> Interval {
         Interval(nanoseconds: a.nanoseconds > b.nanoseconds ? a.nanoseconds - b.nanoseconds : 0)
     }
-    public static let zero = Instant(nanoseconds: 0)
+    @inlinable public static var zero: Instant { Instant(nanoseconds: 0) }
     /// Later than everything: no deadline.
-    public static let never = Instant(nanoseconds: .max)
+    @inlinable public static var never: Instant { Instant(nanoseconds: .max) }
 }
 
 /// A length of time, never negative, in nanoseconds. What is too long to be counted is as long as can be: a peer
@@ -92,7 +92,7 @@ public struct Interval: Hashable, Comparable, Sendable {
     }
     /// Whole milliseconds, rounded up: a timer set for it is never early.
     @inlinable public var milliseconds: UInt64 { nanoseconds / 1_000_000 + (nanoseconds % 1_000_000 == 0 ? 0 : 1) }
-    public static let zero = Interval(nanoseconds: 0)
+    @inlinable public static var zero: Interval { Interval(nanoseconds: 0) }
 }
 
 @inlinable

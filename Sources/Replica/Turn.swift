@@ -88,13 +88,13 @@ public struct ReplicaEffects: Sendable {
         answers.clear()
         news.clear()
         events.clear()
-        if snapshotWork != nil { snapshotWork = nil }
+        if case .some = snapshotWork { snapshotWork = nil }
         snapshotsToSend.clear()
         snapshotPieces.clear()
         snapshotReplies.clear()
         fetched.clear()
         isContradicted = false
-        if released != nil { released = nil }
+        if case .some = released { released = nil }
         failure = nil
     }
 }
