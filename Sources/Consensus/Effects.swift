@@ -5,6 +5,8 @@ import Base
 public struct Effects: Sendable {
     /// Whether somebody listens to `events`; they are built only then.
     public var wantsEvents: Bool
+    /// Whether that includes the events that come with every write and read.
+    public var wantsRoutineEvents = true
 
     /// May leave while the disk still writes: a leader's own entries (10.2.1), heartbeats, questions, refusals.
     public var sendNow: [Message] = []
@@ -58,7 +60,7 @@ public struct Effects: Sendable {
     /// Empties it for the next step; the buffers keep their capacity.
     public mutating func removeAll() {
         sendNow.clear()
-        if write != nil { write = nil }
+        write = nil
         sendAfterWrite.clear()
         proposals = nil
         membership = nil
@@ -77,6 +79,11 @@ public struct Effects: Sendable {
     @inline(__always)
     mutating func note(_ event: @autoclosure () -> Event) {
         if wantsEvents { events.append(event()) }
+    }
+
+    @inline(__always)
+    mutating func noteRoutine(_ event: @autoclosure () -> Event) {
+        if wantsRoutineEvents { note(event()) }
     }
 }
 

@@ -7,7 +7,7 @@ extension Raft {
         let before = durability.durableIndex
         let wasTermDurable = isTermDurable
         durability.complete(through: token, now: now)
-        if durability.durableIndex > before { effects.note(.durable(through: durability.durableIndex)) }
+        if durability.durableIndex > before { effects.noteRoutine(.durable(through: durability.durableIndex)) }
         if !wasTermDurable, isTermDurable { hardStateBecameDurable(into: &effects) }
         // A leader's own copy counts from `durability` when it next looks for what is committed.
         if role == .follower { acknowledgeDurable(into: &effects) }
@@ -59,7 +59,7 @@ extension Raft {
         } else if now - since >= parameters.diskPatience + (leading.diskTrial?.took ?? .zero) {
             append(Entry(term: term, index: log.lastIndex.next, kind: .noOperation, timeMs: entryTime(), data: Bytes()))
             leading.diskTrial = Leading.DiskTrial(index: log.lastIndex, begun: now)
-            effects.note(.appended(first: log.lastIndex, last: log.lastIndex))
+            effects.noteRoutine(.appended(first: log.lastIndex, last: log.lastIndex))
         }
     }
 

@@ -376,7 +376,7 @@ extension Raft {
                 Entry(
                     term: term, index: log.lastIndex.next, kind: .noOperation, timeMs: entryTime(), sequence: parameters.nonce,
                     data: Bytes()))
-            effects.note(.appended(first: log.lastIndex, last: log.lastIndex))
+            effects.noteRoutine(.appended(first: log.lastIndex, last: log.lastIndex))
         }
         reads.askAgain()
     }

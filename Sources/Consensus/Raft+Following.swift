@@ -125,7 +125,7 @@ extension Raft {
             }
             place += 1
         }
-        effects.note(.appended(first: first, last: log.lastIndex))
+        effects.noteRoutine(.appended(first: first, last: log.lastIndex))
     }
 
     /// "If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry)" (figure 3.1).

@@ -64,9 +64,9 @@ extension Raft {
     }
 
     private func isSilent(since round: UInt64) -> Bool {
-        if sabotage == .leaseUnasked { return confirmedRound >= round }
+        if sabotage == .leaseUnasked { return hasQuorum(for: round) }
         guard let first = leading.silentSince, round >= first else { return false }
-        return newestRound(silent: true) >= round
+        return hasQuorum(for: round, silent: true)
     }
 
     /// Before TimeoutNow leaves: its receiver may disrupt this leader at any time from now on (3.10).

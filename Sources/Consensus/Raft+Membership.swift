@@ -16,7 +16,7 @@ extension Raft {
             term: term, index: log.lastIndex.next, kind: .configuration, timeMs: entryTime(),
             data: configuration.encode())
         append(entry)
-        effects.note(.appended(first: entry.index, last: entry.index))
+        effects.noteRoutine(.appended(first: entry.index, last: entry.index))
         adopt(configuration, at: entry.index, into: &effects)
         return entry.index
     }

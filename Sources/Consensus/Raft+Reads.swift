@@ -24,7 +24,7 @@ extension Raft {
         else { return }
         leading.round += 1
         reads.startRound(leading.round, index: commitIndex, now: now)
-        effects.note(.readRoundStarted(leading.round, readIndex: commitIndex))
+        effects.noteRoutine(.readRoundStarted(leading.round, readIndex: commitIndex))
         // A quorum is enough, so a busy leader first asks only the voters that confirmed the last round (docs/decisions/read-rounds.md).
         let quick = peers.count { $0.isQuick && electorate.includes($0.id) }
         if isBusy, quick + (electorate.includesSelf ? 1 : 0) >= electorate.quorum {
@@ -48,27 +48,21 @@ extension Raft {
     /// Answers the batch once a quorum answered its round or a later one: nobody else led when they were asked.
     mutating func confirmReads(into effects: inout Effects) {
         guard role == .leader, let round = reads.round else { return }
-        let isConfirmed = confirmedRound >= round.number
+        let isConfirmed = hasQuorum(for: round.number)
         guard isConfirmed || sabotage == .readWithoutRound else { return }
-        effects.note(.readRoundConfirmed(round.number, readIndex: round.index))
+        effects.noteRoutine(.readRoundConfirmed(round.number, readIndex: round.index))
         leading.askAllAt = .never
         for place in peers.indices { peers[place].isQuick = peers[place].round >= round.number && electorate.includes(peers[place].id) }
         if isConfirmed { extendLease(by: round.number, from: round.start) }
         for waiting in reads.finish() { answer(waiting, .ready(round.index), into: &effects) }
     }
 
-    /// The newest round that a quorum answered.
-    var confirmedRound: UInt64 { newestRound(silent: false) }
-
-    /// The newest round that a quorum answered, this leader included; with `silent`, and since which it votes for nobody else.
-    func newestRound(silent: Bool) -> UInt64 {
-        var rounds: [UInt64] = []
-        rounds.reserveCapacity(electorate.voters.count)
-        for voter in electorate.voters {
-            let answered = peer(voter).map { silent ? peers[$0].silentRound : peers[$0].round } ?? 0
-            rounds.append(voter == id ? leading.round : answered)
+    /// Whether a quorum has answered this round or a later one. `silent`: with the promise to vote for nobody else.
+    func hasQuorum(for round: UInt64, silent: Bool = false) -> Bool {
+        let others = peers.indices.count {
+            (silent ? peers[$0].silentRound : peers[$0].round) >= round && electorate.includes(peers[$0].id)
         }
-        return Quorum.reached(by: electorate.quorum, of: &rounds) ?? 0
+        return others + (electorate.includesSelf ? 1 : 0) >= electorate.quorum
     }
 
     private func answer(_ waiting: ReadQueue.Waiting, _ outcome: ReadOutcome, into effects: inout Effects) {

@@ -22,7 +22,7 @@ extension Raft {
                     sessionID: proposal.sessionID, sequence: proposal.sequence, version: proposal.version,
                     caller: proposal.caller, data: proposal.data))
         }
-        effects.note(.appended(first: first, last: log.lastIndex))
+        effects.noteRoutine(.appended(first: first, last: log.lastIndex))
         effects.proposals = .accepted(term: term, first: first, count: proposals.count)
     }
 
@@ -303,7 +303,7 @@ extension Raft {
 
     /// The commit index moved, on any role.
     mutating func committed(into effects: inout Effects) {
-        effects.note(.committed(through: commitIndex))
+        effects.noteRoutine(.committed(through: commitIndex))
         settleConfigurations(into: &effects)
     }
 }

@@ -318,6 +318,12 @@ public struct Replica: ~Copyable {
         set { raftEffects.wantsEvents = newValue }
     }
 
+    /// Whether the listener wants the events that come with every write and read, too.
+    public var isRoutineWatched: Bool {
+        get { raftEffects.wantsRoutineEvents }
+        set { raftEffects.wantsRoutineEvents = newValue }
+    }
+
     public var id: MemberID { raft.id }
     /// The number of its group in the process.
     public var group: Int { Int(raft.group) }

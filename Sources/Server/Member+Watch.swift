@@ -20,5 +20,8 @@ extension Member {
     public func leave(_ watcher: Watcher) { tap.leave(watcher.id) }
 
     /// Events are built for the log, or for those who watch.
-    func watchedChanged(_ isWatched: Bool) { node.replica.isWatched = isWatched || log.logLevel <= .error }
+    func watchedChanged(_ isWatched: Bool) {
+        node.replica.isWatched = isWatched || log.logLevel <= .error
+        node.replica.isRoutineWatched = isWatched || logsEveryEvent
+    }
 }
