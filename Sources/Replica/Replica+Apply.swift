@@ -6,10 +6,14 @@ import Keyspace
 // Committed entries enter the keyspace (dissertation 3.5), in slices, so that a long backlog after a restart does not
 // keep heartbeats waiting.
 extension Replica {
-    mutating func applyCommitted(into effects: inout ReplicaEffects) {
+    /// `isWriting`: this turn has a write for the disk, which starts when the turn ends.
+    mutating func applyCommitted(isWriting: Bool, into effects: inout ReplicaEffects) {
         guard keyspace.appliedIndex < raft.commitIndex, !isLoadingToApply, effects.failure == nil else { return }
         let from = keyspace.appliedIndex.next
         let through = raft.commitIndex
+        // The leader waits for a follower's write, not for its store. So a follower applies a large batch in the next turn, during the sync.
+        hasPostponedApply = !hasPostponedApply && isWriting && raft.role == .follower && from.distance(to: through) >= limits.longApply
+        guard !hasPostponedApply else { return }
         let slice = min(through, Index(from.rawValue + UInt64(limits.applyEntriesPerTurn) - 1))
         if let entries = raft.entries(from: from, through: slice, maxBytes: limits.applyBytesPerTurn) {
             apply(entries, into: &effects)
@@ -52,7 +56,10 @@ extension Replica {
         let isOurs = proposed.first?.index == entry.index
         let outcome: Outcome
         do {
-            outcome = try keyspace.apply(misread(entry), wantsResult: isOurs)
+            outcome =
+                if limits.sabotage == nil { try keyspace.apply(entry, wantsResult: isOurs) } else {
+                    try keyspace.apply(misread(entry), wantsResult: isOurs)
+                }
         } catch {
             // It can be neither skipped nor guessed at: the member stops, its peers go on.
             effects.failure = .unapplicable(error)

@@ -84,6 +84,8 @@ public struct Replica: ~Copyable {
     var relievesAt = Instant.zero
     /// Whether entries to be applied are being read from disk.
     var isLoadingToApply = false
+    /// Whether the last turn left its committed entries to this one.
+    var hasPostponedApply = false
 
     var watchers: Watchers
     var watchRights = WatchRights()
@@ -248,9 +250,10 @@ public struct Replica: ~Copyable {
         for request in turn.requests { take(request, into: &effects) }
         turn.requests.clear()
         dropDamagedLog(into: &effects)
+        let issuedBefore = issued
         advanceRaft(into: &effects)
         if raft.brokenLaw != nil { return }
-        applyCommitted(into: &effects)
+        applyCommitted(isWriting: issued != issuedBefore, into: &effects)
         watchLeases()
         keyspace.sweep()
         watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)

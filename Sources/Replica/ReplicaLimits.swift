@@ -18,6 +18,8 @@ public struct ReplicaLimits: Sendable {
     /// dear in a large store: the leaf that it changes is copied.
     public var applyEntriesPerTurn = 256
     public var applyBytesPerTurn = 2 << 20
+    /// With more committed entries than this, a follower starts its next write before it applies them.
+    public var longApply = 64
     /// What transactions may cost in one turn, in the unit of `Keyspace.work`: once for those that are applied, and once for those
     /// that only read. The rest waits for the next turn. It is some 5 ms, and one transaction may go over it by 10.
     public var workPerTurn = 50_000

@@ -101,6 +101,30 @@ struct WriteTests {
         #expect(zip(steps, steps.dropFirst()).allSatisfy { $1 - $0 <= 10 }, "\(steps)")
     }
 
+    @Test("a follower starts its next write before it applies a large batch, and applies it in the next turn whatever comes")
+    func writingBeforeApplying() throws {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        let follower = try #require(cluster.members.first { $0 !== leader })
+        cluster.run(for: .seconds(1))
+        var message = try #require(cluster.sent.last { $0.from == leader.id && $0.to == follower.id })
+        let (term, start) = (message.term, follower.replica!.replica.revision)
+        let data = Command.single(.set(key: "k", value: .data("v"))).encode()
+        let applied = (0..<3).map { _ in
+            let last = follower.replica!.replica.view.lastIndex
+            let entries = (1...100).map { Entry(term: term, index: last.advanced(by: $0), kind: .command, timeMs: 1 << 41, data: data) }
+            message.body = .appendEntries(
+                AppendEntries(prevLogIndex: last, prevLogTerm: term, entries: entries, leaderCommit: last, round: 0))
+            follower.turn.messages.append(message)
+            follower.step(now: cluster.now)
+            #expect(!follower.operations.isEmpty)
+            follower.runDisk()
+            return follower.replica!.replica.revision - start
+        }
+        // Each message commits the one before it.
+        #expect(applied == [0, 0, 200])
+    }
+
     @Test("writes gather while the disk writes, and leave together")
     func writesGather() throws {
         let cluster = VirtualCluster(1)
