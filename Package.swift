@@ -20,7 +20,16 @@ let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-htt
 let settings: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("MemberImportVisibility"),
+    // Large values are copied without the runtime's help, and the linker may move each function (docs/decisions/code-layout.md).
+    .unsafeFlags(["-Xfrontend", "-disable-type-layout", "-Xfrontend", "-function-sections"], .when(configuration: .release)),
 ]
+
+/// Puts the functions that serve a request next to each other. `scripts/hot-functions` writes the list.
+let hotFunctionsFirst = LinkerSetting.unsafeFlags(
+    [
+        "-use-ld=lld", "-Xlinker", "--no-warn-symbol-ordering",
+        "-Xlinker", "--symbol-ordering-file=\(Context.packageDirectory)/packaging/hot-functions.txt",
+    ], .when(configuration: .release))
 
 func room(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = []) -> Target {
     .target(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
@@ -117,7 +126,7 @@ let package = Package(
                 "CArguments", "CJemalloc", "CYAML", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging, argumentParser,
                 configuration,
             ],
-            swiftSettings: settings),
+            swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(
             name: "swiftwater", dependencies: ["CArguments", "CJemalloc", "Tools", "Client", "Base", argumentParser],
             swiftSettings: settings),
