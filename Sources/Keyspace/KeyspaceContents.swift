@@ -2,7 +2,6 @@ import Base
 
 /// What a keyspace and a frozen version of it have in common.
 struct KeyspaceContents: Sendable {
-    private let inPlace = InPlace()
     var map = OrderedMap()
     var revision: UInt64 = 0
     var appliedIndex: Index = 0

@@ -67,7 +67,7 @@ def main():
         finally:
             store.stop()
     LIST.write_text("# Written by scripts/hot-functions. The linker skips names that no longer exist.\n" + "".join(f"{name}\n" for name in names))
-    print(f"{LIST.relative_to(bench.ROOT)}: {len(names)} functions")
+    print(f"{LIST.relative_to(bench.ROOT)}: {len(names)} functions; remove .build/release/swiftwaterd to link it again")
 
 
 main()
