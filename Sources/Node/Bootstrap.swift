@@ -188,7 +188,8 @@ public struct Bootstrap: Sendable {
                 .identity(
                     """
                     the cluster knows '\(identity.name)' as member \(bound.id), but this data directory belongs to member \
-                    \(identity.member). Join under a new name; if that member's disk is lost, then replace it: \
+                    \(identity.member). If that member was removed just now, \(hello.name) has not heard of it yet: try again. \
+                    Otherwise join under a new name; if that member's disk is lost, then replace it: \
                     swiftwater replace-server \(identity.name) ADDRESS-OF-THE-NEW-ONE
                     """))
         }

@@ -85,6 +85,8 @@ public struct Enrolment: Sendable {
     let isLearner: Bool
     /// Whom to ask next: the leader, when somebody named it.
     var hint: String?
+    /// The last hint is asked in turn with `join`, which may die meanwhile.
+    var lastHint: String?
     var asked = ""
     /// Whether `asked` came from a hint.
     var followsHint = false
@@ -115,7 +117,7 @@ extension Node {
         }
         let others = view.configuration.members.filter { $0.id != identity.member }.map(\.address)
         // Whoever leads asks itself: the others would name its old address.
-        let known = view.role == .leader ? [address] : (current.join.map { [$0] } ?? []) + others
+        let known = view.role == .leader ? [address] : [current.join, current.lastHint].compactMap(\.self) + others
         guard !current.isAsking, !known.isEmpty else { return }
         let target = (view.role == .leader ? nil : current.hint) ?? known[current.attempts % known.count]
         enrolment.update {
@@ -135,10 +137,10 @@ extension Node {
         let complaint: String
         switch answer {
         case .success(.added): return
+        case .success(.notLeader("")): complaint = "\(current.asked) knows no leader: it may be cut off, or removed"
         case .success(.notLeader(let hint)):
-            guard !hint.isEmpty else { return }
             enrolment.update {
-                $0.hint = hint
+                ($0.hint, $0.lastHint) = (hint, hint)
                 // Ask the leader at once, but pause after a wrong hint: two members may name each other.
                 if !$0.followsHint { $0.deadline = now }
             }
