@@ -25,13 +25,13 @@ extension JSONText {
         guard reader.isAtEnd else { throw Failure("something behind the value", at: reader.offset) }
     }
 
-    /// Any number of values, one behind the other, read as strictly.
-    public static func all(in bytes: Bytes) throws(Failure) -> [JSONText] {
+    /// Values that stand one behind the other, read as strictly. The rest behind `limit` of them is not read.
+    public static func all(in bytes: Bytes, atMost limit: Int = .max) throws(Failure) -> [JSONText] {
         guard bytes.isValidUTF8 else { throw Failure("not UTF-8", at: 0) }
         var reader = JSONReader(bytes: bytes.array)
         var values: [JSONText] = []
         reader.skipBlanks()
-        while !reader.isAtEnd {
+        while !reader.isAtEnd, values.count < limit {
             values.append(try reader.readValue(depth: 0))
             reader.skipBlanks()
         }

@@ -67,7 +67,9 @@ struct Query {
     init(_ query: Substring, allowed: Set<String>) throws(BadRequest) {
         for part in query.split(separator: "&") {
             let sign = part.firstIndex(of: "=") ?? part.endIndex
-            guard let name = percentDecoded(part[..<sign])?.utf8String, allowed.contains(name) else {
+            // Not `contains`: `String` hashes a run of combining marks in quadratic time.
+            let given = percentDecoded(part[..<sign])
+            guard let name = allowed.first(where: { Bytes(utf8: $0) == given }) else {
                 throw BadRequest("there is no parameter '\(part[..<sign])'")
             }
             guard let value = percentDecoded(part[sign...].dropFirst()) else {

@@ -163,7 +163,9 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         switch unwrapInboundIn(data) {
         case .head(var request):
             unanswered += 1
-            let beyondASCII = request.headerFields.reduce(0) { $0 + $1.withUnsafeBytesOfValue { $0.count { $0 >= 0x80 } } }
+            // `Host` is no longer among the fields.
+            let inHost = request.authority?.utf8.count { $0 >= 0x80 } ?? 0
+            let beyondASCII = request.headerFields.reduce(inHost) { $0 + $1.withUnsafeBytesOfValue { $0.count { $0 >= 0x80 } } }
             guard beyondASCII <= Self.maxBytesBeyondASCII else {
                 return refuse(.badRequest, "the headers have over 2 KiB that are not ASCII\n")
             }

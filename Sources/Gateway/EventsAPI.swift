@@ -17,14 +17,7 @@ enum EventsAPI {
         guard let watcher = await member.watch() else { throw Failure.tooManyWaiting }
         let visit = Visit.current
         var reply = head
-        reply.stream = { write in
-            do {
-                try await run(watcher, visit, member, write)
-            } catch {
-                // Whoever watched is gone.
-            }
-            await member.leave(watcher)
-        }
+        reply.stream = ReplyStream(release: { await member.leave(watcher) }, run: { try await run(watcher, visit, member, $0) })
         return reply
     }
 

@@ -14,8 +14,8 @@ struct Reply: Sendable {
     var isApplied = false
     /// For the audit trail: the name of a status code of gRPC's, where the reply was made from one.
     var outcome: String?
-    /// Instead of a body: writes until there is nothing more to say, or nobody who reads.
-    var stream: (@Sendable (_ write: (Data) async throws -> Void) async -> Void)?
+    /// Instead of a body.
+    var stream: ReplyStream?
 
     init(_ status: Int, contentType: String? = nil, body: Data = Data(), headers: [(name: String, value: String)] = []) {
         self.status = status
@@ -90,6 +90,24 @@ struct Reply: Sendable {
         reply.headers.append(("Retry-After", "1"))
         return reply
     }
+}
+
+/// The body of an answer that goes on, such as a watch.
+final class ReplyStream: Sendable {
+    /// Writes until there is nothing more to say. Throws when the client is gone.
+    let run: @Sendable (_ write: (Data) async throws -> Void) async throws -> Void
+    private let release: @Sendable () async -> Void
+
+    /// `release` gives back what the member holds for the stream. It is always called, but `run` is not: the client may leave before
+    /// the answer's head is written.
+    init(
+        release: @escaping @Sendable () async -> Void, run: @escaping @Sendable (_ write: (Data) async throws -> Void) async throws -> Void
+    ) {
+        self.release = release
+        self.run = run
+    }
+
+    deinit { Task { [release] in await release() } }
 }
 
 private struct ErrorBody: Encodable {

@@ -22,7 +22,8 @@ struct Responder {
     /// `channel` is the connection, for what Hummingbird does not say for us: that a body may come, and how long an answer is.
     func respond(to request: HummingbirdCore.Request, of visitor: HTTPVisitor, on channel: any Channel) async -> Response {
         var asked = Asked(request, isSecure: visitor.isStranger || visitor.certificate != nil)
-        asked.whenGone = { channel.triggerUserOutboundEvent(Departure(leave: $0), promise: nil) }
+        // The event fails when the connection is closed already.
+        asked.whenGone = { leave in channel.triggerUserOutboundEvent(Departure(leave: leave)).whenFailure { _ in leave() } }
         var origin = Origin(request)
         var incoming = IncomingBody(request, channel, limits)
         var reply: Reply
@@ -166,6 +167,9 @@ extension Response {
         var headers = HTTPFields()
         if let contentType = reply.contentType { headers[.contentType] = contentType }
         headers[.contentTypeOptions] = "nosniff"
+        // Over plain HTTP a browser does not say which page asks. These two hide from another page whether a key exists.
+        headers[.crossOriginResourcePolicy] = "same-origin"
+        headers[.frameOptions] = "DENY"
         headers[.date] = httpDate()
         for (name, value) in reply.headers {
             if let name = HTTPField.Name(name) { headers[name] = value }
@@ -185,7 +189,11 @@ extension ResponseBody {
     fileprivate init(_ reply: Reply) {
         if let stream = reply.stream {
             self.init { writer in
-                await stream { try await writer.write(ByteBuffer(bytes: $0)) }
+                do {
+                    try await stream.run { try await writer.write(ByteBuffer(bytes: $0)) }
+                } catch {
+                    // The client is gone, or reads nothing.
+                }
                 try await writer.finish(nil)
             }
         } else if reply.body.count > Self.piece {
@@ -232,6 +240,7 @@ private func httpDate() -> String {
 
 extension HTTPField.Name {
     fileprivate static let contentTypeOptions = HTTPField.Name("X-Content-Type-Options")!
+    fileprivate static let frameOptions = HTTPField.Name("X-Frame-Options")!
     fileprivate static let traceparent = HTTPField.Name("traceparent")!
     fileprivate static let lastEventID = HTTPField.Name("Last-Event-ID")!
 }

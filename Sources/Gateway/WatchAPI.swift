@@ -15,23 +15,20 @@ enum WatchAPI {
         guard !asked.isHead else { return EventsAPI.head }
         let watch = try await member.watch(request, from: from, within: limits.patience)
         var reply = EventsAPI.head
-        reply.stream = { write in
-            do {
-                // A browser whose stream ended asks again after so many milliseconds.
-                try await write(retry)
-                while let news = await member.next(watch) {
-                    for news in news {
-                        let event = try event(of: news)
-                        // Held until it is sent; a client that finds no room comes back to where it was.
-                        guard let room = traffic.room(for: event.count) else { return await member.leave(watch) }
-                        try await write(event)
-                        withExtendedLifetime(room) {}
-                    }
-                }
-            } catch {
-                // The client is gone.
-            }
+        reply.stream = ReplyStream {
             await member.leave(watch)
+        } run: { write in
+            // A browser whose stream ended asks again after so many milliseconds.
+            try await write(retry)
+            while let news = await member.next(watch) {
+                for news in news {
+                    let event = try event(of: news)
+                    // Held until it is sent; a client that finds no room comes back to where it was.
+                    guard let room = traffic.room(for: event.count) else { return }
+                    try await write(event)
+                    withExtendedLifetime(room) {}
+                }
+            }
         }
         return reply
     }

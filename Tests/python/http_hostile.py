@@ -6,8 +6,10 @@ import json
 import pathlib
 import select
 import socket
+import struct
 import sys
 import time
+import urllib.parse
 
 import checks_http
 from checks_http_quorum import leader_of
@@ -236,6 +238,35 @@ def check_idle_watches_give_way_to_other_requests(cluster, members):
         with connect(members[0]) as connection:
             connection.sendall(request("GET", "/v1/cluster/status"))
             equal(connection.recv(12), b"HTTP/1.1 200")
+
+
+def check_streams_that_are_reset_before_their_answer_begins_are_released(cluster, members):
+    member = members[0]
+    streams = [request("POST", "/v3/watch", b'{"create_request":{"key":"YQ=="}}'), request("GET", "/v1/kv/watch?key=a"), request("GET", "/v1/events")]
+    for number in range(900):
+        with connect(member) as connection:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            connection.sendall(streams[number % 3])
+            # The reset arrives at many different points of the answer's making.
+            time.sleep(number % 20 / 50_000)
+        time.sleep(0.002)
+    # A watch over /v1 notices a reset when it writes.
+    equal(member.v1("kv/set", {"key": "a", "value": {"data": "x"}}).status_code, 200)
+    eventually(lambda: metric(member, "swiftwater_watchers") == 0, "no watcher is left")
+    eventually(lambda: can_watch(member), "the dashboard's events have room")
+
+
+def check_long_names_and_bodies_of_many_values_cost_little(cluster, members):
+    """`String` compares combining marks in quadratic time. Each of these took a second or more."""
+    marks = "a" + "\u0301" * 19_000 + "\u0316" * 19_000
+    before = metric(members[0], "process_cpu_seconds_total")
+    for costly in [f"GET /v1/cluster/status HTTP/1.1\r\nHost: {marks}\r\n\r\n".encode(),
+                   request("GET", f"/v1/kv/watch?{urllib.parse.quote(marks)}=1"), request("POST", "/v3/kv/range", b"1 " * 4_900_000)]:
+        with connect(members[0]) as connection:
+            connection.sendall(costly)
+            equal(connection.recv(12), b"HTTP/1.1 400")
+    spent = metric(members[0], "process_cpu_seconds_total") - before
+    true(spent < 0.8, f"they took {spent:.1f} s of processor time")
 
 
 def check_probes_are_answered_while_all_connections_are_busy(cluster, members):

@@ -37,6 +37,14 @@ SIMPLE_POSTS = """async (addresses) => {
 }"""
 
 
+# How the browser says that it has embedded an address.
+EMBED = """([address, tag]) => new Promise((resolve) => {
+  const element = Object.assign(document.createElement(tag), { src: address, data: address, href: address, rel: 'prefetch' });
+  element.onload = element.onerror = (event) => resolve(event.type);
+  document.body.append(element);
+})"""
+
+
 class Server(http.server.ThreadingHTTPServer):
     """Another program on this machine that serves pages."""
 
@@ -94,6 +102,20 @@ def check_a_page_of_another_program_on_this_machine_gets_nowhere(browser, cluste
     finally:
         server.shutdown()
     is_untouched(cluster, numbers)
+
+
+def check_a_page_cannot_tell_which_keys_exist_where_the_browser_does_not_name_it(browser, cluster):
+    """Browsers send Sec-Fetch-Site only over TLS and to the usual names of the loopback."""
+    httpx.post(f"http://{cluster.http[0]}/keys/secret", json={"type": "PUT", "value": ["x"]}).raise_for_status()
+    server, page = Server(Page), browser.new_page()
+    try:
+        page.goto(f"http://evil.example:{server.server_port}/")
+        keys = f"http://[::ffff:127.0.0.1]:{cluster.http[0].rsplit(':', 1)[1]}/keys"
+        for tag in ["object", "link", "script", "img", "iframe"]:
+            equal((tag, page.evaluate(EMBED, [f"{keys}/secret", tag])), (tag, page.evaluate(EMBED, [f"{keys}/absent", tag])))
+    finally:
+        page.close()
+        server.shutdown()
 
 
 def check_a_name_that_leads_here_shows_nothing(browser, cluster):

@@ -39,18 +39,15 @@ struct EtcdAPI: Sendable {
             return try withExtendedLifetime(room) { Self.json(200, try schema.json(first, as: call.answer)) }
         }
         var reply = Reply(200, contentType: "application/json")
-        reply.stream = { write in
-            do {
-                var next: Bytes? = first
-                while let answer = next {
-                    try await send(.object([("result", try schema.json(answer, as: call.answer))]), write)
-                    next = await member.next(stream)
-                }
-                if !stream.status.isOK { try await send(Self.streamError(stream.status), write) }
-            } catch {
-                // The client is gone, or reads nothing.
-            }
+        reply.stream = ReplyStream {
             await member.end(stream)
+        } run: { write in
+            var next: Bytes? = first
+            while let answer = next {
+                try await send(.object([("result", try schema.json(answer, as: call.answer))]), write)
+                next = await member.next(stream)
+            }
+            if !stream.status.isOK { try await send(Self.streamError(stream.status), write) }
         }
         return reply
     }
@@ -71,8 +68,8 @@ struct EtcdAPI: Sendable {
         }
         try JSONCheck.run(body)
         do {
-            var values = try JSONText.all(in: Bytes(body))
-            if !call.asksInStream { values = [values.first ?? .object([])] }
+            var values = try JSONText.all(in: Bytes(body), atMost: call.asksInStream ? Self.streamObjects : 1)
+            if !call.asksInStream, values.isEmpty { values = [.object([])] }
             return try values.map { try schema.message($0, as: call.request) }
         } catch let failure as JSONText.Failure {
             throw BadRequest("the body is not JSON: \(failure)")
