@@ -15,6 +15,7 @@ import grpc
 
 from cluster import Cluster
 from etcd_stores import ETCDCTL, Etcd, etcd_stubs, wait_until_ready
+from expect import eventually
 from runner import Runner, checks_of
 
 rpc, stubs = etcd_stubs()
@@ -317,6 +318,28 @@ def check_changes_of_members_that_cannot_be(store):
 
 
 # Lock and Election
+
+
+def check_a_holder_that_asks_again_and_gives_up_keeps_its_lock(store):
+    request = lock_pb2.LockRequest(name=store.prefix + b"again", lease=store.grant().ID)
+    key = rpc.RangeRequest(key=store.locks.Lock(request, timeout=SECONDS).key)
+    held = store.kv.Range(key, timeout=SECONDS).kvs[0]
+    for number in range(100):
+        again = store.locks.Lock.future(request, timeout=SECONDS)
+        time.sleep(number / 25_000)
+        again.cancel()
+    store.locks.Lock(request, timeout=SECONDS)
+    expect(store.kv.Range(key, timeout=SECONDS).kvs[0], held)
+
+
+def check_a_waiter_that_asks_again_and_gives_up_leaves_the_queue(store):
+    name = store.prefix + b"queue"
+    held = store.locks.Lock(lock_pb2.LockRequest(name=name), timeout=SECONDS)
+    lease = store.grant().ID
+    # As a call leaves it whose member has died.
+    store.put(b"queue/%x" % lease, b"", lease=lease)
+    store.locks.Lock.future(lock_pb2.LockRequest(name=name, lease=lease), timeout=1).exception()
+    eventually(lambda: store.keys(b"queue/") == [held.key], "only the holder's key is left")
 
 
 def check_a_lock_has_one_holder_at_a_time(store):

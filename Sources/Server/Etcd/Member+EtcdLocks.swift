@@ -76,7 +76,8 @@ extension Member {
         var lease: UInt64
         /// The revision that created the key.
         var created: UInt64
-        /// The key is there from an earlier call, with another value.
+        /// The key is there from an earlier call, perhaps with another value.
+        var isRepeat = false
         var hasOtherValue = false
         /// The store's, when this was so.
         var revision: UInt64
@@ -96,7 +97,7 @@ extension Member {
         if case .transaction(let results, succeeded: false) = outcome.result,
             case .value(.data(let known)?, _, let created, _, _)? = results.first
         {
-            (place.hasOtherValue, place.created) = (known != value, created)
+            (place.isRepeat, place.hasOtherValue, place.created) = (true, known != value, created)
         }
         return place
     }
@@ -138,8 +139,13 @@ extension Member {
     /// Whoever gives up must not hold up the others. What cannot be deleted goes with its lease.
     func leave(_ place: EtcdPlace) {
         let isOwn = Condition(.key(place.key), .equal, .created(place.created))
-        let command = Command.transaction(Transaction(if: [isOwn], [.delete(key: place.key)]))
-        ask(.write(command.encode(), session: 0, sequence: 0), deadline: nil, as: .member, for: .none)
+        var leaving = Transaction(if: [isOwn], [.delete(key: place.key)])
+        if place.isRepeat {
+            // The earlier call may have told its client that it holds the lock. So the oldest key stays.
+            let isOldest = Condition(.prefix(place.name.appending("/")), .greater, .created(place.created - 1))
+            leaving = Transaction(if: [isOldest], [], otherwise: [.transact(leaving)])
+        }
+        ask(.write(Command.transaction(leaving).encode(), session: 0, sequence: 0), deadline: nil, as: .member, for: .none)
     }
 
     func transact(_ transaction: Transaction) async throws(Status) -> Outcome {
