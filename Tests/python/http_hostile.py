@@ -256,6 +256,18 @@ def check_streams_that_are_reset_before_their_answer_begins_are_released(cluster
     eventually(lambda: can_watch(member), "the dashboard's events have room")
 
 
+def check_a_watch_that_creates_nothing_is_refused_and_keeps_no_place(cluster, members):
+    for body in [b"", b"{}{}", b'{"create_request":null}', b'{"progress_request":{}}', b'{"create_request":{},"cancel_request":{}}']:
+        equal((body, members[0].raw("POST", "/v3/watch", body).status_code), (body, 400))
+
+
+def check_a_client_that_half_closes_gets_the_answer_to_its_put(cluster, members):
+    with connect(members[0]) as connection:
+        connection.sendall(request("POST", "/v3/kv/put", b'{"key":"YQ==","value":"YQ=="}'))
+        connection.shutdown(socket.SHUT_WR)
+        equal(connection.recv(12), b"HTTP/1.1 200")
+
+
 def check_long_names_and_bodies_of_many_values_cost_little(cluster, members):
     """`String` compares combining marks in quadratic time. Each of these took a second or more."""
     marks = "a" + "\u0301" * 19_000 + "\u0316" * 19_000

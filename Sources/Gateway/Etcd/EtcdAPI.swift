@@ -28,9 +28,14 @@ struct EtcdAPI: Sendable {
         } catch {
             return Self.refusal(Status(.invalidArgument, error.message))
         }
+        // The body is all that the client will say. Without a watch in it, it would wait for ever.
+        if path == "/etcdserverpb.Watch/Watch", !messages.contains(where: Self.createsWatch) {
+            return Self.refusal(Status(.invalidArgument, "the body has no create_request"), inStream: true)
+        }
         let waits = call.answersInStream || Self.waiting.contains(path)
         let stream = await member.open(path, messages, within: waits ? nil : limits.patience)
-        asked.whenGone { Task { await member.end(stream) } }
+        // Other calls are answered even after a half-close.
+        if waits { asked.whenGone { Task { await member.end(stream) } } }
         guard let first = await member.next(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
             await member.end(stream)
@@ -50,6 +55,19 @@ struct EtcdAPI: Sendable {
             if !stream.status.isOK { try await send(Self.streamError(stream.status), write) }
         }
         return reply
+    }
+
+    /// Whether a `WatchRequest` has `create_request` (field 1), and no other field that would replace it.
+    private static func createsWatch(_ message: Bytes) -> Bool {
+        var reader = ByteReader(message)
+        do {
+            let (field, type) = try reader.readTag()
+            try reader.skip(type)
+            return field == 1 && reader.isAtEnd
+        } catch {
+            // It is empty.
+            return false
+        }
     }
 
     private static let streamBodyBytes = 1 << 20
