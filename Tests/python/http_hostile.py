@@ -261,6 +261,10 @@ def check_a_watch_that_creates_nothing_is_refused_and_keeps_no_place(cluster, me
         equal((body, members[0].raw("POST", "/v3/watch", body).status_code), (body, 400))
 
 
+def check_a_stream_with_junk_behind_its_last_allowed_object_is_refused(cluster, members):
+    equal(members[0].raw("POST", "/v3/lease/keepalive", b"{}" * 4000 + b"[]").status_code, 400)
+
+
 def check_a_client_that_half_closes_gets_the_answer_to_its_put(cluster, members):
     with connect(members[0]) as connection:
         connection.sendall(request("POST", "/v3/kv/put", b'{"key":"YQ==","value":"YQ=="}'))

@@ -29,7 +29,7 @@ struct EtcdAPI: Sendable {
             return Self.refusal(Status(.invalidArgument, error.message))
         }
         // The body is all that the client will say. Without a watch in it, it would wait for ever.
-        if path == "/etcdserverpb.Watch/Watch", !messages.contains(where: Self.createsWatch) {
+        if path == "/etcdserverpb.Watch/Watch", try !Wire.Codec().createsEtcdWatch(messages) {
             return Self.refusal(Status(.invalidArgument, "the body has no create_request"), inStream: true)
         }
         let waits = call.answersInStream || Self.waiting.contains(path)
@@ -57,19 +57,6 @@ struct EtcdAPI: Sendable {
         return reply
     }
 
-    /// Whether a `WatchRequest` has `create_request` (field 1), and no other field that would replace it.
-    private static func createsWatch(_ message: Bytes) -> Bool {
-        var reader = ByteReader(message)
-        do {
-            let (field, type) = try reader.readTag()
-            try reader.skip(type)
-            return field == 1 && reader.isAtEnd
-        } catch {
-            // It is empty.
-            return false
-        }
-    }
-
     private static let streamBodyBytes = 1 << 20
     private static let streamObjects = 4_000
 
@@ -86,7 +73,8 @@ struct EtcdAPI: Sendable {
         }
         try JSONCheck.run(body)
         do {
-            var values = try JSONText.all(in: Bytes(body), atMost: call.asksInStream ? Self.streamObjects : 1)
+            // A value beyond `streamObjects` is no object: it is read in order to be refused.
+            var values = try JSONText.all(in: Bytes(body), atMost: call.asksInStream ? Self.streamObjects + 1 : 1)
             if !call.asksInStream, values.isEmpty { values = [.object([])] }
             return try values.map { try schema.message($0, as: call.request) }
         } catch let failure as JSONText.Failure {

@@ -64,6 +64,17 @@ extension Wire.Codec {
         }
     }
 
+    /// Whether one of these `WatchRequest` messages has a `create_request`.
+    public func createsEtcdWatch(_ messages: [Bytes]) throws -> Bool {
+        try messages.contains { message in
+            try message.withSpan { span in
+                try unpack(etcdserverpb__watch_request__unpack, "WatchRequest", span) {
+                    $0.request_union_case == ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST
+                }
+            }
+        }
+    }
+
     /// The events of an answer, in parts of about `partBytes`: encoded once for all who hear them.
     public func encodeEtcdEvents(_ changes: [KeyChange], partBytes: Int) -> [Bytes] {
         var parts: [Bytes] = []
