@@ -32,6 +32,13 @@ extension Member {
         }
     }
 
+    /// Asks with the member's own rights, also while it stops.
+    func submitAsMember(_ body: LocalRequest, within patience: Interval) async -> Answer.Result {
+        await withCheckedContinuation { continuation in
+            ask(body, deadline: loop.now + patience, as: .member, for: .local(LocalCall(loop, continuation, patience: patience)))
+        }.result
+    }
+
     /// Lets a task of the gateway add to its visit's line in the audit trail.
     public func withVisit(_ note: @Sendable (Visit) -> Void) { Visit.current.map(note) }
 

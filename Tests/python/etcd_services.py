@@ -6,6 +6,7 @@
 
 import itertools
 import queue
+import signal
 import subprocess
 import sys
 import threading
@@ -329,7 +330,7 @@ def check_a_holder_that_asks_again_and_gives_up_keeps_its_lock(store):
         time.sleep(number / 25_000)
         again.cancel()
     store.locks.Lock(request, timeout=SECONDS)
-    expect(store.kv.Range(key, timeout=SECONDS).kvs[0], held)
+    expect(store.kv.Range(key, timeout=SECONDS).kvs[0].create_revision, held.create_revision)
 
 
 def check_a_waiter_that_asks_again_and_gives_up_leaves_the_queue(store):
@@ -388,6 +389,10 @@ def only_ours(cluster):
     """Checks that need more than one member, or our own programs."""
     stores = [Store(endpoint) for endpoint in cluster.endpoints]
 
+    def leader():
+        statuses = [store.maintenance.Status(rpc.StatusRequest(), timeout=SECONDS) for store in stores]
+        return next(number for number, status in enumerate(statuses) if status.leader == status.header.member_id)
+
     def the_store_has_the_same_hash_everywhere():
         revision = stores[0].put(b"a")
         expect(len({store.maintenance.HashKV(rpc.HashKVRequest(revision=revision), timeout=SECONDS).hash for store in stores}), 1)
@@ -444,6 +449,42 @@ def only_ours(cluster):
                         expect(event.kv.mod_revision > progress, True)
                     count += len(answer.events)
 
+    def a_call_that_ends_late_takes_no_lock_from_its_repeat():
+        number = leader()
+        store, slow = stores[number], stores[number - 1]
+        name = store.prefix + b"late"
+        holder = store.locks.Lock(lock_pb2.LockRequest(name=name), timeout=SECONDS)
+        request = lock_pb2.LockRequest(name=name, lease=store.grant().ID)
+        first = slow.locks.Lock.future(request)
+        eventually(lambda: len(store.keys(b"late/")) == 2, "the first call waits")
+        cluster.processes[number - 1].send_signal(signal.SIGSTOP)
+        try:
+            first.cancel()
+            store.locks.Unlock(lock_pb2.UnlockRequest(key=holder.key), timeout=SECONDS)
+            held = store.locks.Lock(request, timeout=SECONDS)
+        finally:
+            cluster.processes[number - 1].send_signal(signal.SIGCONT)
+        # The member that wakes up gives the first call up before it takes this one.
+        expect(slow.locks.Lock.future(lock_pb2.LockRequest(name=name), timeout=2).code(), grpc.StatusCode.DEADLINE_EXCEEDED)
+        expect(held.key in store.keys(b"late/"), True)
+
+    def a_waiter_that_gives_up_while_the_leader_fails_leaves_the_queue():
+        number = leader()
+        store = stores[number - 1]
+        name = store.prefix + b"ghost"
+        holder = store.locks.Lock(lock_pb2.LockRequest(name=name), timeout=SECONDS)
+        waiter = store.locks.Lock.future(lock_pb2.LockRequest(name=name, lease=store.grant(600).ID))
+        eventually(lambda: len(store.keys(b"ghost/")) == 2, "the second call waits")
+        cluster.processes[number].send_signal(signal.SIGSTOP)
+        waiter.cancel()
+        # It leaves by way of the frozen leader, until there is another.
+        store.keys(b"ghost/")
+        cluster.processes[number].kill()
+        cluster.processes[number].wait()
+        cluster.restart(number)
+        eventually(lambda: store.keys(b"ghost/") == [holder.key], "only the holder's key is left")
+        wait_until_ready(cluster.endpoints[number])
+
     def a_stream_that_needs_a_leader_ends_without_one():
         with Watches(stores[0], [("hasleader", "true")]).create(key=b"a") as needing, Watches(stores[0]).create(key=b"a") as patient:
             needing.next(), patient.next()
@@ -463,7 +504,8 @@ def only_ours(cluster):
 
     return [(check.__name__.replace("_", " "), check) for check in (
         the_store_has_the_same_hash_everywhere, nothing_is_downgraded_and_there_are_no_users, etcdctl_saves_a_snapshot_that_we_restore, leadership_moves,
-        progress_never_overtakes_what_a_new_watch_has_to_tell, a_stream_that_needs_a_leader_ends_without_one)]
+        progress_never_overtakes_what_a_new_watch_has_to_tell, a_call_that_ends_late_takes_no_lock_from_its_repeat,
+        a_waiter_that_gives_up_while_the_leader_fails_leaves_the_queue, a_stream_that_needs_a_leader_ends_without_one)]
 
 
 def main():

@@ -38,7 +38,6 @@ extension Member {
             let place = try await enter(wanted.name, value: wanted.value, lease: wanted.lease)
             let candidacy = Wire.Etcd.Candidacy(election: wanted.name, key: place.key, revision: place.created, lease: place.lease)
             do throws(Status) {
-                if place.hasOtherValue { _ = try await proclaim(wanted.value, as: candidacy) }
                 _ = try await waitForTurn(place, call)
             } catch {
                 leave(place)
@@ -49,8 +48,12 @@ extension Member {
     }
 
     private func proclaim(_ call: ServerCall, _ value: Bytes, as candidacy: Wire.Etcd.Candidacy) {
+        let isOwn = Condition(.key(candidacy.key), .equal, .created(candidacy.revision))
+        let put = Operation.setLeased(key: candidacy.key, value: .data(value), lease: .granted(id: candidacy.lease))
         answer(call, waits: false) { [self] () throws(Status) in
-            codec.encodeEtcd(etcdHeader(revision: try await proclaim(value, as: candidacy)))
+            let outcome = try await transact(Transaction(if: [isOwn], [put]))
+            guard case .transaction(_, succeeded: true) = outcome.result else { throw EtcdStatus.notElected }
+            return codec.encodeEtcd(etcdHeader(revision: outcome.revision))
         }
     }
 
@@ -76,15 +79,6 @@ extension Member {
             try await tellLeaders(of: name, to: call)
             return nil
         }
-    }
-
-    /// Gives back the revision that has the new value.
-    private func proclaim(_ value: Bytes, as candidacy: Wire.Etcd.Candidacy) async throws(Status) -> UInt64 {
-        let isOwn = Condition(.key(candidacy.key), .equal, .created(candidacy.revision))
-        let put = Operation.setLeased(key: candidacy.key, value: .data(value), lease: .granted(id: candidacy.lease))
-        let outcome = try await transact(Transaction(if: [isOwn], [put]))
-        guard case .transaction(_, succeeded: true) = outcome.result else { throw EtcdStatus.notElected }
-        return outcome.revision
     }
 
     /// Each leader, and each new value; of several that follow each other quickly perhaps the last alone, as from etcd.

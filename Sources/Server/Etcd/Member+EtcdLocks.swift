@@ -15,6 +15,9 @@ extension Member {
     private static let mostEtcdWaiters = 10_000
     /// For one request to the store.
     private static let etcdPatience = Interval.seconds(10)
+    /// Tries at entering a queue while leaders fail, and at leaving one. Both are safe to repeat.
+    private static let enteringTries = 3
+    private static let leavingTries = 20
     /// Of the lease of a client that names none, as etcd's clients have it.
     private static let etcdSessionMs: UInt64 = 60_000
 
@@ -29,7 +32,7 @@ extension Member {
 
     private func lock(_ call: ServerCall, _ wanted: (name: Bytes, lease: UInt64)) {
         answer(call) { [self] () throws(Status) in
-            let place = try await enter(wanted.name, value: Bytes(), lease: wanted.lease)
+            let place = try await enter(wanted.name, value: nil, lease: wanted.lease)
             do throws(Status) {
                 let revision = try await waitForTurn(place, call)
                 return codec.encodeEtcdLock(place.key, etcdHeader(revision: revision))
@@ -76,29 +79,28 @@ extension Member {
         var lease: UInt64
         /// The revision that created the key.
         var created: UInt64
-        /// The key is there from an earlier call, perhaps with another value.
-        var isRepeat = false
-        var hasOtherValue = false
-        /// The store's, when this was so.
+        /// The revision in which this call wrote the key.
         var revision: UInt64
+
+        /// The key is there from an earlier call.
+        var isRepeat: Bool { created < revision }
     }
 
-    /// Makes the key, unless it is there: one lease has one place.
-    func enter(_ name: Bytes, value: Bytes, lease: UInt64) async throws(Status) -> EtcdPlace {
+    /// Makes the key, unless it is there: one lease has one place. A repeat writes the key again, so that no earlier call can `leave`
+    /// that place. A nil `value` keeps the key's value.
+    func enter(_ name: Bytes, value: Bytes?, lease: UInt64) async throws(Status) -> EtcdPlace {
         var lease = lease
         if lease == 0 {
             let granted = try await etcdOutcome(.grantLease(ttlMs: Self.etcdSessionMs))
             do { lease = try granted.lease().id } catch { throw Status(etcd: error) }
         }
         let key = name.appending("/").appending(Bytes(utf8: String(lease, radix: 16)))
-        let make = Operation.setLeased(key: key, value: .data(value), lease: .granted(id: lease))
-        let outcome = try await transact(Transaction(if: [Condition(.key(key), .equal, .created(0))], [make], otherwise: [.get(key: key)]))
+        let make = Operation.setLeased(key: key, value: .data(value ?? Bytes()), lease: .granted(id: lease))
+        let rewrite = Operation.put(KeyPut(key, value.map { .data($0) }, lease: nil, wantsBefore: true))
+        let entering = Transaction(if: [Condition(.key(key), .equal, .created(0))], [make], otherwise: [rewrite])
+        let outcome = try await transact(entering, tries: Self.enteringTries)
         var place = EtcdPlace(name: name, key: key, lease: lease, created: outcome.revision, revision: outcome.revision)
-        if case .transaction(let results, succeeded: false) = outcome.result,
-            case .value(.data(let known)?, _, let created, _, _)? = results.first
-        {
-            (place.isRepeat, place.hasOtherValue, place.created) = (true, known != value, created)
-        }
+        if case .transaction(let results, _) = outcome.result, case .put(let before?)? = results.first { place.created = before.created }
         return place
     }
 
@@ -136,20 +138,35 @@ extension Member {
         throw Status(.cancelled)
     }
 
-    /// Whoever gives up must not hold up the others. What cannot be deleted goes with its lease.
+    /// Deletes the key of a call that failed, unless a later call has written it. If no try reaches a leader, the key goes with its lease.
     func leave(_ place: EtcdPlace) {
-        let isOwn = Condition(.key(place.key), .equal, .created(place.created))
+        let isOwn = Condition(.key(place.key), .equal, .modified(place.revision))
         var leaving = Transaction(if: [isOwn], [.delete(key: place.key)])
         if place.isRepeat {
             // The earlier call may have told its client that it holds the lock. So the oldest key stays.
             let isOldest = Condition(.prefix(place.name.appending("/")), .greater, .created(place.created - 1))
             leaving = Transaction(if: [isOldest], [], otherwise: [.transact(leaving)])
         }
-        ask(.write(Command.transaction(leaving).encode(), session: 0, sequence: 0), deadline: nil, as: .member, for: .none)
+        let write = LocalRequest.write(Command.transaction(leaving).encode(), session: 0, sequence: 0)
+        etcdWaiters += 1
+        // At once: this member may be about to stop.
+        Task.immediate { [self] in
+            defer { etcdWaiters -= 1 }
+            for _ in 0..<Self.leavingTries {
+                guard case .failed = await submitAsMember(write, within: Self.etcdPatience), !isStopping else { return }
+                do { try await Task.sleep(for: .milliseconds(500)) } catch { return }
+            }
+        }
     }
 
-    func transact(_ transaction: Transaction) async throws(Status) -> Outcome {
-        try await etcdOutcome(.write(Command.transaction(transaction).encode(), session: 0, sequence: 0))
+    /// With more than one try, the transaction is repeated when a leader fails and its outcome is unknown.
+    func transact(_ transaction: Transaction, tries: Int = 1) async throws(Status) -> Outcome {
+        do {
+            return try await etcdOutcome(.write(Command.transaction(transaction).encode(), session: 0, sequence: 0))
+        } catch {
+            guard tries > 1, error == EtcdStatus.leaderFailed, !Task.isCancelled else { throw error }
+            return try await transact(transaction, tries: tries - 1)
+        }
     }
 
     private func etcdOutcome(_ request: LocalRequest) async throws(Status) -> Outcome {
