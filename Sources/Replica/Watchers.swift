@@ -201,7 +201,7 @@ private struct Tally<Value: Equatable & Sendable>: Sendable {
 extension Watchers {
     /// Tells what has changed since the last call, as far as a turn has time for it.
     mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, isFollowing: Bool, into news: inout [WatchNews]) {
-        if isFollowing { wasLeaderless = false }
+        if isFollowing || count == 0 { wasLeaderless = false }
         if outbox.isEmpty {
             var found: [WatchNews] = []
             find(keyspace, now, isFollowing, &found)
@@ -212,7 +212,7 @@ extension Watchers {
     }
 
     private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {
-        if deadline == .never { (nextProgress, wasLeaderless) = (now + Self.progressInterval, false) }
+        if deadline == .never { nextProgress = now + Self.progressInterval }
         if !places.isEmpty { tellAudiences(keyspace, now, &news) }
         while let wake = wakes.min, wake.revision <= keyspace.revision {
             wakes.removeMin()

@@ -326,6 +326,20 @@ struct WatchersTests {
         #expect(hall.watchers.count == 0 && hall.watchers.deadline == .never)
     }
 
+    @Test("A watcher who is busy after each message is sent away, too")
+    func leaderlessAndBusy() throws {
+        var hall = try Hall()
+        hall.turn(.begin(1, .init(.key("quiet")), from: 2))
+        hall.isFollowing = false
+        for _ in 0..<3 {
+            hall.turn(.busy(1))
+            hall.turn(.ready(1))
+            hall.now = min(hall.watchers.deadline, hall.now + .seconds(20))
+            hall.turn()
+        }
+        #expect(hall.last(1)?.ending == .leaderless)
+    }
+
     @Test("Short times without a leader end no watch, though each falls on a report of progress")
     func blips() throws {
         var hall = try Hall()
