@@ -9,8 +9,12 @@ extension Raft {
         role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
     }
 
-    /// On a leader: the least room that its own disk or a follower's has.
-    public var leastDiskRoom: Int { peers.indices.reduce(diskRoom ?? .max) { min($0, peers[$1].diskRoom ?? .max) } }
+    /// On a leader: the least room on its own disk, or on that of a follower that it has heard lately.
+    public var leastDiskRoom: Int {
+        peers.indices.reduce(diskRoom ?? .max) { least, place in
+            now - peers[place].lastContact <= parameters.electionTimeout.upperBound ? min(least, peers[place].diskRoom ?? .max) : least
+        }
+    }
 
     mutating func preferOthers(into effects: inout Effects) {
         guard isDiskFull || isUnreachable || electorate.hasPriorities, leading.transfer == nil, now >= leading.priorityDeadline,

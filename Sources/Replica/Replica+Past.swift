@@ -5,13 +5,15 @@ import Storage
 
 // A snapshot holds the past, too. Where a disk has no room for it, the past goes before any write is refused.
 extension Replica {
-    /// Proposes to forget the older half as long as the past takes more than a third of what any member's disk has left, and all
-    /// of it when a disk is full or a snapshot has found no room.
+    /// Proposes to forget all of the past when the leader's disk is full or its snapshot has found no room. Proposes to forget the older
+    /// half while a follower's disk is full, or the past takes more than a third of what any disk has left.
     mutating func relieveDisks() {
         if limits.sabotage == .fullDiskCompacts, storage.isFull { keyspace.ageHistory(to: .max) }
-        let isFull = storage.isFull || raft.hearsOfFullDisk || !maySnapshot
-        guard raft.role == .leader, keyspace.pastBytes > 0, keyspace.compactedRevision >= relievedTo || now >= relievesAt,
-            isFull || raft.leastDiskRoom / 3 < keyspace.pastBytes
+        let isFull = storage.isFull || !maySnapshot
+        // Watchers on healthy members need the newest changes, and less than a segment frees next to nothing.
+        let isTight =
+            keyspace.pastBytes > storage.usualSegmentBytes / 2 && (raft.hearsOfFullDisk || raft.leastDiskRoom / 3 < keyspace.pastBytes)
+        guard raft.role == .leader, keyspace.pastBytes > 0, keyspace.compactedRevision >= relievedTo || now >= relievesAt, isFull || isTight
         else { return }
         relievedTo = isFull ? keyspace.revision : keyspace.middleOfPast
         relievesAt = now + limits.tickPause

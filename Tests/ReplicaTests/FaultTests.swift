@@ -283,11 +283,32 @@ struct FaultTests {
         }
         for number in 0..<200 where !full.replica!.replica.isDiskFull { write(number) }
         cluster.run(for: .seconds(1))
-        let wasHeard = leader.replica!.replica.raft.hearsOfFullDisk
+        let (wasHeard, roomBefore) = (leader.replica!.replica.raft.hearsOfFullDisk, leader.replica!.replica.raft.leastDiskRoom)
         cluster.isolate(full.number)
         cluster.run(for: .seconds(5))
-        let isHeard = leader.replica!.replica.raft.hearsOfFullDisk
+        let (isHeard, room) = (leader.replica!.replica.raft.hearsOfFullDisk, leader.replica!.replica.raft.leastDiskRoom)
         #expect(wasHeard && !isHeard)
+        #expect(room > roomBefore)
+    }
+
+    @Test("beside a follower whose disk stays full, the others keep their newest changes for watchers")
+    func fullFollowerAndPast() throws {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        let full = cluster.members.first { $0.number != leader.number }!
+        full.disk.capacity = full.disk.used
+        func write(_ value: Bytes) {
+            _ = cluster.answer(to: cluster.write(.set(key: "k", value: .data(value)), at: leader.number), at: leader.number)
+        }
+        for _ in 0..<200 where !full.replica!.replica.isDiskFull { write(Bytes([UInt8](repeating: 7, count: 4 << 10))) }
+        for _ in 0..<5 {
+            cluster.run(for: .seconds(1))
+            write("v")
+        }
+        cluster.run(for: .seconds(1))
+        let (isHeard, earliest) = (leader.replica!.replica.raft.hearsOfFullDisk, leader.replica!.replica.earliestChange)
+        let revision = leader.replica!.replica.revision
+        #expect(isHeard && earliest <= revision - 2)
     }
 
     @Test("a leader whose disk is full hands over to one that has room, and writers go on")
