@@ -29,6 +29,7 @@ struct HTTPThread: Sendable {
 
     /// Answers one client until the connection is closed.
     func serve(_ visitor: HTTPVisitor) async {
+        defer { withExtendedLifetime(visitor) {} }
         let configuration = HTTP1Channel.Configuration(
             additionalChannelHandlers: [Connection(connections.value, from: visitor.host)],
             idleTimeout: .seconds(limits.idleSeconds),

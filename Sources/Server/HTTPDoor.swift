@@ -12,8 +12,22 @@ public struct HTTPVisitor: Sendable {
     public var certificate: Certificate?
     /// It speaks TLS and shows no certificate.
     public var isStranger: Bool
+    /// Counts the socket until this value is released.
+    fileprivate let place: Place
 
     public var host: Substring { peer.withoutPort }
+}
+
+/// Counts one client for as long as either the member's loop or the gateway holds it. A client that resets its requests is gone from the
+/// loop at once, while its sockets still wait for the gateway's thread (CVE-2023-44487).
+private final class Place: Sendable {
+    private let loop: Loop
+    /// Runs on the loop.
+    private let free: @Sendable () -> Void
+
+    init(on loop: Loop, free: @escaping @Sendable () -> Void) { (self.loop, self.free) = (loop, free) }
+
+    deinit { loop.perform(free) }
 }
 
 /// Where clients that speak HTTP/1.1 come in: by the port that gRPC has too, told apart by what they say first, or by one of their own.
@@ -21,7 +35,7 @@ public struct HTTPVisitor: Sendable {
 /// know nothing of what stands between a client and us, and a client that is slow costs the loop nothing.
 ///
 /// Confined to the member's loop.
-final class HTTPDoor {
+final class HTTPDoor: @unchecked Sendable {
     private let loop: Loop
     private let log: Logger
     private let security: ServerSecurity?
@@ -29,10 +43,8 @@ final class HTTPDoor {
     private let limit: Int
     private var listener: TCPListener?
     private var bridges: [ObjectIdentifier: Bridge] = [:]
-    /// Requests over HTTP/2 that are being answered.
-    private var exchanges = 0
-    /// Counted twice: by HOST:PORT, and by HOST.
-    private var exchangesByPeer: [Substring: Int] = [:]
+    /// Places that are taken, by the name of each share that they count in.
+    private var places: [String: Int] = [:]
     /// Connections whose first request has not come over TLS yet, oldest first, each with its host's hash.
     private var greeting: [(client: TCPConnection, host: Int?)] = []
     private var tick: EventLoop.Timer!
@@ -95,7 +107,10 @@ final class HTTPDoor {
     /// Takes over a connection whose client has said so much.
     func enter(_ client: TCPConnection, said: Bytes) {
         let peer = client.peerAddress?.description ?? "unknown"
-        guard bridges.count < limit || makeRoom(), let bridge = Bridge(client, said: said) else {
+        guard bridges.count < limit || makeRoom(),
+            let place = takePlace(["HTTP/1.1": limit * 5 / 4, "HTTP/1.1 \(peer.withoutPort)": limit * 9 / 8]),
+            let bridge = Bridge(client, said: said)
+        else {
             log.note(ConnectionEvent(peer: peer, kind: .refused("there are \(bridges.count) connections over HTTP already")))
             return client.close()
         }
@@ -103,31 +118,36 @@ final class HTTPDoor {
         bridges[id] = bridge
         // The connection may outlive the server, which owns this door.
         bridge.onClose = { [self] in
-            bridges[id] = nil
+            withExtendedLifetime(place) { bridges[id] = nil }
             if bridges.isEmpty { tick.stop() }
         }
         if !tick.isActive { tick.start(after: .seconds(2), repeating: .seconds(2)) }
         let certificate = (client.filter as? TLSFilter)?.peer
-        serve(HTTPVisitor(socket: bridge.socket, peer: peer, certificate: certificate, isStranger: Access(client) == .stranger))
+        serve(
+            HTTPVisitor(socket: bridge.socket, peer: peer, certificate: certificate, isStranger: Access(client) == .stranger, place: place))
     }
 
     /// Has the gateway answer a request that came over HTTP/2.
     func enter(_ call: ServerCall, _ request: WebRequest) {
         // Beyond half the limit the gateway ends connections, of one client's burst too: a refusal here says at least that nothing was done.
-        let shares = [(peer: call.peerAddress[...], most: limit * 3 / 8), (peer: call.peerAddress.withoutPort, most: limit * 3 / 4)]
-        guard exchanges < limit, shares.allSatisfy({ exchangesByPeer[$0.peer, default: 0] < $0.most }),
+        let peer = call.peerAddress
+        guard let place = takePlace(["HTTP/2": limit, "host \(peer.withoutPort)": limit * 3 / 4, "connection \(peer)": limit * 3 / 8]),
             let exchange = WebExchange(call, request, on: loop)
         else {
             call.respond(status: 503, [("retry-after", "1")])
             return call.finish()
         }
-        exchanges += 1
-        for (peer, _) in shares { exchangesByPeer[peer, default: 0] += 1 }
-        exchange.onEnd = { [self] in
-            exchanges -= 1
-            for (peer, _) in shares { exchangesByPeer[peer] = exchangesByPeer[peer].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        exchange.onEnd = { withExtendedLifetime(place) {} }
+        serve(HTTPVisitor(socket: exchange.socket, peer: peer, certificate: call.certificate, isStranger: call.isStranger, place: place))
+    }
+
+    /// `shares`: how many places each may have. Nil when one of them is full.
+    private func takePlace(_ shares: [String: Int]) -> Place? {
+        guard shares.allSatisfy({ places[$0.key, default: 0] < $0.value }) else { return nil }
+        for name in shares.keys { places[name, default: 0] += 1 }
+        return Place(on: loop) { [self] in
+            for name in shares.keys { places[name] = places[name].flatMap { $0 > 1 ? $0 - 1 : nil } }
         }
-        serve(HTTPVisitor(socket: exchange.socket, peer: call.peerAddress, certificate: call.certificate, isStranger: call.isStranger))
     }
 
     /// Lets nobody in any more.

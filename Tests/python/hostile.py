@@ -171,6 +171,18 @@ def check_resets_that_nobody_reads_do_not_pile_up(world):
                          for first in range(1, 8_000_000, 40_000)))
 
 
+def check_web_requests_that_are_reset_at_once_do_not_take_all_descriptors(world):
+    head = b"".join(literal(*field) for field in [(b":method", b"GET"), (b":scheme", b"http"), (b":path", b"/livez"), (b":authority", b"localhost")])
+    descriptors = pathlib.Path(f"/proc/{world.cluster.processes[0].pid}/fd")
+    before = len(os.listdir(descriptors))
+    with world.http2() as connection:
+        for first in range(1, 400_000, 2_000):
+            connection.sendall(b"".join(frame(HEADERS, 5, stream, head) + frame(RST, 0, stream, b"\0\0\0\x08") for stream in range(first, first + 2_000, 2)))
+            if (grown := len(os.listdir(descriptors)) - before) > 1_000:
+                raise AssertionError(f"one connection takes {grown} descriptors")
+    world.honest()
+
+
 def check_idle_streams_do_not_keep_what_they_unpacked(world):
     packed = gzip.compress(b"\x08\x01\x9a\x06\x80\x80\x80\x02" + bytes(4 << 20))
     head = request_headers(b"/swiftwater.v1.Lease/KeepAlive", (b"grpc-encoding", b"gzip"))
