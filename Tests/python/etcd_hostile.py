@@ -10,6 +10,7 @@ import gzip
 import json
 import pathlib
 import re
+import select
 import socket
 import struct
 import sys
@@ -508,6 +509,20 @@ def check_unread_request_logs_do_not_fill_the_member(cluster, store):
         for _ in range(100):
             true(sum(map(len, store.channel.unary_stream("/swiftwater.v1.Cluster/RequestLog")(b"", timeout=20))) > 1_400_000, "a short log")
     true(peak_mib(cluster) < 200, f"{peak_mib(cluster)} MiB")
+
+
+def check_a_lock_does_not_wait_behind_observers_of_a_long_queue(cluster, store):
+    fill(store, b"v")
+    name = field(1, store.prefix.rstrip(b"/"))
+    with contextlib.ExitStack() as stack:
+        for _ in range(300):
+            connection = stack.enter_context(socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20))
+            connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(call(n, b"/v3electionpb.Election/Observe", name) for n in range(1, 20, 2)))
+        eventually(lambda: select.select([connection], [], [], 0)[0], "the last connection is read")
+        before = processor_seconds(cluster)
+        store.locks.Lock(lock_pb2.LockRequest(name=b"other"), timeout=60)
+        spent = processor_seconds(cluster) - before
+        true(spent < 0.5, f"the member worked for {spent:.1f} s before it answered")
 
 
 def main():

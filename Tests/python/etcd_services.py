@@ -5,6 +5,7 @@
 """
 
 import itertools
+import os
 import queue
 import signal
 import subprocess
@@ -393,6 +394,10 @@ def only_ours(cluster):
         statuses = [store.maintenance.Status(rpc.StatusRequest(), timeout=SECONDS) for store in stores]
         return next(number for number, status in enumerate(statuses) if status.leader == status.header.member_id)
 
+    def freeze(number):
+        cluster.processes[number].send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, cluster.processes[number].pid, os.WSTOPPED)
+
     def the_store_has_the_same_hash_everywhere():
         revision = stores[0].put(b"a")
         expect(len({store.maintenance.HashKV(rpc.HashKVRequest(revision=revision), timeout=SECONDS).hash for store in stores}), 1)
@@ -457,7 +462,7 @@ def only_ours(cluster):
         request = lock_pb2.LockRequest(name=name, lease=store.grant().ID)
         first = slow.locks.Lock.future(request)
         eventually(lambda: len(store.keys(b"late/")) == 2, "the first call waits")
-        cluster.processes[number - 1].send_signal(signal.SIGSTOP)
+        freeze(number - 1)
         try:
             first.cancel()
             store.locks.Unlock(lock_pb2.UnlockRequest(key=holder.key), timeout=SECONDS)
@@ -475,7 +480,7 @@ def only_ours(cluster):
         holder = store.locks.Lock(lock_pb2.LockRequest(name=name), timeout=SECONDS)
         waiter = store.locks.Lock.future(lock_pb2.LockRequest(name=name, lease=store.grant(600).ID))
         eventually(lambda: len(store.keys(b"ghost/")) == 2, "the second call waits")
-        cluster.processes[number].send_signal(signal.SIGSTOP)
+        freeze(number)
         waiter.cancel()
         # It leaves by way of the frozen leader, until there is another.
         store.keys(b"ghost/")

@@ -18,6 +18,8 @@ extension Member {
     /// Tries at entering a queue while leaders fail, and at leaving one. Both are safe to repeat.
     private static let enteringTries = 3
     private static let leavingTries = 20
+    /// In keys.
+    private static let shortQueue: UInt64 = 128
     /// Of the lease of a client that names none, as etcd's clients have it.
     private static let etcdSessionMs: UInt64 = 60_000
 
@@ -56,7 +58,10 @@ extension Member {
         guard !waits || call.mayTakePlace(taken: etcdWaiters, of: Self.mostEtcdWaiters) else {
             return call.fail(EtcdStatus.tooManyRequests)
         }
-        if waits { etcdWaiters += 1 }
+        if waits {
+            etcdWaiters += 1
+            call.countAsIdle()
+        }
         call.countRequest()
         let task = Visit.$current.withValue(call.visit ?? Visit(call)) {
             Task {
@@ -117,7 +122,7 @@ extension Member {
         throw Status(.cancelled)
     }
 
-    /// Also returns when nothing has happened for some seconds, or what has is compacted.
+    /// Also returns when the watch ends: its revision is compacted, or this member has no leader.
     func waitForChange(of request: WatchRequest, after revision: UInt64) async throws(Status) {
         let watch: KeyWatch
         do {
@@ -181,8 +186,15 @@ extension Member {
         at name: Bytes, for call: ServerCall, _ pick: @escaping @Sendable ([KeyEntry]) throws(Status) -> KeyEntry?
     ) async throws(Status) -> (picked: KeyEntry?, revision: UInt64) {
         let keys = KeyRange.prefix(name.appending("/"))
+        // A short queue is read on the loop, so that it does not wait behind other clients' scans.
+        let short = Command.single(.range(RangeQuery(keys, limit: Self.shortQueue)))
+        let outcome: Outcome
+        do { outcome = try await submit(.read(short, .linearizable), within: Self.etcdPatience).outcome.get() } catch {
+            throw Status(etcd: error)
+        }
+        if case .single(.range(let page)) = outcome.result, !page.hasMore { return (try pick(page.entries), outcome.revision) }
         let found: Result<(KeyEntry?, UInt64), Status> = await withCheckedContinuation { continuation in
-            scan(for: call, .read(keys)) { keyspace, _ in
+            scan(for: call, .read(keys), .local) { keyspace, _ in
                 var scan = KeyScan(keys)
                 let queue = keyspace.entries(&scan, maxKeys: .max, maxBytes: .max)
                 return Result<(KeyEntry?, UInt64), Status> { () throws(Status) in (try pick(queue), keyspace.revision) }
