@@ -62,6 +62,7 @@ extension ClusterTests {
                 let said = try await commands.swiftwater(
                     fresh, ["restore", source, "--data-dir", fresh.data(of: "n1").path, "--advertise", fresh.endpoint(of: "n1")])
                 #expect(said.status == 0, "\(said.text)")
+                if !source.hasSuffix("backup") { #expect(said.text.contains("the last that n2 held"), "\(said.text)") }
                 try fresh.start("n1")
                 try await fresh.waitForLeader()
                 #expect(try await WriteLoad.lost(keys, at: fresh.client("n1")) == [])

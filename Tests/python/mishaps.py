@@ -220,6 +220,23 @@ def check_a_removed_member_that_is_restarted_with_its_usual_join_stays_out(binar
             raise AssertionError("n2 has let itself in again")
 
 
+def check_beside_a_dead_member_a_live_one_is_removed_only_by_force(binaries):
+    with world(binaries) as members:
+        for number in (1, 2, 3):
+            members.start(number, *members.founders())
+        members.answers(1, "set", "key", "value")
+        members.stop(3)
+        members.answers(1, "set", "key", "value")
+        # The leader counts a member as alive for an election timeout.
+        time.sleep(2)
+        refused = members.run(1, "remove-server", "n2")
+        if refused.returncode == 0 or "n3 cannot be reached" not in refused.stderr:
+            raise AssertionError(f"it is not refused: {refused}")
+        members.run(1, "remove-server", "n2", "--force")
+        members.start(3, *members.founders())
+        members.wait(lambda: "n2" not in members.answers(1, "members"), lambda: "n2 is still a member")
+
+
 def check_a_newcomer_whose_disk_hangs_holds_up_no_other(binaries):
     with world(binaries) as members, contextlib.ExitStack() as stack:
         first, second, _ = (f"127.0.0.1:{port}" for port in members.ports)
