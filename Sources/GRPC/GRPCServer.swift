@@ -208,11 +208,14 @@ public final class GRPCServer: @unchecked Sendable {
 
     /// Ends an idle connection, so that idle ones never keep out the other members, or a client that wants something.
     private func makeRoom() -> Bool {
-        guard links.count < core.options.maxConnections + Self.maxEnding else { return false }
         if quietest.isEmpty { findQuietest() }
         while let (id, heardAt) = quietest.popLast() {
             guard let link = links[id], link.heardAt == heardAt, let session = idleSession(of: link) else { continue }
-            session.makeRoom()
+            if links.count < core.options.maxConnections + Self.maxEnding {
+                session.makeRoom()
+            } else {
+                link.close(.dropped("others need its place at once"))
+            }
             return true
         }
         return false
@@ -226,13 +229,15 @@ public final class GRPCServer: @unchecked Sendable {
         nextSearch = loop.now + .milliseconds(quietest.isEmpty ? 100 : 0)
     }
 
+    /// Nobody works for an idle session: it has no active call, or its calls wait for a client that does not read.
     private func idleSession(of link: SessionLink) -> ServerSession? {
-        guard let session = link.session as? ServerSession, session.activeCalls == 0, !session.isPreferred, session.departure != .final
-        else { return nil }
-        return session
+        guard link.tcp.isOpen, let session = link.session as? ServerSession, !session.isPreferred, session.departure != .final else {
+            return nil
+        }
+        return session.activeCalls == 0 || session.outboundBytes >= ServerCall.writableLimit ? session : nil
     }
 
-    /// Connections that are being ended to make room, at a time: they still have their descriptors.
+    /// Connections that are being ended to make room, at a time: they still have their descriptors. More are closed without a word.
     private static let maxEnding = 32
 
     private func flush() {

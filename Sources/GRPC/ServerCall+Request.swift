@@ -179,7 +179,6 @@ extension ServerCall {
 
     func startHandler() {
         guard case .stream(let handler) = serverMethod?.handler else { return }
-        isActive = true
         handler(self)
     }
 

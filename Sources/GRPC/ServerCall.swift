@@ -147,6 +147,9 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     /// This call only waits for news: its connection may be ended when others need its place.
     public func countAsIdle() { isActive = false }
 
+    /// A stream of requests is idle until its handler says otherwise: anybody can open one and send nothing.
+    public func countAsActive() { isActive = phase == .running }
+
     /// Whether a stream should be sent more now; when not, `onWritable` tells when. Not obeying costs memory up to the limit of all
     /// connections, then the connection.
     public var isWritable: Bool { phase == .running && outgoing.bufferedBytes < Self.writableLimit }

@@ -43,6 +43,8 @@ final class ServerSession: HTTP2Session {
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
     private var isPinged = false
+    /// It has one more second to read its last frames. A stream without window would keep it open for ever.
+    private var isEvicted = false
 
     init(core: ServerCore, peer: String) {
         self.core = core
@@ -199,6 +201,8 @@ final class ServerSession: HTTP2Session {
     func makeRoom() {
         guard hasSettings, let session else { return fail("it never spoke, and others need its place") }
         calls.forEach { $0.abort(Status(.unavailable, "others need the place of this connection")) }
+        isEvicted = true
+        core.lifeSigns.schedule(lifeSign, at: core.now + .seconds(1))
         sayLastWord(on: session)
     }
 
@@ -215,6 +219,7 @@ extension ServerSession: TimeoutTarget {
     /// Half-open connections and those that never shake hands cost memory: they are let go.
     func timeoutExpired(at now: Instant) {
         guard session != nil, failure == nil else { return }
+        guard !isEvicted else { return fail("others need its place") }
         let options = core.options
         // The client has sent data that this server has had no time to read: it is not silent.
         guard carrier?.waitsForTurn != true || hasSettings && bytesReceived != bytesAtLastSign else {

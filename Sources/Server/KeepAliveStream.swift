@@ -81,7 +81,6 @@ struct KeepAlives {
 extension Member {
     func acceptKeepAlives(_ call: ServerCall, fromEtcd isEtcd: Bool = false) {
         let number = keepAlives.streams.add(KeepAliveStream(call, isEtcd: isEtcd))
-        call.countAsIdle()
         call.onWritable = { [unowned self] in advanceKeepAlives(number) }
         call.onCancel = { [unowned self] in _ = keepAlives.streams.take(number) }
         call.onHalfClose = { [unowned self] in

@@ -172,6 +172,7 @@ extension Member {
         guard snapshotCalls.numbers(where: { $0.call === call }).isEmpty else {
             return call.fail(Status(.resourceExhausted, "the piece before this one was not answered yet"))
         }
+        call.countAsActive()
         var chunk = chunk
         chunk.call = snapshotCalls.add((call, header.from))
         input.turn.snapshotChunks.append(chunk)

@@ -103,6 +103,21 @@ struct HostileTests {
         await harness.stop()
     }
 
+    @Test("A stream on which nothing is sent gives way, though its client allows no byte of an answer")
+    func silentStreamsGiveWay() async throws {
+        var options = ServerOptions()
+        options.maxConnections = 1
+        let harness = try await Harness(options) { server in server.register(stream: "/t.T/Silent") { $0.send("x") } }
+        // SETTINGS_INITIAL_WINDOW_SIZE: 0.
+        let noWindow: [UInt8] = [0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0]
+        let silent = Bare()
+        await silent.connect(harness, saying: RawFrame.start + noWindow + RawFrame.call(1, "/t.T/Silent"), reading: true)
+        #expect(await harness.eventually { await harness.onServer { harness.server.openCallCount } == 1 })
+        #expect(await harness.unary(await harness.channel(), "/t.T/Echo", "x").isOK)
+        #expect(await harness.eventually { silent.isClosed.value })
+        await harness.stop()
+    }
+
     @Test("One connection too many takes the place of the quietest one without a call; where all have one it is turned away")
     func tooMany() async throws {
         var options = ServerOptions()

@@ -74,7 +74,6 @@ extension Member {
     }
 
     private func observe(_ call: ServerCall, _ name: Bytes) {
-        call.countAsIdle()
         answer(call) { [self] () throws(Status) in
             try await tellLeaders(of: name, to: call)
             return nil

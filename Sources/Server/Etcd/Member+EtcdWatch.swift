@@ -28,7 +28,6 @@ extension Member {
         server.register(stream: "/etcdserverpb.Watch/Watch", maxMessageBytes: Self.etcdWatchRequestBytes) { [unowned self] call in
             guard !call.needsLeader || node.replica.leader != nil else { return call.fail(EtcdStatus.noLeader) }
             let stream = EtcdWatchStream(call)
-            call.countAsIdle()
             call.onCancel = { [unowned self] in drop(stream) }
             call.onWritable = { [unowned self] in
                 stream.holdOrResume()
