@@ -15,7 +15,8 @@ public final class Bridge {
 
     private static let sendBufferBytes: Int32 = 128 << 10
 
-    /// Since when the client has taken nothing of what waits for it, as far as `look` has seen; nil when nothing waits.
+    /// Since when waiting bytes have not moved, as far as `look` has seen; nil when none wait. The client's own bytes count, too: while
+    /// they wait, its socket is not read, and nobody would notice that it has closed.
     public private(set) var stuckSince: Instant?
     /// What waited at the last look.
     private var waiting = 0
@@ -33,7 +34,10 @@ public final class Bridge {
     // The handlers hold the bridge; connections drop them when they close, and each end closes the other.
     private func connect() {
         client.onRead = { [self] in if !inner.write($0) { client.pauseReading() } }
-        inner.onDrain = { [self] in client.resumeReading() }
+        inner.onDrain = { [self] in
+            if client.queuedBytes == 0 { stuckSince = nil }
+            client.resumeReading()
+        }
         client.onEnd = { [self] in inner.endWriting() }
         client.onClose = { [self] _ in
             inner.close()
@@ -46,10 +50,10 @@ public final class Bridge {
         inner.onClose = { [self] _ in if client.queuedBytes == 0 { client.finish() } }
     }
 
-    /// Sees whether the client reads. To be called every few seconds.
+    /// Sees whether bytes move. To be called every few seconds.
     public func look(at now: Instant) {
         let before = waiting
-        waiting = client.queuedBytes
+        waiting = client.queuedBytes + inner.queuedBytes
         if waiting == 0 { stuckSince = nil } else if waiting != before || stuckSince == nil { stuckSince = now }
     }
 

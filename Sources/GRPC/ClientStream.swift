@@ -152,7 +152,7 @@ public final class ClientStream: ListedCall, @unchecked Sendable {
         session.markDirty()
     }
 
-    func cancel(with status: Status) {
+    public func cancel(with status: Status) {
         guard !isEnded else { return }
         session?.resetStream(streamID, NGHTTP2_CANCEL)
         if isSent, let session { session.gaveUp(after: session.core.loop.now - startedAt) }

@@ -34,6 +34,8 @@ public struct ServerOptions: Sendable {
     /// Bytes of answers that clients have not read yet, in all; more closes the connection that holds most. One connection has no
     /// limit of its own: a client that deletes a hundred large values at a time gets a hundred large answers at a time.
     public var maxOutboundBytes = 512 << 20
+    /// The same for a connection within this process. Beyond it, the call with the most unread bytes is reset.
+    public var maxOwnOutboundBytes = 128 << 20
     /// How long a client may take to say the HTTP/2 preface and its settings; longer closes the connection.
     public var handshakeTimeout = Interval.seconds(5)
     /// A connection that says nothing for so long is asked for a sign of life (PING).

@@ -101,6 +101,8 @@ extension ServerCall {
         session.core.account(outbound: message.count + outgoing.prefixBytes, of: session)
     }
 
+    var unreadBytes: Int { max(heldBySource, outgoing.bufferedBytes) }
+
     private func dropOutgoing() { account(gone: outgoing.removeAll()) }
 
     /// So many bytes of `outgoing` are sent, or forgotten.

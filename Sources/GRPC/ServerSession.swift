@@ -143,6 +143,7 @@ final class ServerSession: HTTP2Session {
 
     override func flushed() {
         if !waitingForRoom.isEmpty { useRoom() }
+        if isOwn, outboundBytes > core.options.maxOwnOutboundBytes { shedLargestAnswer() }
         // Calls that asked to be told of room: the list is taken first, as a call may ask again.
         guard hasWaitingWriters else { return }
         hasWaitingWriters = false
@@ -176,7 +177,15 @@ final class ServerSession: HTTP2Session {
     var unsentBytes = 0
     var heldBytes: Int { outboundBytes + unsentBytes }
 
-    var hasRoom: Bool { outboundBytes < SessionLink.pauseReadingAbove }
+    /// The calls of a connection within this process belong to many clients. None waits for another; `shedLargestAnswer` bounds them.
+    var hasRoom: Bool { isOwn || outboundBytes < SessionLink.pauseReadingAbove }
+
+    private func shedLargestAnswer() {
+        var largest: ServerCall?
+        calls.forEach { if $0.unreadBytes > largest?.unreadBytes ?? 0 { largest = $0 } }
+        largest?.reset(NGHTTP2_ENHANCE_YOUR_CALM)
+        largest?.tellCancelled()
+    }
 
     // MARK: Leaving
 

@@ -28,8 +28,10 @@ struct GatewayLimits {
     /// Of a body that is refused, so many bytes are still taken off the connection and dropped: most programs read their
     /// answer only when they have sent everything. One that sends yet more loses its connection.
     var bodyBytesDropped = 64 << 20
-    /// Bytes of bodies held at a time; what would go over gets 429.
+    /// Bytes of bodies held at a time; what would go over gets 429. The first bytes of each do not count, so that a few long bodies
+    /// keep no short one out.
     var bodyBytesHeld = 64 << 20
+    var uncountedBodyBytes = 32 << 10
     /// Bytes of a transaction's answer, as it is written: control characters take six each. What would be longer gets 413.
     var answerBytes = 16 << 20
     /// Bytes of long answers that are not sent yet; one more gets 429. An answer is long from `longAnswerBytes` on: what is

@@ -34,13 +34,14 @@ struct IncomingBody {
         var refused: Refused?
         var dropped = 0
         for try await chunk in request.body {
+            let counted = max(0, data.count + chunk.readableBytes - limits.uncountedBodyBytes) - held
             if refused == nil, data.count + chunk.readableBytes > limits.bodyBytes {
                 refused = .tooLarge(limits.bodyBytes)
-            } else if refused == nil, !traffic.hold(chunk.readableBytes) {
+            } else if refused == nil, !traffic.hold(counted) {
                 refused = .noRoom
             }
             guard let refused else {
-                held += chunk.readableBytes
+                held += counted
                 data.append(contentsOf: chunk.readableBytesView)
                 continue
             }

@@ -17,7 +17,7 @@ struct Responder {
     let routes: Routes
     let browsers: BrowserGuard
     let served: Served
-    let threads = WorkThreads()
+    let threads = WorkThreads(2)
 
     /// `channel` is the connection, for what Hummingbird does not say for us: that a body may come, and how long an answer is.
     func respond(to request: HummingbirdCore.Request, of visitor: HTTPVisitor, on channel: any Channel) async -> Response {
@@ -43,7 +43,7 @@ struct Responder {
         // Who was not told that the body may come will not send it: what comes next on this connection, nobody could tell.
         if incoming.isAwaited { reply.headers.append(("Connection", "close")) }
         traffic.count(reply.status)
-        return Response(reply, to: asked, allowing: origin)
+        return Response(reply, to: asked, allowing: origin, threads)
     }
 
     /// Long answers are counted until they are sent.
@@ -154,16 +154,13 @@ final class Served: Sendable {
 extension Failure {
     static let notServing = Failure(
         .unavailable, "this member has not met all members of its new cluster yet")
-    /// Of the code for which HTTP has 429.
-    static let unread = Failure(
-        .resourceExhausted, "too many long answers of this member are not read yet: try again")
     static let appliedButUnread = Failure(
         .resourceExhausted, "the request is applied, but too many long answers of this member are not read yet to send this one",
         notApplied: false)
 }
 
 extension Response {
-    fileprivate init(_ reply: Reply, to asked: Asked, allowing origin: Origin?) {
+    fileprivate init(_ reply: Reply, to asked: Asked, allowing origin: Origin?, _ threads: WorkThreads) {
         var headers = HTTPFields()
         if let contentType = reply.contentType { headers[.contentType] = contentType }
         headers[.contentTypeOptions] = "nosniff"
@@ -178,19 +175,18 @@ extension Response {
         if reply.stream == nil, reply.status != 204 { headers[.contentLength] = "\(reply.body.count)" }
         self.init(
             status: HTTPTypes.HTTPResponse.Status(code: reply.status), headers: headers,
-            body: asked.isHead ? ResponseBody() : ResponseBody(reply))
+            body: asked.isHead ? ResponseBody() : ResponseBody(reply, threads))
     }
 }
 
 extension ResponseBody {
-    private static let piece = 32 << 10
+    fileprivate static let piece = 32 << 10
 
-    /// A long answer goes in pieces, so that it shows whether it moves.
-    fileprivate init(_ reply: Reply) {
+    fileprivate init(_ reply: Reply, _ threads: WorkThreads) {
         if let stream = reply.stream {
             self.init { writer in
                 do {
-                    try await stream.run { try await writer.write(ByteBuffer(bytes: $0)) }
+                    try await withTaskExecutorPreference(threads) { try await stream.run { try await writer.write(inPieces: $0) } }
                 } catch {
                     // The client is gone, or reads nothing.
                 }
@@ -198,18 +194,25 @@ extension ResponseBody {
             }
         } else if reply.body.count > Self.piece {
             self.init(contentLength: reply.body.count) { [body = reply.body] writer in
-                var rest = body[...]
-                while !rest.isEmpty {
-                    let piece = rest.prefix(Self.piece)
-                    rest = rest.dropFirst(piece.count)
-                    try await writer.write(ByteBuffer(bytes: piece))
-                }
+                try await writer.write(inPieces: body)
                 try await writer.finish(nil)
             }
         } else if reply.body.isEmpty {
             self.init()
         } else {
             self.init(byteBuffer: ByteBuffer(bytes: reply.body))
+        }
+    }
+}
+
+extension ResponseBodyWriter {
+    /// A single write returns at once, however long it is. In pieces, an answer shows whether it moves, and is counted until it is sent.
+    fileprivate mutating func write(inPieces data: Data) async throws {
+        var rest = data[...]
+        while !rest.isEmpty {
+            let piece = rest.prefix(ResponseBody.piece)
+            rest = rest.dropFirst(piece.count)
+            try await write(ByteBuffer(bytes: piece))
         }
     }
 }

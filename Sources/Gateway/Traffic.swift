@@ -47,9 +47,10 @@ final class Traffic: Sendable {
 
     func release(_ bytes: Int) { state.withLock { $0.bodyBytes -= bytes } }
 
-    /// Room for an answer that waits to be sent; nil when others take it all.
+    /// Room for an answer that waits to be sent; nil when others take it all. A short answer always has room.
     func room(for bytes: Int) -> AnswerRoom? {
-        take(bytes, \.answerBytes, limits.answerBytesHeld) ? AnswerRoom(self, bytes) : nil
+        let counted = bytes < limits.longAnswerBytes ? 0 : bytes
+        return take(counted, \.answerBytes, limits.answerBytesHeld) ? AnswerRoom(self, counted) : nil
     }
 
     /// Counts what is wanted, if that leaves no more than there may be.

@@ -22,8 +22,9 @@ enum WatchAPI {
             try await write(retry)
             while let news = await member.next(watch) {
                 for news in news {
+                    // A client that finds no room comes back to where it was. The first question saves the work of encoding.
+                    guard traffic.room(for: news.changes.reduce(0) { $0 + $1.size }) != nil else { return }
                     let event = try event(of: news)
-                    // Held until it is sent; a client that finds no room comes back to where it was.
                     guard let room = traffic.room(for: event.count) else { return }
                     try await write(event)
                     withExtendedLifetime(room) {}

@@ -26,9 +26,10 @@ extension Member {
     }
 
     /// Any number of messages, and of answers: `next` gives them. Without `patience` it may take for ever, until `end`.
-    public func open(_ path: String, _ messages: [Bytes], within patience: Interval?) -> OwnStream {
+    /// `room` counts each answer as it arrives; if it returns nil, the call ends with RESOURCE_EXHAUSTED.
+    public func open(_ path: String, _ messages: [Bytes], within patience: Interval?, room: @escaping OwnStream.Room) -> OwnStream {
         let (number, metadata) = handOver(Visit.current)
-        let stream = OwnStream(channel.stream(MethodPath(path), timeout: patience, metadata: metadata)) { [unowned self] in
+        let stream = OwnStream(channel.stream(MethodPath(path), timeout: patience, metadata: metadata), room) { [unowned self] in
             if let number { _ = gate.handedOver.take(number) }
         }
         for message in messages { stream.call.send(message) }
@@ -36,8 +37,14 @@ extension Member {
         return stream
     }
 
-    /// Waits for the next answer. Nil when the call is over: then its `status` says how.
-    public func next(_ stream: OwnStream) async -> Bytes? { await stream.take(isolation: self) }
+    /// Waits for the next answer. False when the call is over: then its `status` says how.
+    public func hasNext(_ stream: OwnStream) async -> Bool {
+        await stream.wait(isolation: self)
+        return !stream.answers.isEmpty
+    }
+
+    /// Waits likewise, and takes that answer.
+    public func next(_ stream: OwnStream) async -> OwnStream.Message? { await hasNext(stream) ? stream.answers.popFirst() : nil }
 
     /// Nobody wants more of its answers.
     public func end(_ stream: OwnStream) { stream.call.cancel() }
@@ -48,16 +55,25 @@ extension Member {
 ///
 /// Confined to the member's loop, but for `status`, which is read when the call is over.
 public final class OwnStream: @unchecked Sendable {
+    public typealias Room = @Sendable (_ bytes: Int) -> (any Sendable)?
+
+    public struct Message: Sendable {
+        public let bytes: Bytes
+        /// Counts the bytes until it is released.
+        public let room: any Sendable
+    }
+
     fileprivate let call: ClientStream
-    private var answers = Deque<Bytes>()
+    fileprivate var answers = Deque<Message>()
     private var waiter: CheckedContinuation<Void, Never>?
     private var isOver = false
     public private(set) var status = Status.ok
 
-    fileprivate init(_ call: ClientStream, onEnd: @escaping () -> Void) {
+    fileprivate init(_ call: ClientStream, _ room: @escaping Room, onEnd: @escaping () -> Void) {
         self.call = call
         call.onMessage = { [unowned self] in
-            answers.append(Bytes(copying: $0))
+            guard let room = room($0.byteCount) else { return self.call.cancel(with: Status(.unread)) }
+            answers.append(Message(bytes: Bytes(copying: $0), room: room))
             self.call.holdInput()
             wake()
         }
@@ -74,13 +90,16 @@ public final class OwnStream: @unchecked Sendable {
         waiter = nil
     }
 
-    fileprivate func take(isolation: isolated Member) async -> Bytes? {
+    fileprivate func wait(isolation: isolated Member) async {
+        if answers.isEmpty { call.resumeInput() }
         // To wait may suspend before the closure runs: what has come by then is seen only in there.
         await withCheckedContinuation { if answers.isEmpty, !isOver { waiter = $0 } else { $0.resume() } }
-        let answer = answers.popFirst()
-        if answers.isEmpty { call.resumeInput() }
-        return answer
     }
+}
+
+extension Failure {
+    /// HTTP has 429 for it.
+    public static let unread = Failure(.resourceExhausted, "too many long answers of this member are not read yet: try again")
 }
 
 /// What a call of this member's own services came to.

@@ -1,6 +1,7 @@
 """Clients that behave badly over HTTP: after each, and during each, others are served, and memory is bounded:
 `http_hostile.py DIRECTORY-OF-THE-PROGRAMS`."""
 
+import base64
 import contextlib
 import json
 import pathlib
@@ -57,6 +58,14 @@ def memory(cluster, i=0):
 def metric(member, name):
     line = next(line for line in member.get("/metrics").text.splitlines() if line.startswith(name + " "))
     return float(line.rsplit(" ", 1)[1])
+
+
+def wait_until_idle(member):
+    def is_idle():
+        before = metric(member, "process_cpu_seconds_total")
+        time.sleep(0.5)
+        return metric(member, "process_cpu_seconds_total") - before < 0.05
+    eventually(is_idle, "the member has done all that it can", 60)
 
 
 def probe(member, paths=("/livez", "/readyz", "/metrics")):
@@ -186,13 +195,24 @@ def check_clients_that_send_or_read_nothing_more_keep_nobody_out(cluster, member
         if connection is unfinished[600]:
             probe(member)
     silent = [connect(member) for _ in range(50)]
+    # The deadline is for the whole body: a byte now and then earns no more time.
+    trickling = connect(member)
+    trickling.sendall(request("POST", "/v1/kv/get", b"{", length=1000))
+    # While its requests wait behind the first, nobody reads this connection, and nobody would see it close.
+    buried = connect(member)
+    buried.setblocking(False)
+    buried.send(request("POST", "/v3/election/observe", b'{"name":"bm9ib2R5"}') + request("GET", "/livez") * 30_000)
+    eventually(lambda: metric(member, "swiftwater_watchers") == 1, "the observer waits")
+    buried.close()
     grown = memory(cluster) - before
     print(f"      memory has grown by {grown >> 20} MiB")
     true(grown < 500 * MIB, "memory is bounded")
     waited = time.monotonic()
     # What the kernel has taken of an unread answer it keeps for the client: so it is the member who is asked.
     still = {"unread answers": lambda: metric(member, "swiftwater_http_unsent_bytes") > 0, "unread events": lambda: not can_watch(member),
-             "unfinished bodies": lambda: any(not has_ended(connection) for connection in unfinished)}
+             "unfinished bodies": lambda: any(not has_ended(connection) for connection in unfinished),
+             "a trickling body": lambda: not has_ended(trickling) and trickling.send(b" "),
+             "a closed observer": lambda: metric(member, "swiftwater_watchers") > 0}
     while still := {name: look for name, look in still.items() if look()}:
         probe(member)
         equal(member.v1("kv/get", {"key": "done"}).status_code, 200)
@@ -254,6 +274,43 @@ def check_streams_that_are_reset_before_their_answer_begins_are_released(cluster
     equal(member.v1("kv/set", {"key": "a", "value": {"data": "x"}}).status_code, 200)
     eventually(lambda: metric(member, "swiftwater_watchers") == 0, "no watcher is left")
     eventually(lambda: can_watch(member), "the dashboard's events have room")
+
+
+def check_a_few_long_unfinished_bodies_keep_no_short_one_out(cluster, members):
+    with contextlib.ExitStack() as stack:
+        # Together they have the 64 MiB that there may be.
+        for size in [10 * MIB - 1] * 6 + [4 * MIB + 6]:
+            stack.enter_context(connect(members[0])).sendall(request("POST", "/v1/kv/get", b" " * size, length=size + 1))
+        wait_until_idle(members[0])
+        equal(members[0].raw("POST", "/v1/kv/get", b'{"key":"a"}' + b" " * (300 << 10)).status_code, 429)
+        equal(members[0].v1("kv/get", {"key": "a"}).status_code, 200)
+
+
+def check_unread_watches_of_a_large_revision_stop_no_other_call_and_fill_no_member(cluster, members):
+    member = members[0]
+
+    def text(key):
+        return base64.b64encode(key).decode()
+
+    def call(path, **message):
+        answer = member.raw("POST", path, json.dumps(message).encode())
+        equal(answer.status_code, 200)
+        return json.loads(answer.content)
+
+    for number in range(20):
+        call("/v3/kv/put", key=text(b"big%d" % number), value=text(b"x" * 1_000_000))
+    keys = {"key": text(b"big"), "range_end": text(b"bih")}
+    revision = call("/v3/kv/deleterange", **keys)["header"]["revision"]
+    create = json.dumps({"create_request": {**keys, "start_revision": revision, "prev_kv": True}}).encode()
+    before = memory(cluster)
+    with contextlib.ExitStack() as stack:
+        for watches in [10] + [1] * 40:
+            stack.enter_context(connect(member, 4096)).sendall(request("POST", "/v3/watch", create * watches))
+            call("/v3/kv/range", key=text(b"a"))
+        wait_until_idle(member)
+        call("/v3/kv/range", key=text(b"a"))
+        true(memory(cluster) - before < 900 * MIB, "memory is bounded")
+    eventually(lambda: metric(member, "swiftwater_http_unsent_bytes") == 0, "their room is free again", 30)
 
 
 def check_a_watch_that_creates_nothing_is_refused_and_keeps_no_place(cluster, members):

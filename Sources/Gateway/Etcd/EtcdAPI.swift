@@ -11,6 +11,8 @@ struct EtcdAPI: Sendable {
     private let schema = Schema(files: "etcd/")
     private let limits: GatewayLimits
     private let traffic: Traffic
+    /// An answer of 64 MiB takes seconds to become JSON. Other requests must not wait behind it.
+    private let longAnswers = WorkThreads(1)
 
     init(_ limits: GatewayLimits, _ traffic: Traffic) {
         self.limits = limits
@@ -33,28 +35,31 @@ struct EtcdAPI: Sendable {
             return Self.refusal(Status(.invalidArgument, "the body has no create_request"), inStream: true)
         }
         let waits = call.answersInStream || Self.waiting.contains(path)
-        let stream = await member.open(path, messages, within: waits ? nil : limits.patience)
+        let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in traffic.room(for: $0) }
         // Other calls are answered even after a half-close.
         if waits { asked.whenGone { Task { await member.end(stream) } } }
-        guard let first = await member.next(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
+        guard await member.hasNext(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
             await member.end(stream)
-            guard first.count >= limits.longAnswerBytes else { return Self.json(200, try schema.json(first, as: call.answer)) }
-            guard let room = traffic.room(for: first.count) else { return Self.refusal(Status(.resourceExhausted, Failure.unread.message)) }
-            return try withExtendedLifetime(room) { Self.json(200, try schema.json(first, as: call.answer)) }
+            return try await nextAnswer(of: stream, call, member).map { Self.json(200, $0) } ?? Self.refusal(stream.status)
         }
         var reply = Reply(200, contentType: "application/json")
         reply.stream = ReplyStream {
             await member.end(stream)
         } run: { write in
-            var next: Bytes? = first
-            while let answer = next {
-                try await send(.object([("result", try schema.json(answer, as: call.answer))]), write)
-                next = await member.next(stream)
-            }
-            if !stream.status.isOK { try await send(Self.streamError(stream.status), write) }
+            while let line = try await nextAnswer(of: stream, call, member) { try await send(line, write) }
+            if !stream.status.isOK { try await send(Self.line(Self.streamError(stream.status)), write) }
         }
         return reply
+    }
+
+    private func nextAnswer(of stream: OwnStream, _ call: Schema.Call, _ member: Member) async throws -> Data? {
+        guard let message = await member.next(stream) else { return nil }
+        defer { withExtendedLifetime(message.room) {} }
+        return try await withTaskExecutorPreference(message.bytes.count < limits.longAnswerBytes ? nil : longAnswers) {
+            let json = try schema.json(message.bytes, as: call.answer)
+            return call.answersInStream ? Self.line(.object([("result", json)])) : Data(json.text.utf8)
+        }
     }
 
     private static let streamBodyBytes = 1 << 20
@@ -86,8 +91,9 @@ struct EtcdAPI: Sendable {
         }
     }
 
-    private func send(_ value: JSONText, _ write: (Data) async throws -> Void) async throws {
-        let line = Data("\(value.text)\n".utf8)
+    private static func line(_ value: JSONText) -> Data { Data("\(value.text)\n".utf8) }
+
+    private func send(_ line: Data, _ write: (Data) async throws -> Void) async throws {
         // Held until it is sent.
         guard let room = traffic.room(for: line.count) else { throw NoRoom() }
         try await write(line)
@@ -98,9 +104,7 @@ struct EtcdAPI: Sendable {
 
     // MARK: Answers
 
-    private static func json(_ status: Int, _ value: JSONText) -> Reply {
-        Reply(status, contentType: "application/json", body: Data(value.text.utf8))
-    }
+    private static func json(_ status: Int, _ body: Data) -> Reply { Reply(status, contentType: "application/json", body: body) }
 
     static func refusal(of failure: Failure) -> Reply { refusal(Status(etcd: failure)) }
 
@@ -110,7 +114,7 @@ struct EtcdAPI: Sendable {
         if status.code == .deadlineExceeded { status = Status(.unavailable, "etcdserver: request timed out") }
         let message = JSONText.string(status.message)
         let body = JSONText.object([("error", message), ("code", .unsigned(UInt64(status.code.rawValue))), ("message", message)])
-        var reply = json(status.code.httpStatus, inStream ? streamError(status) : body)
+        var reply = json(status.code.httpStatus, Data((inStream ? streamError(status) : body).text.utf8))
         reply.outcome = status.countedCode.name
         return reply
     }
