@@ -25,7 +25,8 @@ public struct ServerOptions: Sendable {
     public var maxInboundBytesPerConnection = 128 << 20
     /// Go with that refusal: the handler has not seen the call's request.
     public var refusalTrailers = Metadata()
-    /// The same for all connections together; more closes the connection that holds most.
+    /// The same for all connections together; more closes the connection that holds most. Also bounds the requests of calls that were
+    /// given up and are still worked for: beyond it, large requests get RESOURCE_EXHAUSTED.
     public var maxInboundBytes = 256 << 20
     /// How long a client may leave a message half sent, or read nothing of an answer. Longer ends the call: with
     /// DEADLINE_EXCEEDED, or with a reset (ENHANCE_YOUR_CALM), which a client sees that does not read. Connections are looked

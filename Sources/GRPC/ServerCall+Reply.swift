@@ -46,7 +46,7 @@ extension ServerCall {
 
     /// The handler keeps its request while it waits: that counts as unsent bytes do.
     public func countRequest() {
-        guard requestBytes > 1 << 10, !isRequestCounted else { return }
+        guard requestBytes > Self.smallRequestBytes, !isRequestCounted else { return }
         countUnsent(requestBytes)
         isRequestCounted = true
     }

@@ -231,6 +231,9 @@ extension ServerCall {
             guard heldMessage == nil, !isDispatched else {
                 return abort(Status(.internal, "more than one message where one is expected"))
             }
+            if message.count > Self.smallRequestBytes, let session, session.refusesLargeRequests {
+                return abort(Status(.resourceExhausted, "too many large requests are under way"), session.core.options.refusalTrailers)
+            }
             requestBytes = message.count
             if isLastFrame, rest.isEmpty {
                 isHalfClosed = true

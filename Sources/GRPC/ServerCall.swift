@@ -104,6 +104,9 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 
     init() { timeout = TimeoutNode(target: self) }
 
+    /// Requests up to this size are bounded by their number alone.
+    static let smallRequestBytes = 1 << 10
+
     deinit { abandoned?.remove(bytes: requestBytes) }
 
     // MARK: What the handler may ask

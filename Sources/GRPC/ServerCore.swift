@@ -52,6 +52,7 @@ final class ServerCore {
     private(set) var inboundBytes = 0
     /// Open calls on all connections.
     var openCalls = 0
+    let abandoned = AbandonedCalls()
     private var sessions: [ObjectIdentifier: ServerSession] = [:]
     private var pool: [ServerCall] = []
 

@@ -27,7 +27,7 @@ final class ServerSession: HTTP2Session {
     var holdsMuchSince = Instant.zero
     /// It comes from within this process.
     var isOwn = false
-    private let abandoned = AbandonedCalls()
+    private let abandoned: AbandonedCalls
     private var strayResets = StrayResets()
     /// Of the trailers that are being read: gRPC requests have none.
     var trailerBytes = 0
@@ -48,6 +48,7 @@ final class ServerSession: HTTP2Session {
 
     init(core: ServerCore, peer: String) {
         self.core = core
+        abandoned = AbandonedCalls(partOf: core.abandoned)
         super.init(peer: peer, flushList: core.flushList)
         abandoned.onFewer = { [unowned(unsafe) self] in markDirty() }
         var session: OpaquePointer?
@@ -173,6 +174,9 @@ final class ServerSession: HTTP2Session {
         if hasRoom, !waitingForRoom.isEmpty { markDirty() }
     }
 
+    /// A client that connects anew for each burst escapes its connection's bound on abandoned calls.
+    var refusesLargeRequests: Bool { core.abandoned.bytes >= core.options.maxInboundBytes && !isPreferred }
+
     /// See `ServerCall.countUnsent`.
     var unsentBytes = 0
     var heldBytes: Int { outboundBytes + unsentBytes }
@@ -289,11 +293,19 @@ final class AbandonedCalls {
     private(set) var bytes = 0
     /// A handler has let go of one. Nil once the connection is gone.
     var onFewer: (() -> Void)?
+    /// Those of all connections, closed ones included.
+    private let all: AbandonedCalls?
 
-    func add(bytes more: Int) { (count, bytes) = (count + 1, bytes + more) }
+    init(partOf all: AbandonedCalls? = nil) { self.all = all }
+
+    func add(bytes more: Int) {
+        (count, bytes) = (count + 1, bytes + more)
+        all?.add(bytes: more)
+    }
 
     func remove(bytes fewer: Int) {
         (count, bytes) = (count - 1, bytes - fewer)
+        all?.remove(bytes: fewer)
         onFewer?()
     }
 }

@@ -30,6 +30,29 @@ struct LimitTests {
         other.end()
     }
 
+    @Test("Requests of closed connections count while somebody works for them, and keep only large ones out")
+    func closedConnectionsCount() {
+        var options = ServerOptions()
+        options.maxInboundBytes = 45_000
+        let server = RawServer(options)
+        var held: [ServerCall] = []
+        server.core.register(ServerMethod(path: "/t.T/Hold", handler: .message { call, _ in held.append(call) }))
+        func callAndClose(bytes count: Int) {
+            let session = ServerSession(core: server.core, peer: "other")
+            let bytes = RawFrame.start + RawFrame.call(1, "/t.T/Hold") + RawFrame.message(1, [UInt8](repeating: 1, count: count))
+            _ = bytes.withUnsafeBytes { session.receive($0) }
+            session.end()
+        }
+        for _ in 0..<10 { callAndClose(bytes: 10_000) }
+        #expect(held.count == 5)
+        callAndClose(bytes: 100)
+        #expect(held.count == 6)
+        held = []
+        callAndClose(bytes: 10_000)
+        #expect(held.count == 1)
+        held = []
+    }
+
     @Test("A client that stops in the middle of a message, or of reading an answer, is told so and let go")
     func stalls() {
         let server = RawServer()
