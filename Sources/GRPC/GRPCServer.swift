@@ -208,7 +208,13 @@ public final class GRPCServer: @unchecked Sendable {
 
     /// Ends an idle connection, so that idle ones never keep out the other members, or a client that wants something.
     private func makeRoom() -> Bool {
-        if quietest.isEmpty { findQuietest() }
+        // All of the last search's connections may have spoken since.
+        if endQuietest() { return true }
+        findQuietest()
+        return endQuietest()
+    }
+
+    private func endQuietest() -> Bool {
         while let (id, heardAt) = quietest.popLast() {
             guard let link = links[id], link.heardAt == heardAt, let session = idleSession(of: link) else { continue }
             if links.count < core.options.maxConnections + Self.maxEnding {

@@ -118,6 +118,19 @@ struct HostileTests {
         await harness.stop()
     }
 
+    @Test("Idle connections give way though all have spoken since the last newcomer")
+    func chattyGiveWay() async throws {
+        var options = ServerOptions()
+        options.maxConnections = 2
+        let harness = try await Harness(options)
+        let channels = [await harness.channel(), await harness.channel(), await harness.channel(), await harness.channel()]
+        for channel in channels[..<3] { #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK) }
+        #expect(await harness.eventually { await harness.onServer { harness.server.connectionCount } == 2 })
+        for channel in channels[1...] { #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK) }
+        #expect(!harness.log.all.contains { if case .refused = $0.kind { true } else { false } })
+        await harness.stop()
+    }
+
     @Test("One connection too many takes the place of the quietest one without a call; where all have one it is turned away")
     func tooMany() async throws {
         var options = ServerOptions()
