@@ -22,9 +22,8 @@ enum WatchAPI {
             try await write(retry)
             while let news = await member.next(watch) {
                 for news in news {
-                    // A client that finds no room comes back to where it was. The first question saves the work of encoding.
-                    guard traffic.room(for: news.changes.reduce(0) { $0 + $1.size }) != nil else { return }
-                    let event = try event(of: news)
+                    // A client that finds no room comes back to where it was.
+                    guard let event = try await event(of: news, limits, traffic) else { return }
                     guard let room = traffic.room(for: event.count) else { return }
                     try await write(event)
                     withExtendedLifetime(room) {}
@@ -60,6 +59,14 @@ enum WatchAPI {
             from = last + 1
         }
         return (WatchRequest(keys, wantsBefore: previous == "true", only: only), from)
+    }
+
+    /// Nil when there is no room for the changes while they wait to be encoded.
+    private static func event(of news: WatchNews, _ limits: GatewayLimits, _ traffic: Traffic) async throws -> Data? {
+        let size = news.changes.reduce(0) { $0 + $1.size }
+        guard let room = traffic.room(for: size) else { return nil }
+        defer { withExtendedLifetime(room) {} }
+        return try await WorkThreads.encode(isLong: size >= limits.longAnswerBytes) { try event(of: news) }
     }
 
     /// `id`: the revision up to which all is told. Behind what is compacted a browser goes on by itself.

@@ -10,6 +10,13 @@ final class WorkThreads: TaskExecutor {
         pool.start()
     }
 
+    /// An answer of 64 MiB takes seconds to become JSON. Other requests must not wait behind it.
+    private static let forLongAnswers = WorkThreads(1)
+
+    static func encode<Encoded: Sendable>(isLong: Bool, _ body: () throws -> Encoded) async rethrows -> Encoded {
+        try await withTaskExecutorPreference(isLong ? forLongAnswers : nil) { try body() }
+    }
+
     func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
         pool.submit { _ in job.runSynchronously(on: self.asUnownedTaskExecutor()) }

@@ -11,8 +11,6 @@ struct EtcdAPI: Sendable {
     private let schema = Schema(files: "etcd/")
     private let limits: GatewayLimits
     private let traffic: Traffic
-    /// An answer of 64 MiB takes seconds to become JSON. Other requests must not wait behind it.
-    private let longAnswers = WorkThreads(1)
 
     init(_ limits: GatewayLimits, _ traffic: Traffic) {
         self.limits = limits
@@ -56,7 +54,7 @@ struct EtcdAPI: Sendable {
     private func nextAnswer(of stream: OwnStream, _ call: Schema.Call, _ member: Member) async throws -> Data? {
         guard let message = await member.next(stream) else { return nil }
         defer { withExtendedLifetime(message.room) {} }
-        return try await withTaskExecutorPreference(message.bytes.count < limits.longAnswerBytes ? nil : longAnswers) {
+        return try await WorkThreads.encode(isLong: message.bytes.count >= limits.longAnswerBytes) {
             let json = try schema.json(message.bytes, as: call.answer)
             return call.answersInStream ? Self.line(.object([("result", json)])) : Data(json.text.utf8)
         }
