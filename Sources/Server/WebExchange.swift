@@ -18,6 +18,10 @@ final class WebExchange {
     /// The body goes in chunks where its length was not told.
     private let isChunked: Bool
     private var answer = WebAnswer()
+    /// Memory of the body's pieces that wait for the gateway.
+    private var heldBytes = 0
+    /// What a waiting piece takes beside its bytes, with its chunk's frame.
+    private static let bytesPerPiece = 256
 
     /// Nil when the system has no descriptors left.
     init?(_ call: ServerCall, _ request: WebRequest, on loop: Loop) {
@@ -47,12 +51,20 @@ final class WebExchange {
             if isChunked { inner.write(Bytes(utf8: String(piece.byteCount, radix: 16) + "\r\n")) }
             var isTaken = inner.write(piece)
             if isChunked { isTaken = inner.write(Bytes(utf8: "\r\n")) }
-            if !isTaken { call.holdInput() }
+            guard !isTaken else { return }
+            call.holdInput()
+            // The stream's window may still bring a million frames of one byte.
+            heldBytes += piece.byteCount + Self.bytesPerPiece
+            call.countUnsent(piece.byteCount + Self.bytesPerPiece)
         }
         call.onHalfClose = { [self] in if isChunked { inner.write(Bytes(utf8: "0\r\n\r\n")) } }
         call.onCancel = { [self] in inner.close() }
         call.onWritable = { [self] in inner.resumeReading() }
-        inner.onDrain = { [self] in call.resumeInput() }
+        inner.onDrain = { [self] in
+            if !call.isClosed { call.countUnsent(-heldBytes) }
+            heldBytes = 0
+            call.resumeInput()
+        }
         inner.onRead = { [self] in take($0) }
         inner.onClose = { [self] _ in ended() }
     }

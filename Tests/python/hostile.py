@@ -183,6 +183,13 @@ def check_web_requests_that_are_reset_at_once_do_not_take_all_descriptors(world)
     world.honest()
 
 
+def check_bodies_of_web_requests_in_frames_of_one_byte_fill_no_member(world):
+    fields = [(b":method", b"GET"), (b":scheme", b"http"), (b":path", b"/v1/kv/watch?key=a"), (b":authority", b"localhost"), (b"content-length", b"9000000")]
+    streams = range(1, 80, 2)
+    heads = b"".join(frame(HEADERS, 4, stream, b"".join(literal(*field) for field in fields)) for stream in streams)
+    holds_little(world, [frame(SETTINGS, 1, 0) + heads] + [b"".join(frame(DATA, 0, stream, b"x") * 1_000 for stream in streams)] * 200)
+
+
 def check_idle_streams_do_not_keep_what_they_unpacked(world):
     packed = gzip.compress(b"\x08\x01\x9a\x06\x80\x80\x80\x02" + bytes(4 << 20))
     head = request_headers(b"/swiftwater.v1.Lease/KeepAlive", (b"grpc-encoding", b"gzip"))
