@@ -147,6 +147,12 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         taken < limit || taken < limit + limit / 5 && (holding + 1) * (session?.openCalls ?? 1) <= ServerSession.fairShare
     }
 
+    /// Ends the call a quarter of its time after its deadline, so that the client's own timer comes first even if this clock runs fast.
+    public func expireLate() {
+        guard phase == .running, let deadline, let core = session?.core, deadline > core.now else { return }
+        core.deadlines.schedule(timeout, at: deadline + Interval(nanoseconds: (deadline - core.now).nanoseconds / 4))
+    }
+
     /// This call only waits for news: its connection may be ended when others need its place.
     public func countAsIdle() { isActive = false }
 

@@ -141,9 +141,7 @@ extension Member {
     }
 
     /// A member that stops says so at once: its clients go on with another.
-    func endKeepAlives() {
-        for stream in keepAlives.streams.takeAll() {
-            stream.call.fail(Status(.unavailable, "this member is shutting down: go on with another"))
-        }
+    func endKeepAlives(_ failure: Failure) {
+        for stream in keepAlives.streams.takeAll() { stream.call.fail(Status(failure)) }
     }
 }

@@ -143,11 +143,12 @@ extension Member {
         }
     }
 
-    /// A member that stops says so at once: watchers go on with another.
-    func endWatches() {
+    /// A member that stops, or was removed, says so at once: its clients go on with another.
+    func endStreams(_ failure: Failure) {
+        endKeepAlives(failure)
         for listener in listeners.takeAll() {
             switch listener {
-            case .call(let call): call.fail(Failure.stopping)
+            case .call(let call): call.fail(failure)
             case .local(let watch): watch.end()
             case .etcd(let watch): watch.stream.call.fail(EtcdStatus.stopped)
             }

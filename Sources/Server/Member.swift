@@ -210,6 +210,7 @@ public actor Member {
             lastLeader = node.replica.leader
             if lastLeader != nil { counters.leaderChanges += 1 }
         }
+        if lastLeader == nil, node.replica.isRemoved { endStreams(.removed) }
         for order in effects.orders { obey(order) }
         // Peers work on the next batch while the clients of the last one get their answers.
         channel.flushAll()
@@ -308,8 +309,7 @@ public actor Member {
         credentialWatch?.close()
         setHealth(.notServing)
         await handOver()
-        endWatches()
-        endKeepAlives()
+        endStreams(.stopping)
         await withCheckedContinuation { continuation in
             server.shutdown(grace: .seconds(2)) { continuation.resume() }
         }

@@ -49,10 +49,9 @@ public actor Startup {
         try options.checkCertificate(of: identity.name)
         let server = GRPCServer(loop: loop, options: serverOptions())
         server.unknownMethod = Status(.unavailable, "this member is starting")
-        // Only after these very words does etcd's Go client send a write to another member (isSafeRetryMutableRPC).
         server.whileNotReady { path in
             let isEtcdData = ["KV", "Lease"].contains { path.hasPrefix("/etcdserverpb.\($0)/") }
-            return isEtcdData ? Status(.unavailable, "there is no connection available") : nil
+            return isEtcdData ? EtcdStatus.noConnection : nil
         }
         let health = HealthService(on: server)
         registerReflection(on: server)

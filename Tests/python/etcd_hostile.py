@@ -525,6 +525,16 @@ def check_a_lock_does_not_wait_behind_observers_of_a_long_queue(cluster, store):
         true(spent < 0.5, f"the member worked for {spent:.1f} s before it answered")
 
 
+def check_a_call_is_not_ended_at_its_deadline_by_the_members_clock(cluster, store):
+    """A member whose clock runs fast would end it early, and etcd's Go client would then repeat a write."""
+    store.locks.Lock(lock_pb2.LockRequest(name=b"held"), timeout=20)
+    with socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20) as connection:
+        began = time.monotonic()
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + call(1, b"/v3lockpb.Lock/Lock", field(1, b"held"), (b"grpc-timeout", b"2S")))
+        wait_for_headers(connection, 1)
+        true(time.monotonic() - began > 2.4, "it has a quarter more")
+
+
 def main():
     runner = Runner()
     for title, check in checks_of(sys.modules[__name__]):

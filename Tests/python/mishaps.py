@@ -220,6 +220,29 @@ def check_a_removed_member_that_is_restarted_with_its_usual_join_stays_out(binar
             raise AssertionError("n2 has let itself in again")
 
 
+def check_etcdctl_takes_its_watch_and_its_writes_from_a_removed_member_to_another(binaries):
+    with world(binaries) as members, contextlib.ExitStack() as stack:
+        members.start(1)
+        members.start(2, "--join", f"127.0.0.1:{members.ports[0]}")
+        members.says(1, "n2 has caught up")
+        members.answers(2, "set", "key", "before")
+        etcdctl = [ETCDCTL, "--endpoints", ",".join(f"127.0.0.1:{port}" for port in members.ports[:2])]
+        heard = [members.directory / f"watch{number}" for number in range(8)]
+        for file in heard:
+            watch = stack.enter_context(subprocess.Popen([*etcdctl, "watch", "key", "--rev", "1"], stdout=stack.enter_context(file.open("w"))))
+            stack.callback(watch.kill)
+
+        def all_hear(value):
+            members.wait(lambda: all(value in file.read_text() for file in heard), lambda: f"a watcher does not hear '{value}'")
+        all_hear("before")
+        members.answers(1, "remove-server", "n2")
+        members.says(2, "removed")
+        members.answers(1, "set", "key", "after")
+        all_hear("after")
+        for _ in range(10):
+            subprocess.run([*etcdctl, "put", "a", "b"], capture_output=True, check=True)
+
+
 def check_beside_a_dead_member_a_live_one_is_removed_only_by_force(binaries):
     with world(binaries) as members:
         for number in (1, 2, 3):

@@ -20,6 +20,8 @@ enum EtcdStatus {
     static let noLeader = Status(.unavailable, "etcdserver: no leader")
     static let timedOut = Status(.unavailable, "etcdserver: request timed out")
     /// A write whose outcome nobody knows.
+    /// Only after these very words does etcd's Go client send a write to another member (isSafeRetryMutableRPC).
+    static let noConnection = Status(.unavailable, "there is no connection available")
     static let leaderFailed = Status(.unavailable, "etcdserver: request timed out, possibly due to previous leader failure")
     static let stopped = Status(.unavailable, "etcdserver: server stopped")
 }

@@ -19,6 +19,18 @@ extension Member {
         registerEtcdAuth()
     }
 
+    /// Fails the call and returns false when it needs a leader and there is none, or when this member has left its cluster. A removed
+    /// etcd exits, and its clients move on; ours runs until it is stopped, so it sends them away.
+    func admitsEtcd(_ call: ServerCall, alsoWhenRemoved: Bool = false) -> Bool {
+        guard node.replica.leader == nil else { return true }
+        if node.replica.isRemoved, !alsoWhenRemoved {
+            call.fail(EtcdStatus.noConnection)
+            return false
+        }
+        if call.needsLeader { call.fail(EtcdStatus.noLeader) }
+        return !call.needsLeader
+    }
+
     /// Asks for a client of etcd's, who gets what `encode` makes of the outcome.
     func ask(_ body: Request.Body, for call: ServerCall, _ encode: @escaping (Outcome) throws(Failure) -> Bytes) {
         let waiter = PendingCalls.Waiter.then { result in
@@ -39,10 +51,11 @@ extension GRPCServer {
     func register(
         etcd path: String, of member: Member, _ handle: @escaping (ServerCall, RawSpan) throws(Wire.DecodeFailure) -> Void
     ) {
+        let isForOperators = path.hasPrefix("/etcdserverpb.Maintenance/")
         register(reading: path) { [unowned member] call, message throws(Wire.DecodeFailure) in
-            guard !call.needsLeader || member.assumeIsolated({ $0.node.replica.leader != nil }) else {
-                return call.fail(EtcdStatus.noLeader)
-            }
+            guard member.assumeIsolated({ $0.admitsEtcd(call, alsoWhenRemoved: isForOperators) }) else { return }
+            // etcd's Go client repeats even a write that ends with DEADLINE_EXCEEDED before its own deadline.
+            call.expireLate()
             try handle(call, message)
         }
     }

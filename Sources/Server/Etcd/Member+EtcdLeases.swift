@@ -24,7 +24,7 @@ extension Member {
             }
         }
         server.register(stream: "/etcdserverpb.Lease/LeaseKeepAlive") { [unowned self] call in
-            guard !call.needsLeader || node.replica.leader != nil else { return call.fail(EtcdStatus.noLeader) }
+            guard admitsEtcd(call) else { return }
             acceptKeepAlives(call, fromEtcd: true)
         }
     }

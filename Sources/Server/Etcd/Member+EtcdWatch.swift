@@ -26,7 +26,7 @@ extension Member {
 
     func registerEtcdWatch() {
         server.register(stream: "/etcdserverpb.Watch/Watch", maxMessageBytes: Self.etcdWatchRequestBytes) { [unowned self] call in
-            guard !call.needsLeader || node.replica.leader != nil else { return call.fail(EtcdStatus.noLeader) }
+            guard admitsEtcd(call) else { return }
             let stream = EtcdWatchStream(call)
             call.onCancel = { [unowned self] in drop(stream) }
             call.onWritable = { [unowned self] in
