@@ -235,11 +235,10 @@ public final class GRPCServer: @unchecked Sendable {
         nextSearch = loop.now + .milliseconds(quietest.isEmpty ? 100 : 0)
     }
 
-    /// Nobody works for an idle session: it has no active call, or its calls wait for a client that does not read.
+    /// A session is idle when it has no active call, or when its answers wait for a client that does not read.
     private func idleSession(of link: SessionLink) -> ServerSession? {
-        guard link.tcp.isOpen, let session = link.session as? ServerSession, !session.isPreferred, session.departure != .final else {
-            return nil
-        }
+        guard link.tcp.isOpen, let session = link.session as? ServerSession else { return nil }
+        guard !session.isPreferred, !session.isOwn, session.departure != .final else { return nil }
         return session.activeCalls == 0 || session.outboundBytes >= ServerCall.writableLimit ? session : nil
     }
 

@@ -43,7 +43,7 @@ final class ServerSession: HTTP2Session {
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
     private var isPinged = false
-    /// It has one more second to read its last frames. A stream without window would keep it open for ever.
+    /// The connection closes a second after `makeRoom`. Without that deadline, a stream with no window would keep it open for ever.
     private var isEvicted = false
 
     init(core: ServerCore, peer: String) {
@@ -293,7 +293,7 @@ final class AbandonedCalls {
     private(set) var bytes = 0
     /// A handler has let go of one. Nil once the connection is gone.
     var onFewer: (() -> Void)?
-    /// Those of all connections, closed ones included.
+    /// The abandoned calls of all connections, closed ones included.
     private let all: AbandonedCalls?
 
     init(partOf all: AbandonedCalls? = nil) { self.all = all }

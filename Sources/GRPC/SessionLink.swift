@@ -104,7 +104,7 @@ final class SessionLink: SessionCarrier {
     private func feed(_ bytes: UnsafeRawBufferPointer) -> Int {
         willReceive?()
         defer { didReceive?() }
-        guard bytes.count > pieceBytes, !tcp.isReadFirst else {
+        guard bytes.count > pieceBytes, !tcp.isReadFirst || session.compresses else {
             _ = session.receive(bytes)
             return bytes.count
         }

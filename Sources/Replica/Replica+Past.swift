@@ -10,7 +10,7 @@ extension Replica {
     mutating func relieveDisks() {
         if limits.sabotage == .fullDiskCompacts, storage.isFull { keyspace.ageHistory(to: .max) }
         let isFull = storage.isFull || !maySnapshot
-        // Watchers on healthy members need the newest changes, and less than a segment frees next to nothing.
+        // Watchers on healthy members need the newest changes, and so short a past frees next to nothing.
         let isTight =
             keyspace.pastBytes > storage.usualSegmentBytes / 2 && (raft.hearsOfFullDisk || raft.leastDiskRoom / 3 < keyspace.pastBytes)
         guard raft.role == .leader, keyspace.pastBytes > 0, keyspace.compactedRevision >= relievedTo || now >= relievesAt, isFull || isTight

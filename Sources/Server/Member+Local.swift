@@ -19,10 +19,10 @@ extension Member {
         await submitted(body, within: patience).result
     }
 
-    /// The same, with what a local read tells beside its answer.
-    public func submitted(_ body: LocalRequest, within patience: Interval) async -> Answer {
+    /// The same, with what a local read tells beside its answer. The request waits for a leader until `sendBy` at most.
+    public func submitted(_ body: LocalRequest, within patience: Interval, sendBy: Instant = .never) async -> Answer {
         guard !isStopping else { return Answer(id: RequestID(0), result: .failed(.stopping)) }
-        let deadline = loop.now + patience
+        let deadline = min(loop.now + patience, sendBy)
         return await withCheckedContinuation { continuation in
             Visit.current?.note(body)
             let id = ask(

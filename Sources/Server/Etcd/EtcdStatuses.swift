@@ -19,9 +19,9 @@ enum EtcdStatus {
     static let tooManyRequests = Status(.resourceExhausted, "etcdserver: too many requests")
     static let noLeader = Status(.unavailable, "etcdserver: no leader")
     static let timedOut = Status(.unavailable, "etcdserver: request timed out")
-    /// A write whose outcome nobody knows.
     /// Only after these very words does etcd's Go client send a write to another member (isSafeRetryMutableRPC).
     static let noConnection = Status(.unavailable, "there is no connection available")
+    /// A write whose outcome nobody knows.
     static let leaderFailed = Status(.unavailable, "etcdserver: request timed out, possibly due to previous leader failure")
     static let stopped = Status(.unavailable, "etcdserver: server stopped")
 }

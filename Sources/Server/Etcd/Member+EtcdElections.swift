@@ -35,7 +35,7 @@ extension Member {
 
     private func campaign(_ call: ServerCall, _ wanted: (name: Bytes, lease: UInt64, value: Bytes)) {
         answer(call) { [self] () throws(Status) in
-            let place = try await enter(wanted.name, value: wanted.value, lease: wanted.lease)
+            let place = try await enter(wanted.name, value: wanted.value, lease: wanted.lease, by: call.deadline)
             let candidacy = Wire.Etcd.Candidacy(election: wanted.name, key: place.key, revision: place.created, lease: place.lease)
             do throws(Status) {
                 _ = try await waitForTurn(place, call)

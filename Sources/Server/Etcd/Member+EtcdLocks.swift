@@ -1,4 +1,5 @@
 import Base
+import EventLoop
 import GRPC
 import Keyspace
 import Replica
@@ -15,10 +16,10 @@ extension Member {
     private static let mostEtcdWaiters = 10_000
     /// For one request to the store.
     private static let etcdPatience = Interval.seconds(10)
-    /// Tries at entering a queue while leaders fail, and at leaving one. Both are safe to repeat.
+    /// How often a call tries to enter a queue while leaders fail, and to leave one. Both writes are safe to repeat.
     private static let enteringTries = 3
     private static let leavingTries = 20
-    /// In keys.
+    /// A queue of at most so many keys is read on the loop.
     private static let shortQueue: UInt64 = 128
     /// Of the lease of a client that names none, as etcd's clients have it.
     private static let etcdSessionMs: UInt64 = 60_000
@@ -34,7 +35,7 @@ extension Member {
 
     private func lock(_ call: ServerCall, _ wanted: (name: Bytes, lease: UInt64)) {
         answer(call) { [self] () throws(Status) in
-            let place = try await enter(wanted.name, value: nil, lease: wanted.lease)
+            let place = try await enter(wanted.name, value: nil, lease: wanted.lease, by: call.deadline)
             do throws(Status) {
                 let revision = try await waitForTurn(place, call)
                 return codec.encodeEtcdLock(place.key, etcdHeader(revision: revision))
@@ -93,7 +94,7 @@ extension Member {
 
     /// Makes the key, unless it is there: one lease has one place. A repeat writes the key again, so that no earlier call can `leave`
     /// that place. A nil `value` keeps the key's value.
-    func enter(_ name: Bytes, value: Bytes?, lease: UInt64) async throws(Status) -> EtcdPlace {
+    func enter(_ name: Bytes, value: Bytes?, lease: UInt64, by deadline: Instant?) async throws(Status) -> EtcdPlace {
         var lease = lease
         if lease == 0 {
             let granted = try await etcdOutcome(.grantLease(ttlMs: Self.etcdSessionMs))
@@ -103,7 +104,7 @@ extension Member {
         let make = Operation.setLeased(key: key, value: .data(value ?? Bytes()), lease: .granted(id: lease))
         let rewrite = Operation.put(KeyPut(key, value.map { .data($0) }, lease: nil, wantsBefore: true))
         let entering = Transaction(if: [Condition(.key(key), .equal, .created(0))], [make], otherwise: [rewrite])
-        let outcome = try await transact(entering, tries: Self.enteringTries)
+        let outcome = try await write(entering, by: deadline ?? .never, tries: Self.enteringTries)
         var place = EtcdPlace(name: name, key: key, lease: lease, created: outcome.revision, revision: outcome.revision)
         if case .transaction(let results, _) = outcome.result, case .put(let before?)? = results.first { place.created = before.created }
         return place
@@ -152,31 +153,39 @@ extension Member {
             let isOldest = Condition(.prefix(place.name.appending("/")), .greater, .created(place.created - 1))
             leaving = Transaction(if: [isOldest], [], otherwise: [.transact(leaving)])
         }
-        let write = LocalRequest.write(Command.transaction(leaving).encode(), session: 0, sequence: 0)
+        let request = LocalRequest.write(Command.transaction(leaving).encode(), session: 0, sequence: 0)
         etcdWaiters += 1
-        // At once: this member may be about to stop.
+        // The first try starts at once: this member may be about to stop.
         Task.immediate { [self] in
             defer { etcdWaiters -= 1 }
-            for _ in 0..<Self.leavingTries {
-                guard case .failed = await submitAsMember(write, within: Self.etcdPatience), !isStopping else { return }
-                do { try await Task.sleep(for: .milliseconds(500)) } catch { return }
+            for tries in 1...Self.leavingTries {
+                guard case .failed = await submitAsMember(request, within: Self.etcdPatience), !isStopping else { return }
+                do { try await Task.sleep(for: .milliseconds(500 * tries)) } catch { return }
             }
         }
     }
 
-    /// With more than one try, the transaction is repeated when a leader fails and its outcome is unknown.
-    func transact(_ transaction: Transaction, tries: Int = 1) async throws(Status) -> Outcome {
+    /// Repeats the write when a leader fails, but sends none after its client has gone: a late write would take the client's place in
+    /// the queue from a newer call.
+    private func write(_ entering: Transaction, by deadline: Instant, tries: Int) async throws(Status) -> Outcome {
+        guard !Task.isCancelled, loop.now < deadline else { throw EtcdStatus.timedOut }
         do {
-            return try await etcdOutcome(.write(Command.transaction(transaction).encode(), session: 0, sequence: 0))
+            return try await transact(entering, sendBy: deadline)
         } catch {
-            guard tries > 1, error == EtcdStatus.leaderFailed, !Task.isCancelled else { throw error }
-            return try await transact(transaction, tries: tries - 1)
+            guard tries > 1, error == EtcdStatus.leaderFailed else { throw error }
+            return try await write(entering, by: deadline, tries: tries - 1)
         }
     }
 
-    private func etcdOutcome(_ request: LocalRequest) async throws(Status) -> Outcome {
+    func transact(_ transaction: Transaction, sendBy: Instant = .never) async throws(Status) -> Outcome {
+        try await etcdOutcome(.write(Command.transaction(transaction).encode(), session: 0, sequence: 0), sendBy: sendBy)
+    }
+
+    private func etcdOutcome(_ request: LocalRequest, sendBy: Instant = .never) async throws(Status) -> Outcome {
         let outcome: Outcome
-        do { outcome = try await submit(request, within: Self.etcdPatience).outcome.get() } catch { throw Status(etcd: error) }
+        do { outcome = try await submitted(request, within: Self.etcdPatience, sendBy: sendBy).result.outcome.get() } catch {
+            throw Status(etcd: error)
+        }
         if case .failed(let failure) = outcome.result { throw Status(etcd: failure) }
         return outcome
     }
@@ -186,7 +195,7 @@ extension Member {
         at name: Bytes, for call: ServerCall, _ pick: @escaping @Sendable ([KeyEntry]) throws(Status) -> KeyEntry?
     ) async throws(Status) -> (picked: KeyEntry?, revision: UInt64) {
         let keys = KeyRange.prefix(name.appending("/"))
-        // A short queue is read on the loop, so that it does not wait behind other clients' scans.
+        // A scan would wait behind other clients' scans.
         let short = Command.single(.range(RangeQuery(keys, limit: Self.shortQueue)))
         let outcome: Outcome
         do { outcome = try await submit(.read(short, .linearizable), within: Self.etcdPatience).outcome.get() } catch {
