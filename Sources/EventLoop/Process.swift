@@ -12,7 +12,8 @@ private let ignoredBrokenPipes: Void = {
 public struct ConnectionBudget: Sendable, Equatable {
     /// Over gRPC.
     public let grpc: Int
-    /// Over HTTP/1.1: each has a descriptor, and two of the socket through which it is answered.
+    /// Over HTTP/1.1, and as many web requests over HTTP/2. Together they take up to six descriptors: the client's, two for each socket to
+    /// the gateway, and one for connections that are beginning or ending (`HTTPDoor`).
     public let http: Int
 
     private static let reserved = 256
@@ -21,7 +22,7 @@ public struct ConnectionBudget: Sendable, Equatable {
     public init(openFiles: Int) {
         let left = max(openFiles / 4, openFiles - Self.reserved)
         http = min(Self.mostHTTP, left / 12)
-        grpc = left - 3 * http
+        grpc = left - 6 * http
     }
 
     /// By the limit that holds for this process now.
