@@ -66,7 +66,9 @@ enum WatchAPI {
         let size = news.changes.reduce(0) { $0 + $1.size }
         guard let room = traffic.room(for: size) else { return nil }
         defer { withExtendedLifetime(room) {} }
-        return try await WorkThreads.encode(isLong: size >= limits.longAnswerBytes) { try event(of: news) }
+        // An item of a list costs the encoder far more than its bytes.
+        let hasLongList = news.changes.contains { $0.now?.value.isLongList == true || $0.before?.value.isLongList == true }
+        return try await WorkThreads.encode(isLong: hasLongList || size >= limits.longAnswerBytes) { try event(of: news) }
     }
 
     /// `id`: the revision up to which all is told. Behind what is compacted a browser goes on by itself.
@@ -80,6 +82,10 @@ enum WatchAPI {
         event.append(contentsOf: "\n\n".utf8)
         return event
     }
+}
+
+extension Value {
+    fileprivate var isLongList: Bool { if case .list(let items) = self { items.count > 200 } else { false } }
 }
 
 /// One message of a watch.
