@@ -174,7 +174,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 
     /// What other calls wait for comes by this call's connection: it is read in every turn, and a server that stops lets go of it
     /// last.
-    public func preferConnection() { session?.isPreferred = true }
+    public func preferConnection() { session?.prefer() }
 
     // MARK: Life
 

@@ -53,6 +53,8 @@ final class ServerCore {
     /// Open calls on all connections.
     var openCalls = 0
     let abandoned = AbandonedCalls()
+    /// See `ServerSession.prefer`.
+    var preferredCount = 0
     private var sessions: [ObjectIdentifier: ServerSession] = [:]
     private var pool: [ServerCall] = []
 

@@ -36,9 +36,7 @@ final class ServerSession: HTTP2Session {
     enum Departure { case no, noticed, final }
     private(set) var departure = Departure.no
     /// Whether it is read first, and departs only when all other connections are gone.
-    var isPreferred = false {
-        didSet { carrier?.readFirst() }
-    }
+    private(set) var isPreferred = false
 
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
@@ -96,8 +94,17 @@ final class ServerSession: HTTP2Session {
         while let call = calls.first { closeCall(Unmanaged.passUnretained(call).toOpaque()) }
         waitingForRoom = []
         abandoned.onFewer = nil
+        if isPreferred { core.preferredCount -= 1 }
         super.end()
         core.remove(self)
+    }
+
+    /// Few connections are preferred: they never give way, and without TLS anybody can claim to be a member.
+    func prefer() {
+        guard !isPreferred, core.preferredCount < 16 + core.options.maxConnections / 32 else { return }
+        isPreferred = true
+        core.preferredCount += 1
+        carrier?.readFirst()
     }
 
     // MARK: Calls

@@ -53,6 +53,19 @@ struct LimitTests {
         held = []
     }
 
+    @Test("Only a few connections are preferred, and one that ends frees its place")
+    func fewArePreferred() {
+        var options = ServerOptions()
+        options.maxConnections = 64
+        let server = RawServer(options)
+        let sessions = (0..<30).map { _ in ServerSession(core: server.core, peer: "other") }
+        for session in sessions { session.prefer() }
+        #expect(sessions.count(where: \.isPreferred) == 18)
+        for session in sessions { session.end() }
+        server.session.prefer()
+        #expect(server.session.isPreferred)
+    }
+
     @Test("A client that stops in the middle of a message, or of reading an answer, is told so and let go")
     func stalls() {
         let server = RawServer()
