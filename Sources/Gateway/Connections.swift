@@ -78,6 +78,9 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     /// In the headers of one request. `String` compares a run of combining marks in quadratic time.
     private static let maxBytesBeyondASCII = 2 << 10
 
+    /// More than one read can bring. Only when a client has gone does NIO read on, through all that the client has left behind.
+    private static let maxUnanswered = 500
+
     private let connections: Connections
     /// The hash of the client's host.
     fileprivate let host: Int
@@ -163,6 +166,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         switch unwrapInboundIn(data) {
         case .head(var request):
             unanswered += 1
+            guard unanswered <= Self.maxUnanswered else { return refuse(.tooManyRequests, "too many requests wait on this connection\n") }
             // `Host` is no longer among the fields.
             let inHost = request.authority?.utf8.count { $0 >= 0x80 } ?? 0
             let beyondASCII = request.headerFields.reduce(inHost) { $0 + $1.withUnsafeBytesOfValue { $0.count { $0 >= 0x80 } } }

@@ -313,6 +313,17 @@ def check_unread_watches_of_a_large_revision_stop_no_other_call_and_fill_no_memb
     eventually(lambda: metric(member, "swiftwater_http_unsent_bytes") == 0, "their room is free again", 30)
 
 
+def check_requests_that_a_client_leaves_behind_are_not_all_parsed(cluster, members):
+    before = metric(members[0], "process_cpu_seconds_total")
+    for _ in range(100):
+        with connect(members[0]) as connection:
+            connection.sendall(request("POST", "/v3/election/observe", b'{"name":"bm9ib2R5"}') + b"GET / HTTP/1.1\r\nHost: a\r\n\r\n" * 4_000)
+    wait_until_idle(members[0])
+    spent = metric(members[0], "process_cpu_seconds_total") - before
+    print(f"      they took {spent:.1f} s of processor time")
+    true(spent < 1.5, "that is too much")
+
+
 def check_a_watch_that_creates_nothing_is_refused_and_keeps_no_place(cluster, members):
     for body in [b"", b"{}{}", b'{"create_request":null}', b'{"progress_request":{}}', b'{"create_request":{},"cancel_request":{}}']:
         equal((body, members[0].raw("POST", "/v3/watch", body).status_code), (body, 400))
