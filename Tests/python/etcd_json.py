@@ -14,7 +14,7 @@ import httpx
 
 from cluster import ROOT, Cluster
 from etcd_stores import Etcd, wait_until_ready
-from expect import equal, true
+from expect import equal, eventually, true
 from runner import Runner
 
 # Each store has its own. A `key` is one of a lock or an election, whose name ends in a lease's id.
@@ -147,6 +147,8 @@ def check_lock(stores):
             raise AssertionError("two hold the lock")
         except httpx.ReadTimeout:
             pass
+        queue = {"key": b("lock/"), "range_end": b("lock0")}
+        eventually(lambda: store.post("/v3/kv/range", json=queue).json()["count"] == "1", "the waiter has left the queue")
         equal(store.post("/v3/lock/unlock", json={"key": key}).status_code, 200)
         # Who has gone away does not get it.
         key = store.post("/v3/lock/lock", json={"name": name}).json()["key"]
