@@ -11,30 +11,43 @@ public enum Compression: Sendable {
         case malformed
         /// More than `limit` bytes come out.
         case tooLong
+        case overdue
     }
 
+    /// Input is taken in pieces of this size. One piece of empty blocks takes 2 ms, since each block has its own tables.
+    public static let pieceBytes = 4 << 10
+
     /// Unpacks `packed`; bytes after its end are ignored. Memory grows with what comes out, never with what a header promises.
-    public func unpack(_ packed: UnsafeRawBufferPointer, limit: Int) throws(Failure) -> Bytes {
+    /// `isOverdue` is asked between pieces: empty blocks cost time without ever reaching `limit`.
+    public func unpack(_ packed: UnsafeRawBufferPointer, limit: Int, isOverdue: () -> Bool = { false }) throws(Failure) -> Bytes {
         let state = UnsafeMutablePointer<inflate_state>.allocate(capacity: 1)
         defer { state.deallocate() }
         isal_inflate_init(state)
         state.pointee.crc_flag = UInt32(self == .gzip ? ISAL_GZIP : ISAL_ZLIB)
         // The library takes a pointer through which it does not write.
         state.pointee.next_in = UnsafeMutableRawPointer(mutating: packed.baseAddress)?.assumingMemoryBound(to: UInt8.self)
-        state.pointee.avail_in = UInt32(packed.count)
+        var unread = packed.count
         var capacity = min(limit, max(1024, 4 * packed.count)) + 1
         var base = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 8)
         defer { base.deallocate() }
         var count = 0
         while true {
+            if state.pointee.avail_in == 0, unread > 0 {
+                guard unread == packed.count || !isOverdue() else { throw .overdue }
+                state.pointee.avail_in = UInt32(min(unread, Self.pieceBytes))
+                unread -= Int(state.pointee.avail_in)
+            }
             state.pointee.next_out = (base + count).assumingMemoryBound(to: UInt8.self)
             state.pointee.avail_out = UInt32(capacity - count)
             guard isal_inflate(state) == ISAL_DECOMP_OK else { throw .malformed }
             count = Int(state.pointee.total_out)
             guard count <= limit else { throw .tooLong }
             if state.pointee.block_state == ISAL_BLOCK_FINISH { break }
-            // Room is left, and yet there is no end: the packed bytes are cut short.
-            guard count == capacity else { throw .malformed }
+            guard count == capacity else {
+                // Room is left, and yet there is no end: the packed bytes are cut short, or the next piece is needed.
+                guard state.pointee.avail_in == 0, unread > 0 else { throw .malformed }
+                continue
+            }
             capacity = min(limit + 1, 4 * capacity)
             let larger = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 8)
             larger.copyMemory(from: base, byteCount: count)

@@ -27,6 +27,17 @@ struct CompressionTests {
         #expect(try unpack(.zlib, Self.zlib, limit: 1 << 20) == plain)
     }
 
+    @Test("Input of several pieces is unpacked wherever they are cut, unless its time is over", arguments: 0..<12)
+    func pieces(shift: Int) throws {
+        // Empty stored blocks of five bytes stand before the real one (RFC 1951, 3.2.4).
+        let empties = repeatElement([0, 0, 0, 255, 255] as [UInt8], count: 2 * Compression.pieceBytes / 5 - shift).joined()
+        let packed = Bytes(Array(Self.zlib[..<2]) + empties + Self.zlib[2...])
+        #expect(try unpack(.zlib, packed.array) == Bytes(utf8: String(repeating: "hello ", count: 1000)))
+        #expect(throws: Compression.Failure.overdue) {
+            try packed.withUnsafeBytes { try Compression.zlib.unpack($0, limit: 6000) { true } }
+        }
+    }
+
     @Test("More than the limit is refused before it is unpacked")
     func limit() {
         #expect(throws: Compression.Failure.tooLong) { try unpack(.gzip, Self.gzip, limit: 5999) }
