@@ -103,3 +103,8 @@ public struct NamedAddress: Sendable, Hashable {
         self.init(name: String(text[..<sign]), address: address)
     }
 }
+
+extension String {
+    /// HOST of HOST:PORT.
+    public var withoutPort: Substring { self[..<(lastIndex(of: ":") ?? endIndex)] }
+}

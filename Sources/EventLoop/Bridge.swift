@@ -10,13 +10,15 @@ public final class Bridge {
     private let inner: TCPConnection
     /// The other end. Whoever gets it closes it.
     public let socket: Int32
+    /// The hash of the client's host.
+    public let host: Int?
     /// Called once, when the client is gone.
     public var onClose: (() -> Void)?
 
     private static let sendBufferBytes: Int32 = 128 << 10
 
     /// Since when waiting bytes have not moved, as far as `look` has seen; nil when none wait. The client's own bytes count, too: while
-    /// they wait, its socket is not read, and nobody would notice that it has closed.
+    /// they wait, its socket is not read, and nobody would notice that it has closed. So does a client that was answered and does not hang up.
     public private(set) var stuckSince: Instant?
     /// What waited at the last look.
     private var waiting = 0
@@ -25,6 +27,7 @@ public final class Bridge {
     public init?(_ client: TCPConnection, said: Bytes) {
         guard let (inner, socket) = TCPConnection.toSocket(on: client.loop) else { return nil }
         (self.client, self.inner, self.socket) = (client, inner, socket)
+        host = client.peerAddress?.host.hashValue
         client.limitSendBuffer(to: Self.sendBufferBytes)
         connect()
         if inner.write(said) { client.resumeReading() } else { client.pauseReading() }
@@ -54,7 +57,7 @@ public final class Bridge {
     public func look(at now: Instant) {
         let before = waiting
         waiting = client.queuedBytes + inner.queuedBytes
-        if waiting == 0 { stuckSince = nil } else if waiting != before || stuckSince == nil { stuckSince = now }
+        if waiting == 0, inner.isOpen { stuckSince = nil } else if waiting != before || stuckSince == nil { stuckSince = now }
     }
 
     /// Gives the client up.

@@ -16,6 +16,13 @@ extension TCPConnection {
         return info.tcpi_unacked > 0 && isOld(info.tcpi_last_ack_recv) && (info.tcpi_retransmits > 0 || isOld(info.tcpi_last_data_sent))
     }
 
+    /// Whether the peer has reset the connection. What it sent before can still be read.
+    public var isReset: Bool {
+        var descriptor: Int32 = -1
+        guard let raw, uv_fileno(raw, &descriptor) == 0 else { return false }
+        return isHungUp(descriptor)
+    }
+
     /// How much the kernel takes for a peer that does not read. Left to itself it takes megabytes.
     func limitSendBuffer(to bytes: Int32) {
         var descriptor: Int32 = -1
@@ -33,4 +40,10 @@ extension TCPConnection {
         var value = linger(l_onoff: isOn ? 1 : 0, l_linger: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &value, socklen_t(MemoryLayout<linger>.size))
     }
+}
+
+/// Whether a socket is closed in both directions. A peer that has only ended its own side may still wait for an answer.
+public func isHungUp(_ socket: Int32) -> Bool {
+    var request = pollfd(fd: socket, events: 0, revents: 0)
+    return poll(&request, 1, 0) == 1 && request.revents & Int16(POLLHUP) != 0
 }

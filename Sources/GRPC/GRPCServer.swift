@@ -20,6 +20,7 @@ public final class GRPCServer: @unchecked Sendable {
     /// Idle connections, and when they were last heard: the one that has been quiet for longest stands last.
     private var quietest: [(id: ObjectIdentifier, heardAt: Instant)] = []
     private var nextSearch = Instant.zero
+    private var nextLongRequest = Instant.zero
     /// Takes over connections whose clients speak something else than HTTP/2, with what each has said so far. Nil: they are dropped.
     public var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
     /// Answers requests over HTTP/2 that are no gRPC. Nil: they are refused.
@@ -48,6 +49,7 @@ public final class GRPCServer: @unchecked Sendable {
     public init(loop: Loop, options: ServerOptions = ServerOptions()) {
         self.loop = loop
         core = ServerCore(options: options, now: loop.now)
+        core.longRequests.onFirst = { [unowned self] in loop.perform { self.startLongRequests() } }
         deadlineTimer = Timer(loop) { [unowned self] in deadlinesTick() }
         lifeTimer = Timer(loop) { [unowned self] in lifeTick() }
         turnEnd = loop.onTurnEnd { [unowned self] in flush() }
@@ -244,6 +246,17 @@ public final class GRPCServer: @unchecked Sendable {
 
     /// Connections that are being ended to make room, at a time: they still have their descriptors. More are closed without a word.
     private static let maxEnding = 32
+
+    /// Runs in each turn while long requests wait. They take at most half of the time while other work waits too.
+    private func startLongRequests() {
+        let start = loop.now
+        if start >= nextLongRequest || !loop.hasBacklog {
+            core.now = start
+            repeat { core.longRequests.startNext() } while !core.longRequests.isEmpty && loop.now < start + Loop.postponedTime
+            nextLongRequest = loop.now + (loop.now - start)
+        }
+        if !core.longRequests.isEmpty { loop.perform { [self] in startLongRequests() } }
+    }
 
     private func flush() {
         core.now = loop.now

@@ -13,6 +13,8 @@ protocol SessionCarrier: AnyObject {
     var handshakeWaitedUntil: Instant? { get }
     /// The peer has sent something that no turn has had time for yet.
     var waitsForTurn: Bool { get }
+    /// The peer has reset the connection. While it is not read, nothing else would tell.
+    var isReset: Bool { get }
 }
 
 /// The sessions that have something to say, so that each is flushed once per turn of the loop: one write per

@@ -221,77 +221,6 @@ extension ServerCall {
         request.removeAll()
     }
 
-    /// One message is expected, and the end. Mostly both come in one frame: then the handler reads the message
-    /// where it lies.
-    private func messageData(
-        _ bytes: UnsafeRawBufferPointer, _ isLastFrame: Bool, _ handler: (ServerCall, RawSpan) -> Void
-    ) {
-        var rest = bytes
-        while phase == .running, let message = nextMessage(&rest) {
-            guard heldMessage == nil, !isDispatched else {
-                return abort(Status(.internal, "more than one message where one is expected"))
-            }
-            if message.count > Self.smallRequestBytes, let session, session.refusesLargeRequests {
-                return abort(Status(.resourceExhausted, "too many large requests are under way"), session.core.options.refusalTrailers)
-            }
-            requestBytes = message.count
-            if isLastFrame, rest.isEmpty {
-                isHalfClosed = true
-                isDispatched = true
-                isActive = true
-                handler(self, message.bytes)
-                return
-            }
-            heldMessage = Bytes(copying: message)
-        }
-    }
-
-    private func streamData(_ bytes: UnsafeRawBufferPointer) {
-        guard outgoing.isFramed else { return onMessage?(bytes.bytes) ?? () }
-        var rest = bytes
-        while phase == .running, let message = nextMessage(&rest) { onMessage?(message.bytes) }
-        if phase == .running, assembler.isPartial { onPartOfMessage?() }
-    }
-
-    private func nextMessage(_ rest: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        guard let session else { return nil }
-        let limit = serverMethod?.maxMessageBytes ?? session.core.options.maxMessageBytes
-        do throws(MessageAssembler.Fault) {
-            let message = try assembler.next(from: &rest, limit: limit)
-            guard let message, assembler.isCompressed else { return message }
-            session.unpackedAt = session.bytesReceived
-            return unpack(message, limit: limit)
-        } catch {
-            abort(error.status)
-            return nil
-        }
-    }
-
-    /// A packed message as its client wrote it, lent until the next one (gRPC over HTTP/2, "Message-Encoding").
-    private func unpack(_ message: UnsafeRawBufferPointer, limit: Int) -> UnsafeRawBufferPointer? {
-        let compression: Compression
-        switch request.encoding {
-        case "gzip": compression = .gzip
-        case "deflate": compression = .zlib
-        case "":
-            abort(Status(.internal, "a message is marked as compressed, and grpc-encoding does not say how"))
-            return nil
-        default:
-            abort(Status(.unimplemented, "messages may be packed with gzip or deflate, not with \(request.encoding)"))
-            return nil
-        }
-        do throws(Compression.Failure) {
-            unpacked = try compression.unpack(message, limit: limit)
-            // The storage does not move, and `unpacked` holds it.
-            return unpacked.withUnsafeBytes { $0 }
-        } catch .tooLong {
-            abort(Status(.resourceExhausted, "a message unpacks to more than the limit of \(limit) bytes"))
-        } catch {
-            abort(Status(.internal, "a message is not what \(request.encoding) packs"))
-        }
-        return nil
-    }
-
     /// The client has said all it will.
     func requestEnded() {
         isHalfClosed = true
@@ -301,12 +230,9 @@ extension ServerCall {
         switch serverMethod.handler {
         case .stream:
             onHalfClose?()
-        case .message(let handler):
-            guard let message = heldMessage else { return abort(Status(.internal, "the call carries no message")) }
-            heldMessage = nil
-            if let session { _ = session.core.account(inbound: -message.count, of: session) }
-            isActive = true
-            message.withSpan { handler(self, $0) }
+        case .message:
+            guard heldMessage != nil else { return abort(Status(.internal, "the call carries no message")) }
+            dispatchHeldMessage(onlyIfShort: true)
         }
     }
 }

@@ -58,7 +58,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var request = RequestHead()
     var assembler = MessageAssembler()
     var isAtGate = false
-    /// The only message of a call whose end has not come yet; at the gate, all bytes that have come.
+    /// The only message as it was sent, until the handler gets it; at the gate, all bytes that have come.
     var heldMessage: Bytes?
     /// Of the only message. It stays when the call is closed, as the handler may keep the request.
     var requestBytes = 0

@@ -53,6 +53,7 @@ final class ServerCore {
     /// Open calls on all connections.
     var openCalls = 0
     let abandoned = AbandonedCalls()
+    let longRequests = LongRequests()
     /// See `ServerSession.prefer`.
     var preferredCount = 0
     private var sessions: [ObjectIdentifier: ServerSession] = [:]

@@ -28,6 +28,9 @@ final class ServerSession: HTTP2Session {
     /// It comes from within this process.
     var isOwn = false
     private let abandoned: AbandonedCalls
+    /// Calls that wait in `LongRequests`, and what the input being fed has left of `LongRequests.bytesAtOnce`.
+    var longRequests = Deque<LongRequests.Call>()
+    var bytesAtOnce = 0
     private var strayResets = StrayResets()
     /// Of the trailers that are being read: gRPC requests have none.
     var trailerBytes = 0
@@ -83,6 +86,7 @@ final class ServerSession: HTTP2Session {
     }
 
     override func receive(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        bytesAtOnce = LongRequests.bytesAtOnce
         strayResets.pass(bytes) { _ = super.receive($0) }
         return failure == nil
     }
@@ -136,6 +140,7 @@ final class ServerSession: HTTP2Session {
     /// clients that cancel often, or have short deadlines.
     override var isOverworked: Bool {
         abandoned.count >= core.options.maxConcurrentStreams || abandoned.bytes >= core.options.maxInboundBytesPerConnection
+            || !longRequests.isEmpty
     }
 
     /// The method that a `:path` names. The same client calls the same few again and again.
@@ -242,7 +247,8 @@ extension ServerSession: TimeoutTarget {
         guard !isEvicted else { return fail("others need its place") }
         let options = core.options
         // The client has sent data that this server has had no time to read: it is not silent.
-        guard carrier?.waitsForTurn != true || hasSettings && bytesReceived != bytesAtLastSign else {
+        let waitsForUs = carrier?.waitsForTurn == true || !longRequests.isEmpty
+        guard !waitsForUs || hasSettings && bytesReceived != bytesAtLastSign else {
             return core.lifeSigns.schedule(lifeSign, at: now + options.handshakeTimeout)
         }
         abortStalledCalls(at: now)

@@ -155,7 +155,7 @@ final class SessionLink: SessionCarrier {
         }
     }
 
-    /// Whether the peer is read from again only when it has read its answers, or when work that it gave up is done.
+    /// Whether the peer is read from again only when it has read its answers, or when work that it began is done.
     private var mustWait: Bool {
         session.isOverworked || isBlocked && (hasManyAnswers || hasManyFrames)
     }
@@ -182,6 +182,8 @@ final class SessionLink: SessionCarrier {
     var handshakeWaitedUntil: Instant? { tcp.handshakeWaitedUntil }
 
     var waitsForTurn: Bool { tcp.waitsForTurn || !rest.isEmpty }
+
+    var isReset: Bool { tcp.isReset }
 
     func readFirst() { tcp.isReadFirst = true }
 

@@ -14,6 +14,9 @@ enum LeaseCall {
 
 // The Lease service (proto/swiftwater/v1/lease.proto).
 extension Member {
+    /// A keep-alive names one lease. Messages of streams are decoded as they arrive, so they must be short.
+    static let keepAliveRequestBytes = 1 << 10
+
     /// Leases or keys of one answer, and bytes of these: gRPC libraries take 4 MiB.
     public static let mostListed = 10_000
     public static let leaseKeyBytes = 1 << 20
@@ -37,7 +40,9 @@ extension Member {
                 return Wire.Codec().encodeLeases(leases, hasMore: hasMore)
             }
         }
-        server.register(stream: MethodPath(Wire.Path.leaseKeepAlive)) { [unowned self] call in acceptKeepAlives(call) }
+        server.register(stream: MethodPath(Wire.Path.leaseKeepAlive), maxMessageBytes: Self.keepAliveRequestBytes) { [unowned self] call in
+            acceptKeepAlives(call)
+        }
     }
 
     func reply(to call: ServerCall, _ asked: LeaseCall, _ result: Answer.Result) {

@@ -63,6 +63,7 @@ struct FailureTests {
 
     /// A connection on which the peer's kernel acknowledges nothing.
     private final class SilentCarrier: SessionCarrier, @unchecked Sendable {
+        let isReset = false
         var link: SessionLink?
         var handshakeWaitedUntil: Instant? { nil }
         var waitsForTurn: Bool { false }

@@ -104,6 +104,8 @@ struct ReceivedFrame {
 final class RawServer {
     let core: ServerCore
     let session: ServerSession
+    /// Whether `feed` does what the loop's next turns would do.
+    var startsLongRequests = true
 
     init(_ options: ServerOptions = ServerOptions(), now: Instant = Instant(nanoseconds: 1_000_000_000_000)) {
         core = ServerCore(options: options, now: now)
@@ -132,8 +134,11 @@ final class RawServer {
     @discardableResult
     func feed(_ bytes: [UInt8]) -> [ReceivedFrame] {
         _ = bytes.withUnsafeBytes { session.receive($0) }
+        if startsLongRequests { startLongRequests() }
         return output()
     }
+
+    func startLongRequests() { while !core.longRequests.isEmpty { core.longRequests.startNext() } }
 
     func output() -> [ReceivedFrame] {
         var out: [UInt8] = []

@@ -351,6 +351,23 @@ def check_much_that_is_asked_for_at_once_keeps_nobody_waiting(world):
         raise AssertionError(f"terms were {terms} and are {now}")
 
 
+def check_sixty_connections_with_requests_that_are_costly_to_decode_keep_no_short_one_waiting(world):
+    """Each request has 4 KB, and two million unknown fields."""
+    fields = gzip.compress(b"\x78\x00" * 2_000_000)
+    flood = b"".join(call(stream, b"/swiftwater.v1.KV/Ping", fields, (b"grpc-encoding", b"gzip"), flag=b"\1") for stream in (1, 3, 5))
+    with contextlib.ExitStack() as stack:
+        for connection in [stack.enter_context(world.http2()) for _ in range(60)]:
+            connection.sendall(flood)
+        longest, until = 0, time.monotonic() + 2
+        while (began := time.monotonic()) < until:
+            world.members[0].status()
+            longest = max(longest, time.monotonic() - began)
+    print(f"      an honest call waited {longest * 1000:.0f} ms at most")
+    if longest > 0.8:
+        raise AssertionError(f"an honest call took {longest:.2f} s")
+    world.honest()
+
+
 def check_cancelled_listings_keep_no_version_of_the_store(world):
     """Cancelled at once or half way, while a store of 8 MB is overwritten. In a new member: used ones have memory to spare."""
     from disks import Store

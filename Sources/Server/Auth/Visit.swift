@@ -83,8 +83,3 @@ extension ServerCall {
     var visit: Visit? { context.map { unsafeDowncast($0, to: Visit.self) } }
     var speaksEtcd: Bool { !method.bytes.hasPrefix("/swiftwater.") && !method.bytes.hasPrefix("/grpc.") }
 }
-
-extension String {
-    /// HOST of HOST:PORT.
-    var withoutPort: Substring { self[..<(lastIndex(of: ":") ?? endIndex)] }
-}

@@ -23,7 +23,7 @@ extension Member {
                 Wire.Codec().encodeEtcdLeases(keyspace.leases(after: 0, most: .max), header)
             }
         }
-        server.register(stream: "/etcdserverpb.Lease/LeaseKeepAlive") { [unowned self] call in
+        server.register(stream: "/etcdserverpb.Lease/LeaseKeepAlive", maxMessageBytes: Self.keepAliveRequestBytes) { [unowned self] call in
             guard admitsEtcd(call) else { return }
             acceptKeepAlives(call, fromEtcd: true)
         }

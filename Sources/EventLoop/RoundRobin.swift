@@ -1,0 +1,25 @@
+import DequeModule
+
+/// A queue in which lanes take turns: a lane with very many elements mostly waits for itself.
+public struct RoundRobin<Lane: Hashable, Element> {
+    private var turns = Deque<Lane>()
+    /// Invariant: has an element for each of `turns`, and no other lane.
+    private var waiting: [Lane: Deque<Element>] = [:]
+
+    public init() {}
+
+    public var isEmpty: Bool { turns.isEmpty }
+
+    public mutating func append(_ element: Element, to lane: Lane) {
+        if waiting[lane] == nil { turns.append(lane) }
+        waiting[lane, default: []].append(element)
+    }
+
+    public mutating func popFirst() -> Element? {
+        guard let lane = turns.popFirst(), let first = waiting[lane]?.popFirst() else { return nil }
+        if waiting[lane]?.isEmpty == true { waiting[lane] = nil } else { turns.append(lane) }
+        return first
+    }
+}
+
+extension RoundRobin: Sendable where Lane: Sendable, Element: Sendable {}

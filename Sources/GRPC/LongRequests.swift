@@ -1,0 +1,55 @@
+import Base
+import DequeModule
+import EventLoop
+
+/// Calls whose message is too long to be decoded as it arrives. 4 KB of gzip may take 26 ms, and a short request would otherwise wait for
+/// one such message of every connection.
+///
+/// `GRPCServer` starts a few in each turn. Lanes take turns, and so do the connections in a lane. A connection is not read
+/// while it has a call here, which bounds the queue.
+final class LongRequests {
+    struct Call {
+        var stream: Int32
+        var isCompressed: Bool
+    }
+
+    /// Compressed messages cost their senders next to nothing, so they do not stand before a host's plain ones.
+    private struct Lane: Hashable {
+        var host: Substring
+        var isCompressed: Bool
+    }
+
+    /// Bytes of messages that one piece of a connection's input may hand to handlers at once.
+    static let bytesAtOnce = 128 << 10
+    /// A compressed message counts so many times its bytes, before and after decompression.
+    static let costOfCompressedByte = 32
+    static let costOfDecompressedByte = 8
+    /// Messages of streams do not queue, so a compressed one may have only so many bytes.
+    static let decompressedInStream = 256 << 10
+
+    /// Called when the queue gets its first call.
+    var onFirst: (() -> Void)?
+    /// A session stands here once, in the lane of its first call.
+    private var sessions = RoundRobin<Lane, ServerSession>()
+
+    var isEmpty: Bool { sessions.isEmpty }
+
+    func add(_ call: Call, of session: ServerSession) {
+        if isEmpty { onFirst?() }
+        session.longRequests.append(call)
+        if session.longRequests.count == 1 { enqueue(session) }
+        session.markDirty()
+    }
+
+    func startNext() {
+        guard let session = sessions.popFirst() else { return }
+        let call = session.longRequests.removeFirst()
+        if session.longRequests.isEmpty { session.markDirty() } else { enqueue(session) }
+        guard session.session != nil, session.failure == nil, session.carrier?.isReset != true else { return }
+        session.call(stream: call.stream)?.dispatchHeldMessage()
+    }
+
+    private func enqueue(_ session: ServerSession) {
+        sessions.append(session, to: Lane(host: session.peer.withoutPort, isCompressed: session.longRequests[0].isCompressed))
+    }
+}
