@@ -15,6 +15,7 @@ struct Asked: Sendable {
     /// Who asks, as the header says it.
     var authorization: String?
     var traceparent: String?
+    var client = WorkThreads.Client()
     /// The token in the page's cookie.
     var cookie: String?
     /// Whether it came over TLS, and from a page of another site.
@@ -33,7 +34,7 @@ struct Asked: Sendable {
     init(method: String, target: String, body: Data = Data()) {
         isHead = method == "HEAD"
         self.method = isHead ? "GET" : method
-        let mark = target.firstIndex(of: "?")
+        let mark = target.utf8.firstIndex(of: UInt8(ascii: "?"))
         path = target[..<(mark ?? target.endIndex)]
         query = mark.map { target[target.index(after: $0)...] } ?? ""
         self.body = body

@@ -16,8 +16,11 @@ enum ClusterAPI {
         }
         // One answer has one disk read's worth.
         let read = try await member.submit(.log(from: Index(first), maxBytes: limits.entryBytes), within: limits.patience).log.get()
-        let entries = read.entries.prefix(Int(limit)).map { JSONLogEntry(Wire.LogRecord($0, isCommitted: $0.index <= read.commitIndex)) }
-        return .json(200, ["entries": entries])
+        let entries = read.entries.prefix(Int(limit))
+        // A command may be a list of empty strings, which take two bytes each.
+        let weight = entries.reduce(0) { $0 + WorkThreads.objectWeight + $1.data.count * WorkThreads.stringWeight / 2 }
+        return await .json(
+            weight: weight, ["entries": entries.map { JSONLogEntry(Wire.LogRecord($0, isCommitted: $0.index <= read.commitIndex)) }])
     }
 
     static func openSession(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {

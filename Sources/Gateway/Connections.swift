@@ -2,12 +2,13 @@ import Base
 import HTTPTypes
 import NIOCore
 import NIOHTTPTypes
+import Server
 
 /// All connections of a gateway, so that nobody keeps others out by being connected:
 ///
-/// - While there are as many as may be, a new one takes the place of the one whose client has been silent for the longest;
-///   else that of the oldest stream that only waits for news, whose client goes on from where it was. The host with the most such
-///   connections gives way.
+/// - While there are as many as may be, the host with the most idle connections gives one up for a new one: the one whose client has been
+///   silent for the longest; else the oldest stream that only waits for news, whose client goes on from where it was; else one whose
+///   client reads nothing or waits for a lock.
 /// - While all of them are being answered, a new one is *spare*: it is for probes alone, and the oldest gives way to the next.
 /// - A client that takes too long to send its request, or to read its answer, loses its connection.
 /// - So does one that sends a long body in tiny pieces.
@@ -24,12 +25,13 @@ final class Connections {
         guard all[ObjectIdentifier(newcomer)] == nil else { return }
         let ordinary = all.values.filter { !$0.isSpare }
         if ordinary.count >= limits.connections {
-            if let silent = ordinary.longestSilent(\.waitsForClient) ?? ordinary.longestSilent(\.waitsForNews) {
+            let idle = ordinary.filter { $0.waitsForClient || $0.waitsForNews || $0.mayWaitForEver }.largestGroup(by: \.host)
+            if let silent = idle.filter(\.waitsForClient).longestSilent ?? idle.filter(\.waitsForNews).longestSilent ?? idle.longestSilent {
                 silent.close()
             } else {
                 newcomer.isSpare = true
                 let spare = all.values.filter(\.isSpare)
-                if spare.count >= limits.spareConnections { spare.longestSilent(\.isSpare)?.close() }
+                if spare.count >= limits.spareConnections { spare.largestGroup(by: \.host).longestSilent?.close() }
             }
         }
         all[ObjectIdentifier(newcomer)] = newcomer
@@ -58,9 +60,7 @@ final class Connections {
 }
 
 extension [Connection] {
-    fileprivate func longestSilent(_ isWanted: (Connection) -> Bool) -> Connection? {
-        filter(isWanted).largestGroup(by: \.host).min { $0.heardAt < $1.heardAt }
-    }
+    fileprivate var longestSilent: Connection? { self.min { $0.heardAt < $1.heardAt } }
 }
 
 /// What is to be done when a client goes away before it is answered.
@@ -103,7 +103,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     private var isAnswering = false
     private var isLast = false
     /// Of the answer that comes next, or is under way: given back when the last byte of it is sent.
-    private var room: AnswerRoom?
+    private var room: Shares.Place?
     /// The newest request is the last one that this connection will bring.
     private var isOver = false
     /// What is to be done if the client goes away before it is answered, and whether it has gone: it says no more, as far as we can tell.
@@ -117,6 +117,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     fileprivate var waitsForClient: Bool { unanswered == 0 || arrivingSince != nil }
     fileprivate var waitsForNews: Bool { isAnswering && unsent == 0 }
     fileprivate var isUnreadSince: NIODeadline? { unsent > 0 ? sentAt : nil }
+    fileprivate var mayWaitForEver: Bool { departure != nil || unsent > 0 && .now() - sentAt > .seconds(1) }
     /// Not while an earlier request is being answered: then this one waits for us.
     fileprivate var isReadingSince: NIODeadline? { unanswered <= 1 ? arrivingSince : nil }
 
@@ -181,7 +182,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
             }
             arrivingSince = heardAt
             (bodyPieces, bodyBytes) = (0, 0)
-            if isSpare, !Routes.isForOperators(request.path ?? "") {
+            if isSpare, !Routes.isForOperators(request.path?[...] ?? "") {
                 return refuse(.serviceUnavailable, "this member answers as many requests as it can: try again, or ask another\n")
             }
         case .body(let piece):
@@ -199,7 +200,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     /// it only learns, too late, that the connection takes no more.
     func triggerUserOutboundEvent(context: ChannelHandlerContext, event: Any, promise: EventLoopPromise<Void>?) {
         switch event {
-        case let room as AnswerRoom: self.room = room
+        case let room as Shares.Place: self.room = room
         case let departure as Departure: if isGone { departure.leave() } else { self.departure = departure }
         default: return context.triggerUserOutboundEvent(event, promise: promise)
         }

@@ -14,7 +14,7 @@ enum EventsAPI {
     static let head = Reply(200, contentType: "text/event-stream", headers: [("Cache-Control", "no-store")])
 
     static func open(_ member: Member) async throws(Failure) -> Reply {
-        guard let watcher = await member.watch() else { throw Failure.tooManyWaiting }
+        guard let watcher = await member.watch() else { throw Failure.stopping }
         let visit = Visit.current
         var reply = head
         reply.stream = ReplyStream(release: { await member.leave(watcher) }, run: { try await run(watcher, visit, member, $0) })

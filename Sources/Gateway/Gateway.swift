@@ -19,6 +19,7 @@ public final class Gateway: Sendable {
     public init(_ options: GatewayOptions, log: Logger) {
         var limits = GatewayLimits()
         limits.connections = min(limits.connections, ConnectionBudget.ofThisProcess().http / 2)
+        limits.spareConnections = min(limits.spareConnections, limits.connections / 4)
         self.limits = limits
         let (stream, visitors) = AsyncStream.makeStream(of: HTTPVisitor.self)
         self.visitors = visitors

@@ -2,6 +2,13 @@ import Base
 
 /// What the gateway takes on at most, and what happens beyond it (law 11).
 struct GatewayLimits {
+    /// Places for one kind of request, or bytes. No host can take them all.
+    struct Share {
+        var name: String
+        var all: Int
+        var ofHost: Int
+    }
+
     /// Connections open at a time; `Connections` tells who gives way to one more.
     var connections = 512
     /// Connections for probes beside them, when all are being answered.
@@ -15,10 +22,12 @@ struct GatewayLimits {
     /// What is read of one connection before the others have their turn.
     var readBytes = 8 << 10
     /// Requests being answered at a time; one more gets 429.
-    var requests = 256
-    /// Beside them: requests that wait for a lock or an election, and sign-ins, half of which may come from one host.
-    var lockWaiters = 256
-    var signIns = 128
+    var requests = Share(name: "requests", all: 320, ofHost: 256)
+    /// Requests that last long count apart: those that wait for a lock must not keep out the request that frees it.
+    var lockWaiters = Share(name: "lock waiters", all: 320, ofHost: 256)
+    var signIns = Share(name: "sign-ins", all: 128, ofHost: 64)
+    var keyWatches = Share(name: "key watches", all: 320, ofHost: 256)
+    var dashboards = Share(name: "dashboards", all: 80, ofHost: 64)
     /// Bytes of one request's body; more gets 413. A value of 1.5 MiB fits however it is escaped.
     var bodyBytes = 10 << 20
     /// Each piece of a body costs the same however small it is. A body that comes in more than `bodyPieces` must have `pieceBytes` in
@@ -30,13 +39,13 @@ struct GatewayLimits {
     var bodyBytesDropped = 64 << 20
     /// Bytes of bodies held at a time; what would go over gets 429. The first bytes of each do not count, so that a few long bodies
     /// keep no short one out.
-    var bodyBytesHeld = 64 << 20
+    var bodyBytesHeld = Share(name: "body bytes", all: 80 << 20, ofHost: 64 << 20)
     var uncountedBodyBytes = 32 << 10
     /// Bytes of a transaction's answer, as it is written: control characters take six each. What would be longer gets 413.
     var answerBytes = 16 << 20
     /// Bytes of long answers that are not sent yet; one more gets 429. An answer is long from `longAnswerBytes` on: what is
     /// shorter waits uncounted, a few for each connection.
-    var answerBytesHeld = 64 << 20
+    var answerBytesHeld = Share(name: "answer bytes", all: 80 << 20, ofHost: 64 << 20)
     var longAnswerBytes = 32 << 10
     /// Bytes of a request's line and headers. A key of 64 KiB fits, percent-encoded.
     var headerBytes = 256 << 10

@@ -1,3 +1,4 @@
+import Glibc
 import HummingbirdCore
 import Logging
 import NIOCore
@@ -42,6 +43,8 @@ struct HTTPThread: Sendable {
             }, configuration: configuration)
         let bootstrap = ClientBootstrap(group: loop).channelOption(.allowRemoteHalfClosure, value: true)
         do {
+            // Asked on the network thread: behind its backlog, many clients are gone.
+            guard try await !loop.submit({ visitor.isGone }).get() else { return _ = close(visitor.socket) }
             let connection = try await bootstrap.withConnectedSocket(visitor.socket) { http.setup(channel: $0, logger: log) }
             await http.handle(value: connection, logger: log)
         } catch {

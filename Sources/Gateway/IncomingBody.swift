@@ -5,6 +5,7 @@ import Keyspace
 import NIOCore
 import NIOHTTPTypes
 import Replica
+import Server
 
 /// The body of a request: taken in only as far as there is room for it.
 struct IncomingBody {
@@ -21,8 +22,8 @@ struct IncomingBody {
         isAwaited = request.headers[.expect]?.lowercased() == "100-continue"
     }
 
-    /// All of it, counted before it is kept; `held` is what was counted.
-    mutating func read(_ traffic: Traffic, _ held: inout Int) async throws -> Data {
+    /// All of it, counted before it is kept; `held` is the room that it takes.
+    mutating func read(_ traffic: Traffic, from host: Substring, _ held: inout [Shares.Place]) async throws -> Data {
         if let length = request.headers[.contentLength].flatMap(Int.init), length > limits.bodyBytes, isAwaited {
             throw Refused.tooLarge(limits.bodyBytes)
         }
@@ -34,20 +35,17 @@ struct IncomingBody {
         var refused: Refused?
         var dropped = 0
         for try await chunk in request.body {
-            let counted = max(0, data.count + chunk.readableBytes - limits.uncountedBodyBytes) - held
+            let counted = min(chunk.readableBytes, data.count + chunk.readableBytes - limits.uncountedBodyBytes)
             if refused == nil, data.count + chunk.readableBytes > limits.bodyBytes {
                 refused = .tooLarge(limits.bodyBytes)
-            } else if refused == nil, !traffic.hold(counted) {
-                refused = .noRoom
+            } else if refused == nil, counted > 0 {
+                if let room = traffic.take(counted, of: limits.bodyBytesHeld, for: host) { held.append(room) } else { refused = .noRoom }
             }
             guard let refused else {
-                held += counted
                 data.append(contentsOf: chunk.readableBytesView)
                 continue
             }
-            data = Data()
-            traffic.release(held)
-            held = 0
+            (data, held) = (Data(), [])
             dropped += chunk.readableBytes
             if dropped > limits.bodyBytesDropped { throw refused }
         }

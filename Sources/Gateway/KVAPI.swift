@@ -16,7 +16,7 @@ enum KVAPI {
         if case .transaction = result, result.jsonSize > limits.answerBytes {
             throw Failure.tooLong(limits.answerBytes, isApplied: isWrite)
         }
-        var reply = Reply.json(200, JSONResult(result: result, revision: revision, age: age))
+        var reply = await Reply.json(weight: result.weight, JSONResult(result: result, revision: revision, age: age))
         reply.isApplied = isWrite
         return reply
     }
@@ -60,7 +60,8 @@ enum KVAPI {
                 more = true
             }
             let revision = scan.revision == 0 ? keyspace.revision : scan.revision
-            return .json(200, JSONResult(result: .keys(keys), revision: revision, more: more, age: answer.age))
+            let result = OperationResult.keys(keys)
+            return await .json(weight: result.weight, JSONResult(result: result, revision: revision, more: more, age: answer.age))
         case .failure(let failure):
             return .refusal(failure)
         }

@@ -29,13 +29,15 @@ enum LeasesAPI {
             let report = try await frozen(for: .readLease(answer.lease.id), member, limits).report(answer.lease, after: query.after)
             (answer.keys, answer.more) = (report.keys.map(JSONBytes.init), report.hasMore)
         }
-        return .json(200, answer)
+        return await .json(weight: answer.keys?.reduce(0) { $0 + WorkThreads.stringWeight + $1.bytes.count } ?? 0, answer)
     }
 
     static func list(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         let request = try decode(JSONLeaseList.self, from: body).request
         let (leases, hasMore) = try await frozen(for: .signedIn, member, limits).leases(request)
-        return .json(200, JSONLeases(leases: leases.map { JSONLease($0, tellsLeft: false) }, more: hasMore))
+        return await .json(
+            weight: leases.count * WorkThreads.objectWeight,
+            JSONLeases(leases: leases.map { JSONLease($0, tellsLeft: false) }, more: hasMore))
     }
 
     private static func ask(_ body: LocalRequest, _ member: Member, _ limits: GatewayLimits) async throws(Failure) -> Outcome {

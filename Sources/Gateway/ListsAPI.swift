@@ -14,7 +14,7 @@ enum ListsAPI {
                 preconditionFailure("a get is answered with a value")
             }
             switch value {
-            case .list(let items): return .json(200, items.texts)
+            case .list(let items): return await .json(weight: Value.list(items).weight, items.texts)
             case .data: return .text(400, "The value is not a list of strings")
             case nil: return Reply(404)
             }

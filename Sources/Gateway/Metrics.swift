@@ -25,7 +25,7 @@ struct Metrics {
             metrics.addRequests()
             metrics.addStore()
             metrics.addDisk(of: member)
-            metrics.addConnections(traffic.counted)
+            metrics.addConnections(traffic)
             return metrics.page.text + ProcessMetrics.text()
         }
     }
@@ -128,14 +128,14 @@ struct Metrics {
         page.add("disk_size_bytes", .gauge, "The size of the file system of the data directory.", space?.size)
     }
 
-    private mutating func addConnections(_ http: Traffic.Counted) {
+    private mutating func addConnections(_ traffic: Traffic) {
         page.add("grpc_connections", .gauge, "Connections over HTTP/2, of clients and peers.", measured.connections)
         page.add("grpc_unsent_bytes", .gauge, "Bytes of answers over gRPC that are not sent yet.", measured.unsentBytes)
         page.add(
             "http_requests_total", .counter, "Answers over HTTP, by class of status.",
-            each: http.byClass.enumerated().dropFirst(2).map { (["code": "\($0.offset)xx"], $0.element) })
-        page.add("http_requests_in_flight", .gauge, "Requests over HTTP being answered.", http.inFlight)
-        page.add("http_unsent_bytes", .gauge, "Bytes of long answers over HTTP that are not sent yet.", http.answerBytes)
+            each: traffic.answersByClass.enumerated().dropFirst(2).map { (["code": "\($0.offset)xx"], $0.element) })
+        page.add("http_requests_in_flight", .gauge, "Requests over HTTP being answered.", traffic.requestsInFlight)
+        page.add("http_unsent_bytes", .gauge, "Bytes of long answers over HTTP that are not sent yet.", traffic.unsentBytes)
         page.add(
             "tls_failures_total", .counter, "Connections that TLS has refused or ended.",
             each: report.tlsFailures.sorted { $0.key < $1.key }.map { (["reason": $0.key], $0.value) })

@@ -31,7 +31,8 @@ enum RangeAPI {
             page.entries = found.prefix(Int(asked.limit)).map { JSONEntry(entry: $0, hasValue: asked.wantsValues) }
             page.more = !scan.isFinished || found.count > asked.limit
         }
-        return .json(200, page)
+        let weight = page.entries?.reduce(0) { $0 + WorkThreads.objectWeight + $1.entry.key.count + $1.entry.value.weight }
+        return await .json(weight: weight ?? 0, page)
     }
 }
 

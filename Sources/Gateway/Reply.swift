@@ -16,6 +16,8 @@ struct Reply: Sendable {
     var outcome: String?
     /// Instead of a body.
     var stream: ReplyStream?
+    /// Taken until the stream ends.
+    var place: Shares.Place?
 
     init(_ status: Int, contentType: String? = nil, body: Data = Data(), headers: [(name: String, value: String)] = []) {
         self.status = status
@@ -36,6 +38,11 @@ struct Reply: Sendable {
         } catch {
             preconditionFailure("an answer of ours is no JSON: \(error)")
         }
+    }
+
+    /// A 200 that may take long to encode; see `WorkThreads.run`. It has no body when its client has gone.
+    static func json(weight: Int, _ value: @autoclosure () -> some Encodable) async -> Reply {
+        await WorkThreads.run(weight: weight) { json(200, value()) } ?? Reply(200)
     }
 
     /// A refusal in the words of `/v1`.

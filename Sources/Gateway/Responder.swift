@@ -17,11 +17,11 @@ struct Responder {
     let routes: Routes
     let browsers: BrowserGuard
     let served: Served
-    let threads = WorkThreads(2)
 
     /// `channel` is the connection, for what Hummingbird does not say for us: that a body may come, and how long an answer is.
     func respond(to request: HummingbirdCore.Request, of visitor: HTTPVisitor, on channel: any Channel) async -> Response {
         var asked = Asked(request, isSecure: visitor.isStranger || visitor.certificate != nil)
+        asked.client = WorkThreads.Client(host: visitor.host) { !channel.isActive || visitor.isGone }
         // The event fails when the connection is closed already.
         asked.whenGone = { leave in channel.triggerUserOutboundEvent(Departure(leave: leave)).whenFailure { _ in leave() } }
         var origin = Origin(request)
@@ -39,17 +39,17 @@ struct Responder {
         } else {
             reply = await guarded(&asked, of: visitor, &incoming, declared: request.headers[.contentLength].flatMap { Int($0) })
         }
-        if !asked.isHead { makeRoom(for: &reply, on: channel) }
+        if !asked.isHead { makeRoom(for: &reply, to: asked.client.host, on: channel) }
         // Who was not told that the body may come will not send it: what comes next on this connection, nobody could tell.
         if incoming.isAwaited { reply.headers.append(("Connection", "close")) }
         traffic.count(reply.status)
-        return Response(reply, to: asked, allowing: origin, threads)
+        return Response(reply, to: asked, allowing: origin)
     }
 
     /// Long answers are counted until they are sent.
-    private func makeRoom(for reply: inout Reply, on channel: any Channel) {
+    private func makeRoom(for reply: inout Reply, to host: Substring, on channel: any Channel) {
         guard reply.body.count >= limits.longAnswerBytes else { return }
-        if let room = traffic.room(for: reply.body.count) {
+        if let room = traffic.room(for: reply.body.count, to: host) {
             channel.triggerUserOutboundEvent(room, promise: nil)
         } else {
             reply = .refusal(reply.isApplied ? .appliedButUnread : .unread)
@@ -82,13 +82,13 @@ struct Responder {
         return reply
     }
 
-    private func queues(of asked: Asked) -> [String: Int] {
-        if let visit = Visit.current, visit.clearance == .signIn {
-            return ["sign-in": limits.signIns, "sign-in \(visit.host)": limits.signIns / 2]
-        }
+    private func share(of asked: Asked) -> GatewayLimits.Share {
+        if Visit.current?.clearance == .signIn { return limits.signIns }
+        if asked.path == Routes.keyWatch { return limits.keyWatches }
+        if asked.path == Routes.events { return limits.dashboards }
         let waits =
             asked.path.hasPrefix("/v3") && ["/lock/lock", "/election/campaign", "/election/observe"].contains(where: asked.path.hasSuffix)
-        return waits ? ["lock": limits.lockWaiters] : [:]
+        return waits ? limits.lockWaiters : limits.requests
     }
 
     private func answer(_ asked: inout Asked, _ incoming: inout IncomingBody) async -> Reply {
@@ -103,18 +103,20 @@ struct Responder {
             guard let member = served.member else {
                 return asked.path == Routes.livez ? Routes.alive : served.excuse(for: asked.path)
             }
-            var held = 0
-            defer { traffic.release(held) }
+            var held: [Shares.Place] = []
+            defer { withExtendedLifetime(held) {} }
             do {
                 // The body comes first: a client that never sends it must hold no place in a queue.
-                if takesBody { asked.body = try await incoming.read(traffic, &held) }
-                let queues = queues(of: asked)
-                guard traffic.enter(queues) else { throw Failure.tooManyWaiting }
-                defer { traffic.leave(queues) }
+                if takesBody { asked.body = try await incoming.read(traffic, from: asked.client.host, &held) }
                 if Routes.isForOperators(asked.path) { return try await handler(asked, member) }
-                guard !queues.isEmpty || traffic.begin() else { throw Failure.tooManyWaiting }
-                defer { if queues.isEmpty { traffic.end() } }
-                return try await withTaskExecutorPreference(threads) { [asked] in try await handler(asked, member) }
+                guard let place = traffic.take(of: share(of: asked), for: asked.client.host) else { throw Failure.tooManyWaiting }
+                defer { withExtendedLifetime(place) {} }
+                let weight = asked.path.utf8.count + asked.query.utf8.count + asked.body.count
+                let made = try await WorkThreads.run(weight: weight, for: asked.client) { [asked] in try await handler(asked, member) }
+                var reply = made ?? .invalid("the client has gone")
+                // etcd's streams count as connections only.
+                if reply.contentType == EventsAPI.head.contentType { reply.place = place }
+                return reply
             } catch let failure as Failure {
                 return .refusal(failure)
             } catch let missing as OwnService.Unimplemented {
@@ -160,7 +162,7 @@ extension Failure {
 }
 
 extension Response {
-    fileprivate init(_ reply: Reply, to asked: Asked, allowing origin: Origin?, _ threads: WorkThreads) {
+    fileprivate init(_ reply: Reply, to asked: Asked, allowing origin: Origin?) {
         var headers = HTTPFields()
         if let contentType = reply.contentType { headers[.contentType] = contentType }
         headers[.contentTypeOptions] = "nosniff"
@@ -175,18 +177,21 @@ extension Response {
         if reply.stream == nil, reply.status != 204 { headers[.contentLength] = "\(reply.body.count)" }
         self.init(
             status: HTTPTypes.HTTPResponse.Status(code: reply.status), headers: headers,
-            body: asked.isHead ? ResponseBody() : ResponseBody(reply, threads))
+            body: asked.isHead ? ResponseBody() : ResponseBody(reply, to: asked.client))
     }
 }
 
 extension ResponseBody {
     fileprivate static let piece = 32 << 10
 
-    fileprivate init(_ reply: Reply, _ threads: WorkThreads) {
+    fileprivate init(_ reply: Reply, to client: WorkThreads.Client) {
         if let stream = reply.stream {
             self.init { writer in
+                defer { withExtendedLifetime(reply.place) {} }
                 do {
-                    try await withTaskExecutorPreference(threads) { try await stream.run { try await writer.write(inPieces: $0) } }
+                    try await WorkThreads.run(weight: 0, for: client) {
+                        try await stream.run { try await writer.write(inPieces: $0) }
+                    }
                 } catch {
                     // The client is gone, or reads nothing.
                 }

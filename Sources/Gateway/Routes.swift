@@ -21,6 +21,8 @@ struct Routes: Sendable {
     private var table: [String: (method: String, clearance: Clearance, handler: Handler)] = [:]
 
     static let keys = "/keys/"
+    static let keyWatch = "/v1/kv/watch"
+    static let events = "/v1/events"
 
     init(_ limits: GatewayLimits, _ traffic: Traffic, _ laboratory: Laboratory) {
         self.limits = limits
@@ -51,7 +53,7 @@ struct Routes: Sendable {
     }
 
     func match(_ asked: Asked) -> Match {
-        if asked.path.hasPrefix(Self.keys), asked.path.count > Self.keys.count {
+        if asked.path.hasPrefix(Self.keys), asked.path.utf8.count > Self.keys.utf8.count {
             switch asked.method {
             case "GET": return .handler(getList, takesBody: false)
             case "POST": return .handler(changeList, takesBody: true)
@@ -98,7 +100,7 @@ struct Routes: Sendable {
     }
 
     private mutating func addWatch() {
-        add("GET", "/v1/kv/watch", for: .data) { [limits, traffic] asked, member in try await WatchAPI.open(asked, member, limits, traffic)
+        add("GET", Self.keyWatch, for: .data) { [limits, traffic] asked, member in try await WatchAPI.open(asked, member, limits, traffic)
         }
     }
 
@@ -117,7 +119,7 @@ struct Routes: Sendable {
         }
         add("GET", "/admin/status", for: .user) { _, member in .json(200, AdminStatus(report: await member.report())) }
         add("GET", "/v1/cluster/status", for: .user) { _, member in .json(200, JSONStatus(report: await member.report())) }
-        add("GET", "/v1/events", for: .user) { asked, member in asked.isHead ? EventsAPI.head : try await EventsAPI.open(member) }
+        add("GET", Self.events, for: .user) { asked, member in asked.isHead ? EventsAPI.head : try await EventsAPI.open(member) }
         add("GET", "/v1/cluster/log", for: .data) { [limits] asked, member in try await ClusterAPI.log(asked.query, member, limits) }
     }
 
@@ -174,8 +176,8 @@ struct Routes: Sendable {
     static let probes: Set<Substring> = ["/livez", "/readyz"]
 
     /// What is answered however busy the gateway is.
-    static func isForOperators(_ path: some StringProtocol) -> Bool {
-        let path = Substring(path.prefix { $0 != "?" })
+    static func isForOperators(_ target: Substring) -> Bool {
+        let path = Substring(target.utf8.prefix { $0 != UInt8(ascii: "?") })
         return probes.contains(path) || path == "/metrics"
     }
 

@@ -14,6 +14,8 @@ enum WatchAPI {
         let (request, from) = try Self.request(asked)
         guard !asked.isHead else { return EventsAPI.head }
         let watch = try await member.watch(request, from: from, within: limits.patience)
+        asked.whenGone { Task { await member.end(watch) } }
+        let host = asked.client.host
         var reply = EventsAPI.head
         reply.stream = ReplyStream {
             await member.leave(watch)
@@ -23,8 +25,8 @@ enum WatchAPI {
             while let news = await member.next(watch) {
                 for news in news {
                     // A client that finds no room comes back to where it was.
-                    guard let event = try await event(of: news, limits, traffic) else { return }
-                    guard let room = traffic.room(for: event.count) else { return }
+                    guard let event = try await event(of: news, to: host, traffic) else { return }
+                    guard let room = traffic.room(for: event.count, to: host) else { return }
                     try await write(event)
                     withExtendedLifetime(room) {}
                 }
@@ -61,14 +63,15 @@ enum WatchAPI {
         return (WatchRequest(keys, wantsBefore: previous == "true", only: only), from)
     }
 
-    /// Nil when there is no room for the changes while they wait to be encoded.
-    private static func event(of news: WatchNews, _ limits: GatewayLimits, _ traffic: Traffic) async throws -> Data? {
+    /// Nil when there is no room for the changes while they wait to be encoded, or when the client has gone.
+    private static func event(of news: WatchNews, to host: Substring, _ traffic: Traffic) async throws -> Data? {
         let size = news.changes.reduce(0) { $0 + $1.size }
-        guard let room = traffic.room(for: size) else { return nil }
+        guard let room = traffic.room(for: size, to: host) else { return nil }
         defer { withExtendedLifetime(room) {} }
-        // An item of a list costs the encoder far more than its bytes.
-        let hasLongList = news.changes.contains { $0.now?.value.isLongList == true || $0.before?.value.isLongList == true }
-        return try await WorkThreads.encode(isLong: hasLongList || size >= limits.longAnswerBytes) { try event(of: news) }
+        let weight = news.changes.reduce(0) {
+            $0 + WorkThreads.objectWeight + $1.key.count + ($1.now?.value.weight ?? 0) + ($1.before?.value.weight ?? 0)
+        }
+        return try await WorkThreads.run(weight: weight) { try event(of: news) }
     }
 
     /// `id`: the revision up to which all is told. Behind what is compacted a browser goes on by itself.
@@ -82,10 +85,6 @@ enum WatchAPI {
         event.append(contentsOf: "\n\n".utf8)
         return event
     }
-}
-
-extension Value {
-    fileprivate var isLongList: Bool { if case .list(let items) = self { items.count > 200 } else { false } }
 }
 
 /// One message of a watch.

@@ -1,24 +1,88 @@
+import Base
+import EventLoop
+import Keyspace
 import NIOPosix
+import Synchronization
 
 /// Threads on which requests are read and answers written. JSON of some megabytes takes seconds of a processor, and Swift's own
 /// threads are as few as there are processors: on those, probes would wait for it.
-final class WorkThreads: TaskExecutor {
-    private let pool: NIOThreadPool
+///
+/// Each class of sizes has its own threads, so a job waits only for jobs of about its own size. Within a class, hosts take turns.
+final class WorkThreads: Sendable {
+    /// Whom the current task works for.
+    struct Client: Sendable {
+        var host: Substring = ""
+        /// Whether nobody would read an answer.
+        var isGone: @Sendable () -> Bool = { false }
+    }
 
-    init(_ count: Int) {
+    @TaskLocal private static var current: Executor?
+
+    private static let short = WorkThreads(2)
+    private static let medium = WorkThreads(1)
+    private static let long = WorkThreads(1)
+    private static let longest = WorkThreads(1)
+
+    private let pool: NIOThreadPool
+    private let jobs = Mutex(RoundRobin<Substring, (job: UnownedJob, executor: Executor)>())
+
+    private init(_ count: Int) {
         pool = NIOThreadPool(numberOfThreads: count)
         pool.start()
     }
 
-    /// An answer of 64 MiB takes seconds to become JSON. Other requests must not wait behind it.
-    private static let forLongAnswers = WorkThreads(1)
-
-    static func encode<Encoded: Sendable>(isLong: Bool, _ body: () throws -> Encoded) async rethrows -> Encoded {
-        try await withTaskExecutorPreference(isLong ? forLongAnswers : nil) { try body() }
+    /// Runs `body` on the threads that suit its weight: bytes of JSON, or as many as take the same time (`Value.weight`). Nil when it had
+    /// to wait among long jobs and its client has gone meanwhile. The client is the current one, unless another is given.
+    static func run<Made: Sendable>(weight: Int, for client: Client? = nil, _ body: () async throws -> Made) async rethrows -> Made? {
+        let threads =
+            switch weight {
+            case ..<(32 << 10): short
+            case ..<(256 << 10): medium
+            case ..<(2 << 20): long
+            default: longest
+            }
+        if client == nil, current?.threads === threads { return try await body() }
+        let executor = Executor(threads, client ?? current?.client ?? Client())
+        return try await $current.withValue(executor) {
+            try await withTaskExecutorPreference(executor) { threads !== short && executor.client.isGone() ? nil : try await body() }
+        }
     }
 
-    func enqueue(_ job: consuming ExecutorJob) {
-        let job = UnownedJob(job)
-        pool.submit { _ in job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+    private final class Executor: TaskExecutor {
+        let threads: WorkThreads
+        let client: Client
+
+        init(_ threads: WorkThreads, _ client: Client) { (self.threads, self.client) = (threads, client) }
+
+        func enqueue(_ job: consuming ExecutorJob) {
+            let job = UnownedJob(job)
+            threads.jobs.withLock { $0.append((job, self), to: client.host) }
+            threads.pool.submit { [threads] _ in
+                guard let (job, executor) = threads.jobs.withLock({ $0.popFirst() }) else { return }
+                withExtendedLifetime(executor) { job.runSynchronously(on: executor.asUnownedTaskExecutor()) }
+            }
+        }
+    }
+}
+
+extension WorkThreads {
+    /// The weight of one string in an array, and of one object with a few members, beside their bytes.
+    static let stringWeight = 16
+    static let objectWeight = 128
+}
+
+extension Value {
+    /// The time that it takes to encode, in bytes of plain text that take as long.
+    var weight: Int { if case .list(let items) = self { size + items.count * WorkThreads.stringWeight } else { size } }
+}
+
+extension OperationResult {
+    var weight: Int {
+        switch self {
+        case .pong, .set, .length, .appended, .range, .rangeDeleted, .put: WorkThreads.objectWeight
+        case .value(let value, _, _, _, _), .deleted(let value): WorkThreads.objectWeight + (value?.weight ?? 0)
+        case .keys(let keys): keys.reduce(0) { $0 + $1.count + WorkThreads.stringWeight }
+        case .transaction(let results, _): results.reduce(0) { $0 + $1.weight }
+        }
     }
 }

@@ -8,8 +8,6 @@ public import Wire
 ///
 /// Confined to the member's loop.
 final class EventTap {
-    /// Who may watch at a time.
-    static let maxWatchers = 64
     /// How often what was gathered is handed out.
     static let interval = Interval.milliseconds(50)
     /// What is frequent is told so often in an interval, and else only counted; what is rare likewise, though it would
@@ -47,9 +45,8 @@ final class EventTap {
 
     var isWatched: Bool { !watchers.isEmpty }
 
-    /// Nil when too many watch already. `leave` must be called in the end.
-    func join() -> (id: UInt64, feed: AsyncStream<[Notice]>)? {
-        guard watchers.count < Self.maxWatchers else { return nil }
+    /// `leave` must be called in the end.
+    func join() -> (id: UInt64, feed: AsyncStream<[Notice]>) {
         let (feed, continuation) = AsyncStream.makeStream(
             of: [Notice].self, bufferingPolicy: .bufferingNewest(Self.handfulsWaiting))
         lastWatcher += 1

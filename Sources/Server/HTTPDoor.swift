@@ -12,22 +12,13 @@ public struct HTTPVisitor: Sendable {
     public var certificate: Certificate?
     /// It speaks TLS and shows no certificate.
     public var isStranger: Bool
-    /// Counts the socket until this value is released.
-    fileprivate let place: Place
+    /// Counts the client until both the loop and the gateway have released it. A client that resets its requests is gone from the loop at
+    /// once, while its sockets still wait for the gateway's thread (CVE-2023-44487).
+    fileprivate let place: Shares.Place
 
     public var host: Substring { peer.withoutPort }
-}
-
-/// Counts one client for as long as either the member's loop or the gateway holds it. A client that resets its requests is gone from the
-/// loop at once, while its sockets still wait for the gateway's thread (CVE-2023-44487).
-private final class Place: Sendable {
-    private let loop: Loop
-    /// Runs on the loop.
-    private let free: @Sendable () -> Void
-
-    init(on loop: Loop, free: @escaping @Sendable () -> Void) { (self.loop, self.free) = (loop, free) }
-
-    deinit { loop.perform(free) }
+    /// The client has reset its connection or its request: nobody would read an answer.
+    public var isGone: Bool { isHungUp(socket) }
 }
 
 /// Where clients that speak HTTP/1.1 come in: by the port that gRPC has too, told apart by what they say first, or by one of their own.
@@ -43,8 +34,10 @@ final class HTTPDoor: @unchecked Sendable {
     private let limit: Int
     private var listener: TCPListener?
     private var bridges: [ObjectIdentifier: Bridge] = [:]
-    /// Places that are taken, by the name of each share that they count in.
-    private var places: [String: Int] = [:]
+    private let shares = Shares()
+    /// Bridges whose bytes did not move at the last look, the longest stuck last.
+    private var stuck: [(id: ObjectIdentifier, host: Int?, since: Instant)] = []
+    private var lookedAt = Instant.zero
     /// Connections whose first request has not come over TLS yet, oldest first, each with its host's hash.
     private var greeting: [(client: TCPConnection, host: Int?)] = []
     private var tick: EventLoop.Timer!
@@ -53,6 +46,8 @@ final class HTTPDoor: @unchecked Sendable {
     private static let greetingTime = Interval.seconds(10)
     /// How long a client may read nothing of what waits for it.
     static let patience = Interval.seconds(20)
+    /// A look at all bridges takes far longer than a refusal, and thousands may be refused in a second.
+    private static let lookInterval = Interval.milliseconds(20)
 
     init(_ loop: Loop, _ security: ServerSecurity?, log: Logger, serve: @escaping @Sendable (HTTPVisitor) -> Void) {
         self.loop = loop
@@ -106,9 +101,14 @@ final class HTTPDoor: @unchecked Sendable {
 
     /// Takes over a connection whose client has said so much.
     func enter(_ client: TCPConnection, said: Bytes) {
+        // Under a flood, most clients are gone before their turn comes.
+        guard !client.isReset else { return client.close() }
         let peer = client.peerAddress?.description ?? "unknown"
-        guard bridges.count < limit || makeRoom(),
-            let place = takePlace(["HTTP/1.1": limit * 5 / 4, "HTTP/1.1 \(peer.withoutPort)": limit * 9 / 8]),
+        let ofHost = "HTTP/1.1 \(peer.withoutPort)"
+        // One host leaves room for the others. Places outlive their bridges for a moment, so there are more of them.
+        let isHostFull = shares.count(ofHost) >= limit * 7 / 8
+        guard bridges.count < limit && !isHostFull || makeRoom(atHost: isHostFull ? client.peerAddress?.host.hashValue : nil),
+            let place = shares.take(of: ["HTTP/1.1": limit * 5 / 4, ofHost: limit]),
             let bridge = Bridge(client, said: said)
         else {
             log.note(ConnectionEvent(peer: peer, kind: .refused("there are \(bridges.count) connections over HTTP already")))
@@ -131,7 +131,8 @@ final class HTTPDoor: @unchecked Sendable {
     func enter(_ call: ServerCall, _ request: WebRequest) {
         // Beyond half the limit the gateway ends connections, of one client's burst too: a refusal here says at least that nothing was done.
         let peer = call.peerAddress
-        guard let place = takePlace(["HTTP/2": limit, "host \(peer.withoutPort)": limit * 3 / 4, "connection \(peer)": limit * 3 / 8]),
+        guard
+            let place = shares.take(of: ["HTTP/2": limit, "host \(peer.withoutPort)": limit * 3 / 4, "connection \(peer)": limit * 3 / 8]),
             let exchange = WebExchange(call, request, on: loop)
         else {
             call.respond(status: 503, [("retry-after", "1")])
@@ -141,15 +142,6 @@ final class HTTPDoor: @unchecked Sendable {
         serve(HTTPVisitor(socket: exchange.socket, peer: peer, certificate: call.certificate, isStranger: call.isStranger, place: place))
     }
 
-    /// `shares`: how many places each may have. Nil when one of them is full.
-    private func takePlace(_ shares: [String: Int]) -> Place? {
-        guard shares.allSatisfy({ places[$0.key, default: 0] < $0.value }) else { return nil }
-        for name in shares.keys { places[name, default: 0] += 1 }
-        return Place(on: loop) { [self] in
-            for name in shares.keys { places[name] = places[name].flatMap { $0 > 1 ? $0 - 1 : nil } }
-        }
-    }
-
     /// Lets nobody in any more.
     func close() {
         listener?.close()
@@ -157,21 +149,25 @@ final class HTTPDoor: @unchecked Sendable {
     }
 
     /// The gateway itself ends connections when there are too many. Those that are left are on their way out, and wait for a client that
-    /// does not read: the one that has done so for the longest goes.
-    private func makeRoom() -> Bool {
-        let now = loop.now
-        for bridge in bridges.values { bridge.look(at: now) }
-        let stuck = bridges.values.filter { $0.stuckSince != nil }
-        guard let oldest = stuck.min(by: { $0.stuckSince! < $1.stuckSince! }) else { return false }
-        oldest.reset()
-        return true
+    /// does not read or hang up: the one that has done so for the longest goes. `host`: the hash of the host that must give way.
+    private func makeRoom(atHost host: Int?) -> Bool {
+        if loop.now - lookedAt >= Self.lookInterval { look() }
+        while let place = stuck.lastIndex(where: { host == nil || $0.host == host }) {
+            guard let bridge = bridges[stuck.remove(at: place).id], bridge.stuckSince != nil else { continue }
+            bridge.reset()
+            return true
+        }
+        return false
+    }
+
+    private func look() {
+        lookedAt = loop.now
+        for bridge in bridges.values { bridge.look(at: lookedAt) }
+        stuck = bridges.compactMap { id, bridge in bridge.stuckSince.map { (id, bridge.host, $0) } }.sorted { $0.since > $1.since }
     }
 
     private func endStuck() {
-        let now = loop.now
-        for bridge in bridges.values {
-            bridge.look(at: now)
-            if let since = bridge.stuckSince, now - since >= Self.patience { bridge.reset() }
-        }
+        look()
+        for bridge in bridges.values where bridge.stuckSince.map({ lookedAt - $0 >= Self.patience }) == true { bridge.reset() }
     }
 }

@@ -8,14 +8,11 @@ public import Replica
 /// Confined to the member's loop.
 public final class KeyWatch: @unchecked Sendable {
     let caller = Visit.current?.caller ?? .anonymous
-    fileprivate let isCounted: Bool
     fileprivate var id = WatchID(0)
     /// What came in one turn.
     private var news: [WatchNews] = []
     private var isOver = false
     private var waiter: CheckedContinuation<Void, Never>?
-
-    fileprivate init(isCounted: Bool) { self.isCounted = isCounted }
 
     func hear(_ more: WatchNews) {
         if case .forbidden = more.ending { return }
@@ -43,20 +40,14 @@ public final class KeyWatch: @unchecked Sendable {
 }
 
 extension Member {
-    /// How many tasks may watch keys at a time.
-    public static let maxKeyWatches = 256
-
     /// Begins to watch; `leave` must be called in the end. `from`: the first revision whose changes are wanted; 0: those from now on.
-    /// `isCounted`: against `maxKeyWatches`; otherwise the caller has a limit of its own.
-    public func watch(
-        _ request: WatchRequest, from: UInt64, within patience: Interval, isCounted: Bool = true
-    ) async throws(Failure) -> KeyWatch {
+    /// The caller limits how many watches it has.
+    public func watch(_ request: WatchRequest, from: UInt64, within patience: Interval) async throws(Failure) -> KeyWatch {
         var first = from
         if from == 0 { first = try await submit(Self.presentRevision, within: patience).outcome.get().revision + 1 }
         guard !isStopping else { throw .stopping }
         guard node.replica.featureLevel >= .history else { throw .pastUnknown }
-        guard !isCounted || keyWatches < Self.maxKeyWatches else { throw .tooManyWaiting }
-        let watch = KeyWatch(isCounted: isCounted)
+        let watch = KeyWatch()
         Visit.current?.note("watch \(request.keys.brief)")
         if let refusal = node.replica.refusal(of: .read(request.keys), to: watch.caller) { throw refusal.failure }
         watch.id = WatchID(listeners.add(.local(watch)))
@@ -64,7 +55,6 @@ extension Member {
             leave(watch.id)
             throw .tooManyWatchers
         }
-        if isCounted { keyWatches += 1 }
         begin(watch.id, request, from: first)
         return watch
     }
@@ -77,8 +67,8 @@ extension Member {
         return news
     }
 
-    public func leave(_ watch: KeyWatch) {
-        if watch.isCounted { keyWatches -= 1 }
-        leave(watch.id)
-    }
+    /// Has `next` return nil.
+    public func end(_ watch: KeyWatch) { watch.end() }
+
+    public func leave(_ watch: KeyWatch) { leave(watch.id) }
 }

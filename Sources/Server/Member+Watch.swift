@@ -11,9 +11,10 @@ public struct Watcher: Sendable {
 }
 
 extension Member {
-    /// Nil when too many watch already.
+    /// Nil when the member stops. The caller limits how many watchers it has.
     public func watch() -> Watcher? {
-        guard !isStopping, let (id, feed) = tap.join() else { return nil }
+        guard !isStopping else { return nil }
+        let (id, feed) = tap.join()
         return Watcher(id: id, feed: feed)
     }
 

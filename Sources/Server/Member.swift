@@ -84,9 +84,8 @@ public actor Member {
     let costlyWrites = CallQueue(places: 8)
     let logReads = CallQueue(places: 4)
     let follows = CallQueue(places: 1)
-    /// Those who watch keys, by `WatchID`, and how many of them are tasks of this process.
+    /// Those who watch keys, by `WatchID`.
     var listeners = Slots<WatchListener>()
-    var keyWatches = 0
     var watchedBytes = WatchedBytes()
     /// Calls that wait for one of etcd's locks or elections, or follow one.
     var etcdWaiters = 0

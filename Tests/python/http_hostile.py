@@ -5,7 +5,9 @@ import base64
 import contextlib
 import json
 import pathlib
+import resource
 import select
+import signal
 import socket
 import struct
 import sys
@@ -21,11 +23,13 @@ from runner import Runner
 MIB = 1 << 20
 
 
-def connect(member, receive_buffer=None):
+def connect(member, receive_buffer=None, source=None):
     host, port = member.address.rsplit(":", 1)
     connection = socket.socket()
     if receive_buffer:
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
+    if source:
+        connection.bind((source, 0))
     connection.settimeout(10)
     connection.connect((host, int(port)))
     return connection
@@ -185,6 +189,8 @@ def check_clients_that_send_or_read_nothing_more_keep_nobody_out(cluster, member
     eventually(lambda: metric(member, "swiftwater_http_unsent_bytes") > 62 * MIB, "long answers are counted", 30)
     equal(member.v1("kv/get", {"key": "dear"}).status_code, 429)
     equal(member.v1("kv/get", {"key": "done"}).status_code, 200)
+    with connect(member, source="127.0.0.2") as other_host:
+        equal(status_of(other_host, request("POST", "/v1/kv/get", body)), 200)
     watchers = [connect(member, 4096) for _ in range(64)]
     for connection in watchers:
         connection.sendall(request("GET", "/v1/events"))
@@ -251,6 +257,9 @@ def check_a_client_that_offers_http2_is_answered_and_told_to_connect_anew(cluste
 
 def check_idle_watches_give_way_to_other_requests(cluster, members):
     with contextlib.ExitStack() as stack:
+        # Another host's request is on its way meanwhile.
+        slow, whole = stack.enter_context(connect(members[0], source="127.0.0.2")), request("POST", "/v3/kv/range", b'{"key": "YQ=="}')
+        slow.sendall(whole[:-1])
         for _ in range(540):
             connection = stack.enter_context(connect(members[0]))
             connection.sendall(request("POST", "/v3/watch", b'{"create_request":{"key":"YQ=="}}'))
@@ -258,6 +267,7 @@ def check_idle_watches_give_way_to_other_requests(cluster, members):
         with connect(members[0]) as connection:
             connection.sendall(request("GET", "/v1/cluster/status"))
             equal(connection.recv(12), b"HTTP/1.1 200")
+        equal(status_of(slow, whole[-1:]), 200)
 
 
 def check_streams_that_are_reset_before_their_answer_begins_are_released(cluster, members):
@@ -270,8 +280,6 @@ def check_streams_that_are_reset_before_their_answer_begins_are_released(cluster
             # The reset arrives at many different points of the answer's making.
             time.sleep(number % 20 / 50_000)
         time.sleep(0.002)
-    # A watch over /v1 notices a reset when it writes.
-    equal(member.v1("kv/set", {"key": "a", "value": {"data": "x"}}).status_code, 200)
     eventually(lambda: metric(member, "swiftwater_watchers") == 0, "no watcher is left")
     eventually(lambda: can_watch(member), "the dashboard's events have room")
 
@@ -284,6 +292,8 @@ def check_a_few_long_unfinished_bodies_keep_no_short_one_out(cluster, members):
         wait_until_idle(members[0])
         equal(members[0].raw("POST", "/v1/kv/get", b'{"key":"a"}' + b" " * (300 << 10)).status_code, 429)
         equal(members[0].v1("kv/get", {"key": "a"}).status_code, 200)
+        with connect(members[0], source="127.0.0.2") as other_host:
+            equal(status_of(other_host, request("POST", "/v1/kv/get", b'{"key":"a"}' + b" " * (300 << 10))), 200)
 
 
 def check_unread_watches_of_a_large_revision_stop_no_other_call_and_fill_no_member(cluster, members):
@@ -353,6 +363,98 @@ def check_long_names_and_bodies_of_many_values_cost_little(cluster, members):
     true(spent < 0.8, f"they took {spent:.1f} s of processor time")
 
 
+def status_of(connection, asked):
+    connection.sendall(asked)
+    return int(connection.recv(12)[9:])
+
+
+def check_one_host_cannot_take_all_places_of_a_kind(cluster, members):
+    member = members[1]
+    for path, places in [("/v1/kv/watch?key=shared", 256), ("/v1/events", 64)]:
+        with contextlib.ExitStack() as stack:
+            statuses = [status_of(stack.enter_context(connect(member, source=source)), request("GET", path))
+                        for source in ["127.0.0.66"] * (places + 1) + ["127.0.0.1"]]
+            equal(statuses, [200] * places + [429, 200])
+        eventually(lambda: metric(member, "swiftwater_watchers") == 0, "no watcher is left", 5)
+
+
+def check_long_lists_in_and_out_keep_no_shorter_request_waiting(cluster, members):
+    member = members[1]
+    body = json.dumps({"key": "list", "value": {"list": [""] * 300_000}}).encode()
+    revision = json.loads(member.raw("POST", "/v1/kv/set", body).content)["revision"]
+    equal(member.v1("kv/set", {"key": "medium", "value": {"data": "x" * 40_000}}).status_code, 200)
+    refused = request("POST", "/v1/kv/get", b'{"x":[' + b'{"\\n":1,"\\t":1},' * 250_000 + b"1]}")
+    with contextlib.ExitStack() as stack:
+        for costly in [request("GET", f"/v1/kv/watch?key=list&from={revision}"), request("GET", "/keys/list")] * 20 + [refused] * 4:
+            stack.enter_context(connect(member, 4096)).sendall(costly)
+        slowest, until = 0, time.monotonic() + 1
+        while (began := time.monotonic()) < until:
+            equal(member.raw("POST", "/v3/kv/range", b'{"key":"bWVkaXVt"}').status_code, 200)
+            slowest = max(slowest, time.monotonic() - began)
+    print(f"      an answer of 40 KB took {slowest * 1000:.0f} ms at most")
+    true(slowest < 0.8, "that is too long")
+    wait_until_idle(member)
+
+
+def reset(connection):
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    connection.close()
+
+
+def check_long_answers_are_not_encoded_for_clients_that_have_reset(cluster, members):
+    before = metric(members[1], "process_cpu_seconds_total")
+    connections = [connect(members[1], 4096) for _ in range(100)]
+    for connection in connections:
+        connection.sendall(request("GET", "/keys/list"))
+    eventually(lambda: metric(members[1], "swiftwater_http_requests_in_flight") > 80, "they wait")
+    for connection in connections:
+        reset(connection)
+    wait_until_idle(members[1])
+    spent = metric(members[1], "process_cpu_seconds_total") - before
+    true(spent < 4, f"they took {spent:.1f} s of processor time")
+
+
+def check_hosts_take_turns_at_bodies_that_are_costly_to_read(cluster, members):
+    costly = request("POST", "/v1/kv/get", b'{"x":[' + b'{"\\n":1,"\\t":1},' * 14_000 + b"1]}")
+    with contextlib.ExitStack() as stack:
+        for connection in (connections := [stack.enter_context(connect(members[1], source="127.0.0.66")) for _ in range(100)]):
+            connection.sendall(costly)
+        equal(members[1].v1("kv/set", {"key": "medium", "value": {"data": "x" * 40_000}}).status_code, 200)
+        answered = len(select.select(connections, [], [], 0)[0])
+        for connection in connections:
+            reset(connection)
+    true(answered < 50, f"another host's write waited for {answered} of them")
+    wait_until_idle(members[1])
+
+
+def check_connections_that_were_answered_and_stay_open_keep_no_probe_out(cluster, members):
+    """Each is closed after a second. Two hosts open more in that time than there may be."""
+    with contextlib.ExitStack() as stack:
+        for number in range(3000):
+            with contextlib.suppress(ConnectionError):
+                stack.enter_context(connect(members[2], source=f"127.0.0.{66 + number % 2}")).sendall(b"x\0\r\n\r\n")
+            if number % 50 == 0:
+                probe(members[2], ["/livez"])
+    wait_until_idle(members[2])
+
+
+def check_requests_of_clients_that_have_reset_are_not_answered(cluster, members):
+    """Thousands of them in a second once kept probes waiting. Here they all wait for a stopped member."""
+    before = metric(members[2], 'swiftwater_http_requests_total{code="2xx"}')
+    cluster.processes[2].send_signal(signal.SIGSTOP)
+    try:
+        for _ in range(500):
+            connection = connect(members[2])
+            connection.sendall(request("GET", "/livez"))
+            reset(connection)
+    finally:
+        cluster.processes[2].send_signal(signal.SIGCONT)
+    probe(members[2], ["/livez"])
+    wait_until_idle(members[2])
+    answered = metric(members[2], 'swiftwater_http_requests_total{code="2xx"}') - before
+    true(answered < 50, f"{answered:.0f} requests were answered")
+
+
 def check_probes_are_answered_while_all_connections_are_busy(cluster, members):
     """Each asks for so much that its answers never end, and reads none of it."""
     member = members[0]
@@ -363,19 +465,20 @@ def check_probes_are_answered_while_all_connections_are_busy(cluster, members):
     for _ in range(20):
         probe(member)
     print(f"      60 probes took {time.monotonic() - began:.2f} s")
-    with connect(member) as connection:
-        connection.sendall(request("GET", "/v1/cluster/status"))
-        # In the place of one whose answers the kernel has taken all, or in none.
-        answer = connection.recv(1 << 16)
-        true(answer.startswith((b"HTTP/1.1 200", b"HTTP/1.1 503")), "others are served, or told to try again")
-        if answer.startswith(b"HTTP/1.1 503"):
-            equal(connection.recv(1 << 16), b"")
+    # Others take the places of clients that have read nothing for a second.
+    wait_until_idle(member)
+    time.sleep(1)
+    for _ in range(60):
+        busy.append(connect(member, 4096))
+        true(status_of(busy[-1], request("GET", "/openapi.json") * 20) != 503, "a connection is for probes alone")
+        time.sleep(0.01)
     for connection in busy:
         connection.close()
     eventually(lambda: member.get("/v1/cluster/status").status_code == 200, "and served again")
 
 
 def main(binaries):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     runner = Runner()
     with HTTPCluster(binaries) as cluster:
         members = [checks_http.Member(address) for address in cluster.http]

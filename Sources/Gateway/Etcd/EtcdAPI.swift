@@ -33,7 +33,9 @@ struct EtcdAPI: Sendable {
             return Self.refusal(Status(.invalidArgument, "the body has no create_request"), inStream: true)
         }
         let waits = call.answersInStream || Self.waiting.contains(path)
-        let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in traffic.room(for: $0) }
+        let host = asked.client.host
+        let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in traffic.room(for: $0, to: host)
+        }
         // Other calls are answered even after a half-close.
         if waits { asked.whenGone { Task { await member.end(stream) } } }
         guard await member.hasNext(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
@@ -45,8 +47,8 @@ struct EtcdAPI: Sendable {
         reply.stream = ReplyStream {
             await member.end(stream)
         } run: { write in
-            while let line = try await nextAnswer(of: stream, call, member) { try await send(line, write) }
-            if !stream.status.isOK { try await send(Self.line(Self.streamError(stream.status)), write) }
+            while let line = try await nextAnswer(of: stream, call, member) { try await send(line, to: host, write) }
+            if !stream.status.isOK { try await send(Self.line(Self.streamError(stream.status)), to: host, write) }
         }
         return reply
     }
@@ -54,7 +56,7 @@ struct EtcdAPI: Sendable {
     private func nextAnswer(of stream: OwnStream, _ call: Schema.Call, _ member: Member) async throws -> Data? {
         guard let message = await member.next(stream) else { return nil }
         defer { withExtendedLifetime(message.room) {} }
-        return try await WorkThreads.encode(isLong: message.bytes.count >= limits.longAnswerBytes) {
+        return try await WorkThreads.run(weight: message.bytes.count) {
             let json = try schema.json(message.bytes, as: call.answer)
             return call.answersInStream ? Self.line(.object([("result", json)])) : Data(json.text.utf8)
         }
@@ -91,9 +93,9 @@ struct EtcdAPI: Sendable {
 
     private static func line(_ value: JSONText) -> Data { Data("\(value.text)\n".utf8) }
 
-    private func send(_ line: Data, _ write: (Data) async throws -> Void) async throws {
+    private func send(_ line: Data, to host: Substring, _ write: (Data) async throws -> Void) async throws {
         // Held until it is sent.
-        guard let room = traffic.room(for: line.count) else { throw NoRoom() }
+        guard let room = traffic.room(for: line.count, to: host) else { throw NoRoom() }
         try await write(line)
         withExtendedLifetime(room) {}
     }

@@ -127,7 +127,7 @@ extension Member {
     func waitForChange(of request: WatchRequest, after revision: UInt64) async throws(Status) {
         let watch: KeyWatch
         do {
-            watch = try await self.watch(request, from: revision + 1, within: Self.etcdPatience, isCounted: false)
+            watch = try await self.watch(request, from: revision + 1, within: Self.etcdPatience)
         } catch {
             throw Status(etcd: error)
         }
