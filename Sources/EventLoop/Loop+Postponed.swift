@@ -12,9 +12,6 @@ extension Loop {
         postponed.append(work)
     }
 
-    /// Whether sockets or postponed work wait because earlier turns had no time for them.
-    public var hasBacklog: Bool { readBudget.count > 0 || !parked.isEmpty || !postponed.isEmpty }
-
     func doPostponed() {
         guard !postponed.isEmpty else { return }
         let end = now + Self.postponedTime

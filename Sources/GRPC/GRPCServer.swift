@@ -14,13 +14,13 @@ public final class GRPCServer: @unchecked Sendable {
     private var turnEnd: TurnEnd?
     private var deadlineTimer: Timer!
     private var lifeTimer: Timer!
+    private var restTimer: Timer!
     private var graceTimer: Timer?
     private var onStopped: (() -> Void)?
     private var isStopping = false
     /// Idle connections, and when they were last heard: the one that has been quiet for longest stands last.
     private var quietest: [(id: ObjectIdentifier, heardAt: Instant)] = []
     private var nextSearch = Instant.zero
-    private var nextLongRequest = Instant.zero
     /// Takes over connections whose clients speak something else than HTTP/2, with what each has said so far. Nil: they are dropped.
     public var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
     /// Answers requests over HTTP/2 that are no gRPC. Nil: they are refused.
@@ -49,7 +49,8 @@ public final class GRPCServer: @unchecked Sendable {
     public init(loop: Loop, options: ServerOptions = ServerOptions()) {
         self.loop = loop
         core = ServerCore(options: options, now: loop.now)
-        core.longRequests.onFirst = { [unowned self] in loop.perform { self.startLongRequests() } }
+        core.longRequests.onWaiting = { [unowned self] in loop.perform { self.startLongRequests() } }
+        restTimer = Timer(loop) { [unowned self] in startLongRequests() }
         deadlineTimer = Timer(loop) { [unowned self] in deadlinesTick() }
         lifeTimer = Timer(loop) { [unowned self] in lifeTick() }
         turnEnd = loop.onTurnEnd { [unowned self] in flush() }
@@ -156,6 +157,8 @@ public final class GRPCServer: @unchecked Sendable {
         _ = core.flushList.flush()
         deadlineTimer.close()
         lifeTimer.close()
+        restTimer.close()
+        _ = core.longRequests.start { true }
         graceTimer?.close()
         graceTimer = nil
         let onStopped = onStopped
@@ -247,15 +250,13 @@ public final class GRPCServer: @unchecked Sendable {
     /// Connections that are being ended to make room, at a time: they still have their descriptors. More are closed without a word.
     private static let maxEnding = 32
 
-    /// Runs in each turn while long requests wait. They take at most half of the time while other work waits too.
+    /// Runs in each turn while long requests wait. After an overrun they rest for as long: a short request needs several turns.
     private func startLongRequests() {
-        let start = loop.now
-        if start >= nextLongRequest || !loop.hasBacklog {
-            core.now = start
-            repeat { core.longRequests.startNext() } while !core.longRequests.isEmpty && loop.now < start + Loop.postponedTime
-            nextLongRequest = loop.now + (loop.now - start)
-        }
-        if !core.longRequests.isEmpty { loop.perform { [self] in startLongRequests() } }
+        core.now = loop.now
+        let end = core.now + Loop.postponedTime
+        guard core.longRequests.start(while: { loop.now < end }) else { return }
+        let now = loop.now
+        if now > end + .milliseconds(1) { restTimer.start(after: now - end) } else { loop.perform { [self] in startLongRequests() } }
     }
 
     private func flush() {

@@ -24,29 +24,39 @@ final class LongRequests {
     /// A compressed message counts so many times its bytes, before and after decompression.
     static let costOfCompressedByte = 32
     static let costOfDecompressedByte = 8
-    /// Messages of streams do not queue, so a compressed one may have only so many bytes.
+    /// Compressed input is fed in pieces of this size, between two looks at the clock. It may stand for a thousand times as much.
+    static let compressedPieceBytes = 128
+    /// Messages of open streams do not queue, so a compressed one may have only so many bytes.
     static let decompressedInStream = 256 << 10
 
-    /// Called when the queue gets its first call.
-    var onFirst: (() -> Void)?
+    /// Asks for a call of `start`. Called again only after `start` has returned false.
+    var onWaiting: (() -> Void)?
+    private var isWaiting = false
     /// A session stands here once, in the lane of its first call.
     private var sessions = RoundRobin<Lane, ServerSession>()
 
-    var isEmpty: Bool { sessions.isEmpty }
-
     func add(_ call: Call, of session: ServerSession) {
-        if isEmpty { onFirst?() }
         session.longRequests.append(call)
         if session.longRequests.count == 1 { enqueue(session) }
         session.markDirty()
+        if !isWaiting { onWaiting?() }
+        isWaiting = true
     }
 
-    func startNext() {
+    /// Starts the next call, and more while there is time. Returns whether calls are left.
+    func start(while hasTime: () -> Bool) -> Bool {
+        repeat { startNext() } while !sessions.isEmpty && hasTime()
+        isWaiting = !sessions.isEmpty
+        return isWaiting
+    }
+
+    private func startNext() {
         guard let session = sessions.popFirst() else { return }
-        let call = session.longRequests.removeFirst()
+        let stream = session.longRequests.removeFirst().stream
         if session.longRequests.isEmpty { session.markDirty() } else { enqueue(session) }
-        guard session.session != nil, session.failure == nil, session.carrier?.isReset != true else { return }
-        session.call(stream: call.stream)?.dispatchHeldMessage()
+        guard session.session != nil, session.failure == nil, session.carrier?.isReset != true, let call = session.call(stream: stream)
+        else { return }
+        if call.isAtGate { call.admitPiece() } else { call.dispatchHeldMessage() }
     }
 
     private func enqueue(_ session: ServerSession) {

@@ -23,6 +23,11 @@ extension ServerCall {
     /// Lets in a call that the gate has kept waiting. Its handler gets what has come meanwhile.
     public func admit() {
         guard isAtGate, phase == .running, let session else { return }
+        if case .stream = serverMethod?.handler, heldMessage != nil, !request.encoding.isEmpty {
+            resumeInput()
+            startHandler()
+            return session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: true), of: session)
+        }
         isAtGate = false
         let early = heldMessage.take() ?? Bytes()
         _ = session.core.account(inbound: -early.count, of: session)
@@ -30,6 +35,19 @@ extension ServerCall {
         startHandler()
         early.withUnsafeBytes { take($0, isLastFrame: isHalfClosed, session) }
         if isHalfClosed { requestEnded() }
+    }
+
+    /// A compressed stream leaves the gate piece by piece: the megabyte that it may have sent meanwhile takes seconds to decode.
+    func admitPiece() {
+        guard phase == .running, let session, let early = heldMessage.take() else { return }
+        let count = min(early.count, LongRequests.compressedPieceBytes)
+        _ = session.core.account(inbound: -early.count, of: session)
+        isAtGate = false
+        early[0..<count].withUnsafeBytes { take($0, isLastFrame: false, session) }
+        guard count < early.count, phase == .running else { return isHalfClosed ? requestEnded() : () }
+        (isAtGate, heldMessage) = (true, early[count..<early.count])
+        _ = session.core.account(inbound: early.count - count, of: session)
+        session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: true), of: session)
     }
 }
 

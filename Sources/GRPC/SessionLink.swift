@@ -27,8 +27,8 @@ final class SessionLink: SessionCarrier {
     /// Takes over a connection that does not speak HTTP/2, with what its client has said. Nil: such a connection is dropped.
     var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
 
-    /// Bytes that are fed between two looks at the clock. Compressed ones may stand for a thousand times as many.
-    private var pieceBytes: Int { session.compresses ? 128 : 2 << 10 }
+    /// Bytes that are fed between two looks at the clock.
+    private var pieceBytes: Int { session.compresses ? LongRequests.compressedPieceBytes : 2 << 10 }
     /// How long one read may take.
     private static let timePerRead = Interval.milliseconds(2)
     /// A client that does not read its answers is not read from either, from so many bytes of answers on.

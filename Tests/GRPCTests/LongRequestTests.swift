@@ -83,6 +83,27 @@ final class LongRequestTests {
         #expect(frames.fields(HeaderReader(), stream: 1)["grpc-message"] == "a message unpacks to more than the limit of 262144 bytes")
     }
 
+    @Test("What a compressed stream has sent while it waited at the gate comes piece by piece, and its end comes last")
+    func afterGate() {
+        var waiting: ServerCall?
+        server.core.gate = { call in
+            waiting = call
+            return false
+        }
+        // "hi", as zlib compresses it.
+        let message: [UInt8] = [1, 0, 0, 0, 10, 120, 156, 203, 200, 4, 0, 1, 59, 0, 210]
+        server.feed(RawFrame.call(1, "/t.T/Chat", [("grpc-encoding", "deflate")]))
+        server.feed(RawFrame.data(1, Array(repeatElement(message, count: 100).joined()), isLast: true))
+        waiting.take()?.admit()
+        _ = server.core.longRequests.start { false }
+        func answers(in frames: [ReceivedFrame]) -> Int { frames.filter { $0.type == 0 }.reduce(0) { $0 + $1.payload.count } / 7 }
+        #expect(answers(in: server.output()) == 8)
+        server.startLongRequests()
+        let rest = server.output()
+        #expect(answers(in: rest) == 92)
+        #expect(rest.last?.isHeaders == true && server.session.openCalls == 0)
+    }
+
     @Test("Megabytes of empty blocks, which unpack to nothing in two seconds, are refused")
     func emptyBlocks() {
         // Four empty blocks with fixed codes take five bytes (RFC 1951, 3.2.6). Then the last block, and the checksum of nothing.

@@ -138,7 +138,7 @@ final class RawServer {
         return output()
     }
 
-    func startLongRequests() { while !core.longRequests.isEmpty { core.longRequests.startNext() } }
+    func startLongRequests() { _ = core.longRequests.start { true } }
 
     func output() -> [ReceivedFrame] {
         var out: [UInt8] = []
