@@ -18,7 +18,8 @@ public final class Bridge {
     private static let sendBufferBytes: Int32 = 128 << 10
 
     /// Since when waiting bytes have not moved, as far as `look` has seen; nil when none wait. The client's own bytes count, too: while
-    /// they wait, its socket is not read, and nobody would notice that it has closed. So does a client that was answered and does not hang up.
+    /// they wait, its socket is not read, and nobody would notice that it has closed. A client that was answered and does not hang up is
+    /// stuck too.
     public private(set) var stuckSince: Instant?
     /// What waited at the last look.
     private var waiting = 0

@@ -18,7 +18,7 @@ public final class GRPCServer: @unchecked Sendable {
     private var graceTimer: Timer?
     private var onStopped: (() -> Void)?
     private var isStopping = false
-    /// Idle connections, and when they were last heard: the one that has been quiet for longest stands last.
+    /// Idle connections of the host that has the most, and when they were last heard: the one that has been quiet for longest stands last.
     private var quietest: [(id: ObjectIdentifier, heardAt: Instant)] = []
     private var nextSearch = Instant.zero
     /// Takes over connections whose clients speak something else than HTTP/2, with what each has said so far. Nil: they are dropped.
@@ -158,6 +158,7 @@ public final class GRPCServer: @unchecked Sendable {
         deadlineTimer.close()
         lifeTimer.close()
         restTimer.close()
+        // Releases the ended sessions that are still queued.
         _ = core.longRequests.start { true }
         graceTimer?.close()
         graceTimer = nil
@@ -235,8 +236,8 @@ public final class GRPCServer: @unchecked Sendable {
     /// To look at all connections takes a while: it is done for several that will need a place, and not again at once when there is none.
     private func findQuietest() {
         guard loop.now >= nextSearch else { return }
-        let idle = links.lazy.filter { self.idleSession(of: $0.value) != nil }.map { (id: $0.key, heardAt: $0.value.heardAt) }
-        quietest = idle.sorted { $0.heardAt > $1.heardAt }.suffix(Self.maxEnding)
+        let idle = Array(links).filter { idleSession(of: $0.value) != nil }.largestGroup(by: \.value.host)
+        quietest = idle.map { (id: $0.key, heardAt: $0.value.heardAt) }.sorted { $0.heardAt > $1.heardAt }.suffix(Self.maxEnding)
         nextSearch = loop.now + .milliseconds(quietest.isEmpty ? 100 : 0)
     }
 
@@ -256,7 +257,8 @@ public final class GRPCServer: @unchecked Sendable {
         let end = core.now + Loop.postponedTime
         guard core.longRequests.start(while: { loop.now < end }) else { return }
         let now = loop.now
-        if now > end + .milliseconds(1) { restTimer.start(after: now - end) } else { loop.perform { [self] in startLongRequests() } }
+        guard now > end + .milliseconds(1) else { return loop.perform { [self] in startLongRequests() } }
+        restTimer.start(after: min(now - end, LongRequests.longestRest))
     }
 
     private func flush() {

@@ -21,13 +21,15 @@ final class LongRequests {
 
     /// Bytes of messages that one piece of a connection's input may hand to handlers at once.
     static let bytesAtOnce = 128 << 10
-    /// A compressed message counts so many times its bytes, before and after decompression.
-    static let costOfCompressedByte = 32
+    /// A compressed message counts so many times its bytes, before and after decompression. Empty blocks take 0.5 µs a byte.
+    static let costOfCompressedByte = 512
     static let costOfDecompressedByte = 8
-    /// Compressed input is fed in pieces of this size, between two looks at the clock. It may stand for a thousand times as much.
-    static let compressedPieceBytes = 128
-    /// Messages of open streams do not queue, so a compressed one may have only so many bytes.
+    /// Input is fed in pieces of this size, between two looks at the clock. Compressed bytes may stand for a thousand times as many.
+    static func pieceBytes(isCompressed: Bool) -> Int { isCompressed ? 128 : 2 << 10 }
+    /// A short message of a stream does not queue, so it may unpack to only so many bytes.
     static let decompressedInStream = 256 << 10
+    /// The longest rest after a request that overran its turn. A paused machine must not make it longer.
+    static let longestRest = Interval.milliseconds(100)
 
     /// Asks for a call of `start`. Called again only after `start` has returned false.
     var onWaiting: (() -> Void)?
@@ -56,7 +58,7 @@ final class LongRequests {
         if session.longRequests.isEmpty { session.markDirty() } else { enqueue(session) }
         guard session.session != nil, session.failure == nil, session.carrier?.isReset != true, let call = session.call(stream: stream)
         else { return }
-        if call.isAtGate { call.admitPiece() } else { call.dispatchHeldMessage() }
+        if call.isAtGate { call.takeHeldPiece() } else { call.dispatchHeldMessage() }
     }
 
     private func enqueue(_ session: ServerSession) {

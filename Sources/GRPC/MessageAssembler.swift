@@ -34,7 +34,8 @@ struct MessageAssembler: ~Copyable {
     deinit { base?.deallocate() }
 
     /// In the middle of a message.
-    var isPartial: Bool { count > 0 && !wasLent }
+    var isPartial: Bool { partialBytes > 0 }
+    var partialBytes: Int { wasLent ? 0 : count }
 
     /// The next message in `chunk`, which becomes what follows it; nil when the rest was kept for later. What is
     /// returned is lent until the next call, or until `chunk`'s bytes go.

@@ -23,10 +23,10 @@ extension ServerCall {
     /// Lets in a call that the gate has kept waiting. Its handler gets what has come meanwhile.
     public func admit() {
         guard isAtGate, phase == .running, let session else { return }
-        if case .stream = serverMethod?.handler, heldMessage != nil, !request.encoding.isEmpty {
+        if case .stream = serverMethod?.handler, heldMessage != nil {
             resumeInput()
             startHandler()
-            return session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: true), of: session)
+            return queueHeldInput(session)
         }
         isAtGate = false
         let early = heldMessage.take() ?? Bytes()
@@ -37,17 +37,22 @@ extension ServerCall {
         if isHalfClosed { requestEnded() }
     }
 
-    /// A compressed stream leaves the gate piece by piece: the megabyte that it may have sent meanwhile takes seconds to decode.
-    func admitPiece() {
-        guard phase == .running, let session, let early = heldMessage.take() else { return }
-        let count = min(early.count, LongRequests.compressedPieceBytes)
-        _ = session.core.account(inbound: -early.count, of: session)
+    /// Has `LongRequests` feed a stream's held input piece by piece: a megabyte of it may take seconds. Meanwhile it counts as at the gate.
+    func queueHeldInput(_ session: ServerSession) {
+        isAtGate = true
+        session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: !request.encoding.isEmpty), of: session)
+    }
+
+    func takeHeldPiece() {
+        let before = heldBytes
+        guard phase == .running, let session, let held = heldMessage.take() else { return }
+        let count = min(held.count, LongRequests.pieceBytes(isCompressed: !request.encoding.isEmpty))
+        held[0..<count].withUnsafeBytes(streamData)
+        if count < held.count, phase == .running { heldMessage = held[count..<held.count] }
+        didTake(session, heldBefore: before)
+        guard heldMessage == nil else { return queueHeldInput(session) }
         isAtGate = false
-        early[0..<count].withUnsafeBytes { take($0, isLastFrame: false, session) }
-        guard count < early.count, phase == .running else { return isHalfClosed ? requestEnded() : () }
-        (isAtGate, heldMessage) = (true, early[count..<early.count])
-        _ = session.core.account(inbound: early.count - count, of: session)
-        session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: true), of: session)
+        if isHalfClosed { requestEnded() }
     }
 }
 

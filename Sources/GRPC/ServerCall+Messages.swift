@@ -84,8 +84,10 @@ extension ServerCall {
     /// `allowed` bytes, or when the call has failed.
     private func decompressed(_ message: UnsafeRawBufferPointer, upTo allowed: Int = .max) -> UnsafeRawBufferPointer? {
         guard assembler.isCompressed else { return message }
-        if let session { session.unpackedAt = session.bytesReceived }
-        var limit = maxMessageBytes
+        guard let session else { return nil }
+        session.unpackedAt = session.bytesReceived
+        // Methods that allow more than the usual limit would get more time than an election takes.
+        var limit = min(maxMessageBytes, session.core.options.maxMessageBytes)
         if case .stream = serverMethod?.handler { limit = min(limit, LongRequests.decompressedInStream) }
         let compression: Compression
         switch request.encoding {
@@ -99,7 +101,7 @@ extension ServerCall {
             return nil
         }
         do throws(Compression.Failure) {
-            // 20 ns for each byte that the method allows: several times what a compressor's output needs.
+            // 20 ns for each byte that is allowed: several times what a compressor's output needs.
             let end = message.count > Compression.pieceBytes ? threadTime() + .milliseconds(5 + UInt64(limit) / 50_000) : nil
             unpacked = try compression.unpack(message, limit: min(limit, allowed)) { end.map { threadTime() > $0 } ?? false }
             // The storage does not move, and `unpacked` holds it.

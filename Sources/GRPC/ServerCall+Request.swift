@@ -199,15 +199,22 @@ extension ServerCall {
         switch serverMethod?.handler {
         case _ where isAtGate: heldMessage = (heldMessage.take() ?? Bytes()).appending(Bytes(copying: bytes))
         case .message(let handler): messageData(bytes, isLastFrame, handler)
+        case .stream where isLongAndCompressed(bytes):
+            heldMessage = Bytes(copying: bytes)
+            queueHeldInput(session)
         case .stream: streamData(bytes)
         case nil: break
         }
-        // No memory limit counts the decompressed message, so an idle call must not keep it.
-        if !unpacked.isEmpty { unpacked = Bytes() }
-        account(session, heldBefore: held)
+        didTake(session, heldBefore: held)
     }
 
-    private func account(_ session: ServerSession, heldBefore held: Int) {
+    private func isLongAndCompressed(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        !request.encoding.isEmpty && (assembler.partialBytes + bytes.count) * LongRequests.costOfCompressedByte > LongRequests.bytesAtOnce
+    }
+
+    func didTake(_ session: ServerSession, heldBefore held: Int) {
+        // No memory limit counts the decompressed message, so an idle call must not keep it.
+        if !unpacked.isEmpty { unpacked = Bytes() }
         guard heldBytes != held else { return }
         if !session.core.account(inbound: heldBytes - held, of: session) { endOverloaded(session) }
     }

@@ -15,6 +15,8 @@ final class SessionLink: SessionCarrier {
     /// Called before bytes are fed to the session, and after.
     var willReceive: (() -> Void)?
     var didReceive: (() -> Void)?
+    /// The hash of the peer's host.
+    let host: Int?
     /// When something last came.
     var heardAt = Instant.zero
     /// The kernel takes no more for now.
@@ -28,7 +30,7 @@ final class SessionLink: SessionCarrier {
     var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
 
     /// Bytes that are fed between two looks at the clock.
-    private var pieceBytes: Int { session.compresses ? LongRequests.compressedPieceBytes : 2 << 10 }
+    private var pieceBytes: Int { LongRequests.pieceBytes(isCompressed: session.compresses) }
     /// How long one read may take.
     private static let timePerRead = Interval.milliseconds(2)
     /// A client that does not read its answers is not read from either, from so many bytes of answers on.
@@ -40,6 +42,7 @@ final class SessionLink: SessionCarrier {
 
     init(tcp: TCPConnection, session: HTTP2Session, buffer: OutputBuffer, isAccepted: Bool = false) {
         self.tcp = tcp
+        host = tcp.peerAddress?.host.hashValue
         self.session = session
         self.buffer = buffer
         opening = isAccepted ? Bytes() : nil

@@ -186,6 +186,7 @@ extension ResponseBody {
 
     fileprivate init(_ reply: Reply, to client: WorkThreads.Client) {
         if let stream = reply.stream {
+            let client = WorkThreads.Client(host: client.host, isStream: true, isGone: client.isGone)
             self.init { writer in
                 defer { withExtendedLifetime(reply.place) {} }
                 do {

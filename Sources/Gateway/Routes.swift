@@ -100,7 +100,8 @@ struct Routes: Sendable {
     }
 
     private mutating func addWatch() {
-        add("GET", Self.keyWatch, for: .data) { [limits, traffic] asked, member in try await WatchAPI.open(asked, member, limits, traffic)
+        add("GET", Self.keyWatch, for: .data) { [limits, traffic] asked, member in
+            try await WatchAPI.open(asked, member, limits, traffic)
         }
     }
 
@@ -178,7 +179,7 @@ struct Routes: Sendable {
     /// What is answered however busy the gateway is.
     static func isForOperators(_ target: Substring) -> Bool {
         let path = Substring(target.utf8.prefix { $0 != UInt8(ascii: "?") })
-        return probes.contains(path) || path == "/metrics"
+        return probes.contains(path) || path == "/metrics" || path == "/health"
     }
 
     private mutating func addOperation() {

@@ -16,9 +16,11 @@ final class Traffic: Sendable {
 
     func count(_ status: Int) { answers.withLock { $0[min(5, max(0, status / 100))] += 1 } }
 
-    /// Nil when the share is full, or the host's part of it.
+    /// Nil when the host's part of the share is full. A host leaves a fifth of what the others have left, so two cannot take it all either.
     func take(_ amount: Int = 1, of share: GatewayLimits.Share, for host: Substring) -> Shares.Place? {
-        shares.take(amount, of: [share.name: share.all, "\(share.name) of \(host)": share.ofHost])
+        let part = "\(share.name) of \(host)"
+        let left = share.all - (shares.count(share.name) - shares.count(part))
+        return shares.take(amount, of: [share.name: share.all, part: min(share.ofHost, left - left / 5)])
     }
 
     /// Room for an answer that waits to be sent; nil when others take it all. A short answer always has room.

@@ -12,8 +12,15 @@ final class WorkThreads: Sendable {
     /// Whom the current task works for.
     struct Client: Sendable {
         var host: Substring = ""
+        /// A host's streams take their turns apart from its requests: one change may bring hundreds of events.
+        var isStream = false
         /// Whether nobody would read an answer.
         var isGone: @Sendable () -> Bool = { false }
+    }
+
+    private struct Lane: Hashable {
+        var host: Substring
+        var isStream: Bool
     }
 
     @TaskLocal private static var current: Executor?
@@ -24,7 +31,7 @@ final class WorkThreads: Sendable {
     private static let longest = WorkThreads(1)
 
     private let pool: NIOThreadPool
-    private let jobs = Mutex(RoundRobin<Substring, (job: UnownedJob, executor: Executor)>())
+    private let jobs = Mutex(RoundRobin<Lane, (job: UnownedJob, executor: Executor)>())
 
     private init(_ count: Int) {
         pool = NIOThreadPool(numberOfThreads: count)
@@ -56,7 +63,7 @@ final class WorkThreads: Sendable {
 
         func enqueue(_ job: consuming ExecutorJob) {
             let job = UnownedJob(job)
-            threads.jobs.withLock { $0.append((job, self), to: client.host) }
+            threads.jobs.withLock { $0.append((job, self), to: Lane(host: client.host, isStream: client.isStream)) }
             threads.pool.submit { [threads] _ in
                 guard let (job, executor) = threads.jobs.withLock({ $0.popFirst() }) else { return }
                 withExtendedLifetime(executor) { job.runSynchronously(on: executor.asUnownedTaskExecutor()) }

@@ -77,10 +77,12 @@ final class LongRequestTests {
         #expect(handled.count == 1)
     }
 
-    @Test("A compressed message of a stream, which cannot wait, must be short")
+    @Test("A compressed message of a stream waits too, and must be short")
     func inStream() {
-        let frames = server.feed(compressedCall(1, "/t.T/Chat"))
-        #expect(frames.fields(HeaderReader(), stream: 1)["grpc-message"] == "a message unpacks to more than the limit of 262144 bytes")
+        #expect(!server.feed(compressedCall(1, "/t.T/Chat")).contains { $0.stream == 1 })
+        server.startLongRequests()
+        #expect(
+            server.output().fields(HeaderReader(), stream: 1)["grpc-message"] == "a message unpacks to more than the limit of 262144 bytes")
     }
 
     @Test("What a compressed stream has sent while it waited at the gate comes piece by piece, and its end comes last")
@@ -102,6 +104,16 @@ final class LongRequestTests {
         let rest = server.output()
         #expect(answers(in: rest) == 92)
         #expect(rest.last?.isHeaders == true && server.session.openCalls == 0)
+    }
+
+    @Test("A method that allows longer messages than others allows no longer compressed ones")
+    func longMethod() {
+        var options = ServerOptions()
+        options.maxMessageBytes = 100_000
+        let server = RawServer(options)
+        server.core.register(
+            ServerMethod(path: "/t.T/Long", maxMessageBytes: 2 << 20, handler: .message { call, _ in call.reply(Bytes()) }))
+        #expect(server.feed(RawFrame.start + compressedCall(1, "/t.T/Long")).fields(HeaderReader(), stream: 1)["grpc-status"] == "8")
     }
 
     @Test("Megabytes of empty blocks, which unpack to nothing in two seconds, are refused")

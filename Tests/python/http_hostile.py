@@ -368,13 +368,13 @@ def status_of(connection, asked):
     return int(connection.recv(12)[9:])
 
 
-def check_one_host_cannot_take_all_places_of_a_kind(cluster, members):
+def check_neither_one_host_nor_two_can_take_all_places_of_a_kind(cluster, members):
     member = members[1]
     for path, places in [("/v1/kv/watch?key=shared", 256), ("/v1/events", 64)]:
         with contextlib.ExitStack() as stack:
             statuses = [status_of(stack.enter_context(connect(member, source=source)), request("GET", path))
-                        for source in ["127.0.0.66"] * (places + 1) + ["127.0.0.1"]]
-            equal(statuses, [200] * places + [429, 200])
+                        for source in ["127.0.0.66"] * (places + 1) + ["127.0.0.67"] * (places // 4) + ["127.0.0.1"]]
+            equal((statuses[:places + 2], statuses[-2:]), ([200] * places + [429, 200], [429, 200]))
         eventually(lambda: metric(member, "swiftwater_watchers") == 0, "no watcher is left", 5)
 
 

@@ -34,7 +34,8 @@ struct EtcdAPI: Sendable {
         }
         let waits = call.answersInStream || Self.waiting.contains(path)
         let host = asked.client.host
-        let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in traffic.room(for: $0, to: host)
+        let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in
+            traffic.room(for: $0, to: host)
         }
         // Other calls are answered even after a half-close.
         if waits { asked.whenGone { Task { await member.end(stream) } } }
