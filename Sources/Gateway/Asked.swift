@@ -95,4 +95,6 @@ struct Query {
 struct BadRequest: Error {
     var message: String
     init(_ message: String) { self.message = message }
+
+    static let clientHasGone = BadRequest("the client has gone")
 }

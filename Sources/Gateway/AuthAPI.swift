@@ -18,7 +18,7 @@ enum AuthAPI {
     }
 
     static func signIn(_ asked: Asked, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let attempt = try decode(SignIn.self, from: asked.body)
+        let attempt = try await decode(SignIn.self, from: asked.body)
         let request = Wire.Codec().encodeSignIn(user: attempt.user, password: attempt.password)
         let answer = try await OwnService.call(Wire.Path.authSignIn, request, member, limits)
         let token = try OwnService.read(answer, Wire.Codec().decodeToken)

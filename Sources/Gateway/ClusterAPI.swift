@@ -24,12 +24,12 @@ enum ClusterAPI {
     }
 
     static func openSession(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        _ = try decode(JSONNothing.self, from: body)
+        _ = try await decode(JSONNothing.self, from: body)
         return .json(200, ["session_id": JSONIdentity(try await member.openSession(within: limits.patience).session.get())])
     }
 
     static func transfer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let request = try decode(JSONChange.self, from: body).request
+        let request = try await decode(JSONChange.self, from: body).request
         let status = await member.report().status
         guard !request.isLearner, !request.isForced else { throw BadRequest("there is no field 'learner' or 'force' here") }
         guard status.role == .leader else { return await change("NOT_LEADER", member) }
@@ -44,7 +44,7 @@ enum ClusterAPI {
 
     /// The leader answers OK when the change is committed, TIMEOUT when it goes on.
     static func addServer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let request = try decode(JSONChange.self, from: body).request
+        let request = try await decode(JSONChange.self, from: body).request
         guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
         guard HostPort(request.address) != nil else { throw BadRequest("'address' must be HOST:PORT") }
         guard !request.isForced else { throw BadRequest("there is no field 'force' here") }
@@ -52,7 +52,7 @@ enum ClusterAPI {
     }
 
     static func removeServer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let request = try decode(JSONChange.self, from: body).request
+        let request = try await decode(JSONChange.self, from: body).request
         guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
         guard !request.isLearner else { throw BadRequest("there is no field 'learner' here") }
         return try await changeMembers(Wire.Path.clusterRemoveServer, Wire.Codec().encode(removal: request), member, limits)

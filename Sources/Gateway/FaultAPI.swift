@@ -10,22 +10,22 @@ enum FaultAPI {
     }
 
     static func setLinks(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let links = try decode(JSONLinks.self, from: body).links.map(\.link)
+        let links = try await decode(JSONLinks.self, from: body).links.map(\.link)
         return try await ask(Wire.Path.faultSetLinks, Wire.Codec().encodeSetLinks(links), member, limits)
     }
 
     static func dropNext(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let drop = try decode(JSONDrop.self, from: body).drop
+        let drop = try await decode(JSONDrop.self, from: body).drop
         return try await ask(Wire.Path.faultDropNext, Wire.Codec().encodeDropNext(drop), member, limits)
     }
 
     static func heal(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let peers = try decode(JSONPeers.self, from: body).peers
+        let peers = try await decode(JSONPeers.self, from: body).peers
         return try await ask(Wire.Path.faultHeal, Wire.Codec().encodeHeal(peers), member, limits)
     }
 
     static func expireElectionTimer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        _ = try decode(JSONNothing.self, from: body)
+        _ = try await decode(JSONNothing.self, from: body)
         let request = Wire.Codec().encodeExpireElectionTimer()
         _ = try await OwnService.call(Wire.Path.faultExpireElectionTimer, request, member, limits)
         return .json(200, [String: String]())

@@ -6,13 +6,13 @@ import Server
 /// How much the store remembers of its past: `/v1/kv/compact` and `/v1/cluster/set-history`.
 enum HistoryAPI {
     static func compact(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let revision = try decode(JSONCompaction.self, from: body).revision
+        let revision = try await decode(JSONCompaction.self, from: body).revision
         await member.withVisit { $0.note(compactionTo: revision) }
         return try await ask(.compact(to: revision), member, limits)
     }
 
     static func set(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let change = try decode(JSONHistoryChange.self, from: body).change
+        let change = try await decode(JSONHistoryChange.self, from: body).change
         if let refusal = change.refusal { throw refusal }
         await member.withVisit { $0.note(change) }
         return try await ask(.setHistory(change), member, limits)

@@ -90,9 +90,13 @@ struct JSONIdentity: Codable, Sendable {
 }
 
 /// A request's body as `T`; what is wrong with it, in words.
-func decode<T: Decodable>(
+func decode<T: Decodable & Sendable>(
     _: T.Type, from body: Data, _ userInfo: [CodingUserInfoKey: any Sendable] = [:]
-) throws(BadRequest) -> T {
+) async throws -> T {
+    try await WorkThreads.read(body) { try decodeNow(T.self, from: body, userInfo) }
+}
+
+private func decodeNow<T: Decodable>(_: T.Type, from body: Data, _ userInfo: [CodingUserInfoKey: any Sendable]) throws(BadRequest) -> T {
     let decoder = JSONDecoder()
     decoder.userInfo = userInfo
     try JSONCheck.run(body)

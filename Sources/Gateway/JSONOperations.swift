@@ -156,7 +156,7 @@ extension CodingUserInfoKey {
 }
 
 extension JSONRequest {
-    init(_ name: OperationName, from body: Data) throws(BadRequest) {
-        self = try decode(JSONBody.self, from: body, [.operationName: name]).request
+    init(_ name: OperationName, from body: Data) async throws {
+        self = try await decode(JSONBody.self, from: body, [.operationName: name]).request
     }
 }

@@ -8,7 +8,7 @@ import Wire
 /// `POST /v1/kv/…`: the KV service in JSON.
 enum KVAPI {
     static func answer(_ name: OperationName, _ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let request = try JSONRequest(name, from: body)
+        let request = try await JSONRequest(name, from: body)
         if case .ping = request.operation { return .json(200, JSONResult(result: .pong, revision: 0)) }
         if let scan = KeyScan(request.operation) { return await keys(scan, request.freshness, member, limits) }
         let isWrite = !request.operation.isReadOnly

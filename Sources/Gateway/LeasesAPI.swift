@@ -8,22 +8,22 @@ import Wire
 /// `POST /v1/lease/…`: the Lease service in JSON.
 enum LeasesAPI {
     static func grant(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let lease = try decode(JSONGrant.self, from: body).lease
+        let lease = try await decode(JSONGrant.self, from: body).lease
         return .json(200, JSONLease(try await ask(.grantLease(lease.id, ttlMs: lease.ttlMs), member, limits).lease(), tellsLeft: false))
     }
 
     static func keepAlive(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let id = try decode(JSONLeaseID.self, from: body).id
+        let id = try await decode(JSONLeaseID.self, from: body).id
         return .json(200, JSONLease(try await ask(.lease(.keepAlive(id)), member, limits).lease(), tellsLeft: false))
     }
 
     static func revoke(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let id = try decode(JSONLeaseID.self, from: body).id
+        let id = try await decode(JSONLeaseID.self, from: body).id
         return .json(200, ["revision": try await ask(.revokeLease(id), member, limits).revision])
     }
 
     static func timeToLive(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let query = try decode(JSONLeaseQuery.self, from: body)
+        let query = try await decode(JSONLeaseQuery.self, from: body)
         var answer = JSONLease(try await ask(.lease(.timeToLive(query.id)), member, limits).lease(), tellsLeft: true)
         if query.wantsKeys, answer.lease.ttlMs > 0 {
             let report = try await frozen(for: .readLease(answer.lease.id), member, limits).report(answer.lease, after: query.after)
@@ -33,7 +33,7 @@ enum LeasesAPI {
     }
 
     static func list(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let request = try decode(JSONLeaseList.self, from: body).request
+        let request = try await decode(JSONLeaseList.self, from: body).request
         let (leases, hasMore) = try await frozen(for: .signedIn, member, limits).leases(request)
         return await .json(
             weight: leases.count * WorkThreads.objectWeight,

@@ -22,10 +22,10 @@ enum ListsAPI {
         }
     }
 
-    static func change(_ key: Bytes, _ body: Data, _ member: Member, _ limits: GatewayLimits) async -> Reply {
+    static func change(_ key: Bytes, _ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         let operation: Operation
-        switch Change(body) {
-        case .put(let items): operation = .set(key: key, value: .list(ItemList(items.map(Bytes.init(utf8:)))))
+        switch try await WorkThreads.read(body, { Change(body) }) {
+        case .put(let items): operation = .set(key: key, value: .list(items))
         case .append(let item): operation = .appendItem(key: key, item: Bytes(utf8: item))
         case .wrong(let text): return .text(400, text)
         }
@@ -44,7 +44,7 @@ enum ListsAPI {
     }
 
     private enum Change {
-        case put([String])
+        case put(ItemList)
         case append(String)
         case wrong(String)
 
@@ -55,7 +55,7 @@ enum ListsAPI {
                 return
             }
             switch (envelope.type.text, envelope.value) {
-            case ("PUT", .list(let items)): self = .put(items)
+            case ("PUT", .list(let items)): self = .put(ItemList(items.map(Bytes.init(utf8:))))
             case ("APPEND", .text(let item)): self = .append(item)
             case ("PUT", _), ("APPEND", _): self = .wrong("The request value is not valid")
             default: self = .wrong("The request type is not correct")

@@ -20,7 +20,7 @@ enum ProcessAPI {
 
     /// The order says that it comes from a page, which must not take the last member away: nobody would be left to serve it.
     static func obey(_ order: Order, _ body: Data, _ directory: String) async throws -> Reply {
-        let name = try decode(JSONName.self, from: body).name
+        let name = try await decode(JSONName.self, from: body).name
         return .json(200, ["message": try await ask("page \(order.rawValue) \(name)", directory)])
     }
 

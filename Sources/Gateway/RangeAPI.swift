@@ -11,7 +11,7 @@ enum RangeAPI {
     private static let slice = 2_000
 
     static func answer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let asked = try decode(JSONRange.self, from: body)
+        let asked = try await decode(JSONRange.self, from: body)
         let answer = await member.submitted(.freeze(asked.freshness, for: .read(asked.keys)), within: limits.patience)
         let keyspace = try answer.result.frozen.get()
         if let refusal = keyspace.refusal(at: asked.revision) { throw refusal }

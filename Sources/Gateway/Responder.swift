@@ -111,9 +111,9 @@ struct Responder {
                 if Routes.isForOperators(asked.path) { return try await handler(asked, member) }
                 guard let place = traffic.take(of: share(of: asked), for: asked.client.host) else { throw Failure.tooManyWaiting }
                 defer { withExtendedLifetime(place) {} }
-                let weight = asked.path.utf8.count + asked.query.utf8.count + asked.body.count
+                let weight = asked.path.utf8.count + asked.query.utf8.count
                 let made = try await WorkThreads.run(weight: weight, for: asked.client) { [asked] in try await handler(asked, member) }
-                var reply = made ?? .invalid("the client has gone")
+                guard var reply = made else { throw BadRequest.clientHasGone }
                 // etcd's streams count as connections only.
                 if reply.contentType == EventsAPI.head.contentType { reply.place = place }
                 return reply

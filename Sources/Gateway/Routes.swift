@@ -75,7 +75,7 @@ struct Routes: Sendable {
     private var changeList: Handler {
         { [limits] asked, member in
             guard let key = Self.key(asked) else { return .text(400, "The request is not valid") }
-            return await ListsAPI.change(key, asked.body, member, limits)
+            return try await ListsAPI.change(key, asked.body, member, limits)
         }
     }
 

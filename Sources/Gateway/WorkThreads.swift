@@ -1,5 +1,6 @@
 import Base
 import EventLoop
+import FoundationEssentials
 import Keyspace
 import NIOPosix
 import Synchronization
@@ -53,6 +54,12 @@ final class WorkThreads: Sendable {
         return try await $current.withValue(executor) {
             try await withTaskExecutorPreference(executor) { threads !== short && executor.client.isGone() ? nil : try await body() }
         }
+    }
+
+    /// Parses a body on the threads that suit it. Only the parsing runs there: each step of a request would wait for a long job again.
+    static func read<Parsed: Sendable>(_ body: Data, _ parse: () throws -> Parsed) async throws -> Parsed {
+        guard let parsed = try await run(weight: body.count, parse) else { throw BadRequest.clientHasGone }
+        return parsed
     }
 
     private final class Executor: TaskExecutor {

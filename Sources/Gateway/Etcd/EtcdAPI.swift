@@ -24,9 +24,9 @@ struct EtcdAPI: Sendable {
         guard let call = schema.calls[path] else { return .text(404, "Not Found\n") }
         let messages: [Bytes]
         do {
-            messages = try self.messages(in: asked.body, for: call)
-        } catch {
-            return Self.refusal(Status(.invalidArgument, error.message))
+            messages = try await WorkThreads.read(asked.body) { try self.messages(in: asked.body, for: call) }
+        } catch let bad as BadRequest {
+            return Self.refusal(Status(.invalidArgument, bad.message))
         }
         // The body is all that the client will say. Without a watch in it, it would wait for ever.
         if path == "/etcdserverpb.Watch/Watch", try !Wire.Codec().createsEtcdWatch(messages) {
