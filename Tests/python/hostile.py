@@ -485,6 +485,33 @@ def check_ten_thousand_idle_connections(world):
     world.honest()
 
 
+def check_a_host_with_hundreds_of_idle_connections_gives_way_before_another(world):
+    class Narrow(clusters.Cluster):
+        def arguments(self, i):
+            return ["prlimit", "--nofile=1024", *super().arguments(i)]
+
+    def greeted(source):
+        connection = stack.enter_context(socket.create_connection(tuple(narrow.endpoints[0].split(":")), 10, (source, 0)))
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0))
+        connection.recv(1)
+        return connection
+
+    with Narrow(world.cluster.binaries) as narrow, contextlib.ExitStack() as stack:
+        from every_command import wait_until_ready
+        from member import Member
+        wait_until_ready([Member(endpoint) for endpoint in narrow.endpoints], 30)
+        quietest, first = greeted("127.0.0.2"), greeted("127.0.0.66")
+        for _ in range(450):
+            greeted("127.0.0.66")
+        until_closed(first)
+        quietest.sendall(frame(PING, 0, 0, b"still up"))
+        said = b""
+        while b"still up" not in said:
+            if not (more := quietest.recv(1 << 16)):
+                raise AssertionError("the other host's only connection was closed")
+            said += more
+
+
 def check_calls_on_a_thousand_streams_at_once(world):
     """One connection, a thousand calls that stay open because their message never ends."""
     with world.http2() as connection:
