@@ -5,17 +5,11 @@ import EventLoop
 /// Calls whose message is too long to be decoded as it arrives. 4 KB of gzip may take 26 ms, and a short request would otherwise wait for
 /// one such message of every connection.
 ///
-/// `GRPCServer` starts a few in each turn. Lanes take turns, and so do the connections in a lane. A connection is not read
+/// `GRPCServer` starts a few in each turn. Hosts take turns, and so do the connections of a host. A connection is not read
 /// while it has a call here, which bounds the queue.
 final class LongRequests {
     struct Call {
         var stream: Int32
-        var isCompressed: Bool
-    }
-
-    /// Compressed messages cost their senders next to nothing, so they do not stand before a host's plain ones.
-    private struct Lane: Hashable {
-        var host: Substring
         var isCompressed: Bool
     }
 
@@ -34,8 +28,13 @@ final class LongRequests {
     /// Asks for a call of `start`. Called again only after `start` has returned false.
     var onWaiting: (() -> Void)?
     private var isWaiting = false
-    /// A session stands here once, in the lane of its first call.
-    private var sessions = RoundRobin<Lane, ServerSession>()
+    /// A session stands in one of these, by its first call. They alternate: compressed messages cost their senders next to nothing, and
+    /// however many there are, a plain one waits for one of them.
+    private var plain = RoundRobin<Substring, ServerSession>()
+    private var compressed = RoundRobin<Substring, ServerSession>()
+    private var isPlainsTurn = false
+
+    private var isEmpty: Bool { plain.isEmpty && compressed.isEmpty }
 
     func add(_ call: Call, of session: ServerSession) {
         session.longRequests.append(call)
@@ -47,13 +46,14 @@ final class LongRequests {
 
     /// Starts the next call, and more while there is time. Returns whether calls are left.
     func start(while hasTime: () -> Bool) -> Bool {
-        repeat { startNext() } while !sessions.isEmpty && hasTime()
-        isWaiting = !sessions.isEmpty
+        repeat { startNext() } while !isEmpty && hasTime()
+        isWaiting = !isEmpty
         return isWaiting
     }
 
     private func startNext() {
-        guard let session = sessions.popFirst() else { return }
+        isPlainsTurn.toggle()
+        guard let session = isPlainsTurn && !plain.isEmpty || compressed.isEmpty ? plain.popFirst() : compressed.popFirst() else { return }
         let stream = session.longRequests.removeFirst().stream
         if session.longRequests.isEmpty { session.markDirty() } else { enqueue(session) }
         guard session.session != nil, session.failure == nil, session.carrier?.isReset != true, let call = session.call(stream: stream)
@@ -62,6 +62,7 @@ final class LongRequests {
     }
 
     private func enqueue(_ session: ServerSession) {
-        sessions.append(session, to: Lane(host: session.peer.withoutPort, isCompressed: session.longRequests[0].isCompressed))
+        let host = session.peer.withoutPort
+        if session.longRequests[0].isCompressed { compressed.append(session, to: host) } else { plain.append(session, to: host) }
     }
 }

@@ -68,6 +68,19 @@ final class LongRequestTests {
         #expect(handled.map { $0.prefix(3) } == ["a:1", "b:1", "a:2", "b:1", "a:1", "a:2"])
     }
 
+    @Test("A plain request waits for one compressed request, however many hosts send them")
+    func plainFirst() {
+        for host in 0..<5 { connect(from: "h\(host):1", sending: compressedCall(1)) }
+        let message = [0, 0, 2, 0, 1] + [UInt8](repeating: 0, count: LongRequests.bytesAtOnce + 1)
+        server.feed(RawFrame.call(1, "/t.T/Note"))
+        for start in stride(from: 0, to: message.count, by: 16_000) {
+            server.feed(RawFrame.data(1, Array(message[start...].prefix(16_000)), isLast: start + 16_000 >= message.count))
+        }
+        #expect(handled.isEmpty)
+        server.startLongRequests()
+        #expect(handled.prefix(2).contains("raw 131073"))
+    }
+
     @Test("A connection is not taken for dead while it waits here")
     func silence() {
         server.feed(compressedCall(1))
