@@ -63,11 +63,17 @@ private final class ThreadBody {
 public enum ThreadUrgency: Sendable {
     /// Somebody waits for it.
     case usual
-    /// Nobody does: beside a loop that has work it gets a third of what the loop gets (nice 5), and does not take a processor
+    /// It can wait: beside a loop that has work it gets a third of what the loop gets (nice 5), and does not take a processor
     /// from it as it wakes up (SCHED_BATCH).
     case background
 
-    fileprivate var niceness: Int32 { self == .usual ? 0 : 5 }
+    /// Gives the calling thread this urgency: Linux keeps niceness for each thread. Where that is refused, nothing changes.
+    public func adopt() {
+        guard self == .background else { return }
+        var none = sched_param()
+        pthread_setschedparam(pthread_self(), batchPolicy, &none)
+        nice(5)
+    }
 }
 
 /// Starts a joinable thread with a name for the system's tools (15 bytes at most).
@@ -90,12 +96,7 @@ private func threadMain(_ context: UnsafeMutableRawPointer?) -> UnsafeMutableRaw
     var name = Array(body.name.utf8CString.prefix(15))
     name.append(0)
     pthread_setname_np(pthread_self(), name)
-    // Of this thread alone: Linux keeps niceness for each thread. Where it is refused the thread is as urgent as others.
-    if body.urgency == .background {
-        var none = sched_param()
-        pthread_setschedparam(pthread_self(), batchPolicy, &none)
-        nice(body.urgency.niceness)
-    }
+    body.urgency.adopt()
     body.run()
     return nil
 }

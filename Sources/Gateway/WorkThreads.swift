@@ -26,17 +26,24 @@ final class WorkThreads: Sendable {
 
     @TaskLocal private static var current: Executor?
 
-    private static let short = WorkThreads(2)
-    private static let medium = WorkThreads(1)
-    private static let long = WorkThreads(1)
-    private static let longest = WorkThreads(1)
+    private static let short = WorkThreads(threads: 2)
+    private static let medium = WorkThreads.inBackground()
+    private static let long = WorkThreads.inBackground()
+    private static let longest = WorkThreads.inBackground()
 
     private let pool: NIOThreadPool
     private let jobs = Mutex(RoundRobin<Lane, (job: UnownedJob, executor: Executor)>())
 
-    private init(_ count: Int) {
-        pool = NIOThreadPool(numberOfThreads: count)
+    private init(threads: Int) {
+        pool = NIOThreadPool(numberOfThreads: threads)
         pool.start()
+    }
+
+    /// One thread that yields the processor to the member's loop: heartbeats matter more than a long answer.
+    private static func inBackground() -> WorkThreads {
+        let threads = WorkThreads(threads: 1)
+        threads.pool.submit { _ in ThreadUrgency.background.adopt() }
+        return threads
     }
 
     /// Runs `body` on the threads that suit its weight: bytes of JSON, or as many as take the same time (`Value.weight`). Nil when it had
