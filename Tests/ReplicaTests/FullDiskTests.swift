@@ -9,6 +9,8 @@ import VirtualDisk
 
 @Suite("Members whose disks are full")
 struct FullDiskTests {
+    private let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
+
     private func clusterWithFullFollower() -> (VirtualCluster, leader: VirtualMember, full: VirtualMember) {
         let cluster = VirtualCluster(3)
         let leader = cluster.electLeader()
@@ -17,20 +19,25 @@ struct FullDiskTests {
         return (cluster, leader, full)
     }
 
+    /// Leaves the member no more space, and writes until it refuses.
+    private func fill(_ member: VirtualMember, in cluster: VirtualCluster) -> (refusal: Failure?, kept: Int) {
+        member.disk.capacity = member.disk.used
+        var refusal: Failure?
+        var kept = 0
+        for number in 0..<200 where refusal == nil {
+            let write = cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: member.number)
+            let answer = cluster.answer(to: write, at: member.number)
+            refusal = answer?.failure
+            if answer?.outcome != nil { kept += 1 }
+        }
+        return (refusal, kept)
+    }
+
     @Test("a full disk refuses writes, answers reads, and recovers by itself")
     func fullDisk() throws {
         let cluster = VirtualCluster(1)
         let member = cluster.electLeader()
-        member.disk.capacity = member.disk.used
-        let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
-        var refusal: Failure?
-        var kept = 0
-        for number in 0..<200 where refusal == nil {
-            let write = cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: 1)
-            let answer = cluster.answer(to: write, at: 1)
-            refusal = answer?.failure
-            if answer?.outcome != nil { kept += 1 }
-        }
+        let (refusal, kept) = fill(member, in: cluster)
         #expect(refusal == .diskFull)
         #expect(kept > 0)
         let read = cluster.read(.get(key: "k0"), at: 1)
@@ -44,7 +51,6 @@ struct FullDiskTests {
     @Test("a follower on a full disk takes no more commands, still votes, and catches up when there is space")
     func fullFollower() throws {
         let (cluster, leader, full) = clusterWithFullFollower()
-        let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
         for number in 0..<200 {
             let write = cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: leader.number)
             #expect(cluster.answer(to: write, at: leader.number)?.outcome != nil)
@@ -90,7 +96,6 @@ struct FullDiskTests {
     func fullAndGone() throws {
         let (cluster, leader, full) = clusterWithFullFollower()
         func write(_ number: Int) {
-            let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
             _ = cluster.answer(to: cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: leader.number), at: leader.number)
         }
         for number in 0..<200 where !full.replica!.replica.isDiskFull { write(number) }
@@ -124,14 +129,7 @@ struct FullDiskTests {
     func fullLeader() throws {
         let cluster = VirtualCluster(3)
         let old = cluster.electLeader()
-        old.disk.capacity = old.disk.used
-        let value = Value.data(Bytes([UInt8](repeating: 7, count: 4 << 10)))
-        var refusal: Failure?
-        for number in 0..<200 where refusal == nil {
-            let write = cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: old.number)
-            refusal = cluster.answer(to: write, at: old.number)?.failure
-        }
-        #expect(refusal == .diskFull)
+        #expect(fill(old, in: cluster).refusal == .diskFull)
         cluster.run(for: .seconds(3)) { cluster.leader.map { $0.number != old.number } ?? false }
         let away = old.number % 3 + 1
         let write = cluster.write(.set(key: "after", value: value), at: away)
