@@ -28,7 +28,7 @@ public final class Bridge {
     public init?(_ client: TCPConnection, said: Bytes) {
         guard let (inner, socket) = TCPConnection.toSocket(on: client.loop) else { return nil }
         (self.client, self.inner, self.socket) = (client, inner, socket)
-        host = client.peerAddress?.host.hashValue
+        host = client.hostHash
         client.limitSendBuffer(to: Self.sendBufferBytes)
         connect()
         if inner.write(said) { client.resumeReading() } else { client.pauseReading() }

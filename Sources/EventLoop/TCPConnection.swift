@@ -34,6 +34,8 @@ public final class TCPConnection: Handle {
     public var writeLimit = 16 * 1024 * 1024
 
     public let peerAddress: SocketAddress?
+    /// The same for all connections from one host.
+    public var hostHash: Int? { peerAddress?.host.hashValue }
 
     /// How many bytes the peer has sent.
     public internal(set) var bytesRead: UInt64 = 0

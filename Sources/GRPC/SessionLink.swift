@@ -42,7 +42,7 @@ final class SessionLink: SessionCarrier {
 
     init(tcp: TCPConnection, session: HTTP2Session, buffer: OutputBuffer, isAccepted: Bool = false) {
         self.tcp = tcp
-        host = tcp.peerAddress?.host.hashValue
+        host = tcp.hostHash
         self.session = session
         self.buffer = buffer
         opening = isAccepted ? Bytes() : nil

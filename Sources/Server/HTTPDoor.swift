@@ -80,7 +80,7 @@ final class HTTPDoor: @unchecked Sendable {
             greeting.removeAll { $0.client === oldest }
             oldest.close()
         }
-        greeting.append((client, client.peerAddress?.host.hashValue))
+        greeting.append((client, client.hostHash))
         let timer = EventLoop.Timer(loop) { [unowned client] in client.close() }
         timer.start(after: Self.greetingTime)
         client.onClose = { [self, unowned client] reason in
@@ -107,7 +107,7 @@ final class HTTPDoor: @unchecked Sendable {
         let ofHost = "HTTP/1.1 \(peer.withoutPort)"
         // One host leaves room for the others. Places outlive their bridges for a moment, so there are more of them.
         let isHostFull = shares.count(ofHost) >= limit * 7 / 8
-        guard bridges.count < limit && !isHostFull || makeRoom(atHost: isHostFull ? client.peerAddress?.host.hashValue : nil),
+        guard bridges.count < limit && !isHostFull || makeRoom(atHost: isHostFull ? client.hostHash : nil),
             let place = shares.take(of: ["HTTP/1.1": limit * 5 / 4, ofHost: limit]),
             let bridge = Bridge(client, said: said)
         else {
