@@ -20,7 +20,7 @@ final class LongRequests {
     static let costOfDecompressedByte = 8
     /// Input is fed in pieces of this size, between two looks at the clock. Compressed bytes may stand for a thousand times as many.
     static func pieceBytes(isCompressed: Bool) -> Int { isCompressed ? 128 : 2 << 10 }
-    /// A short message of a stream does not queue, so it may unpack to only so many bytes.
+    /// A short message of a stream does not queue, so it may decompress to only so many bytes.
     static let decompressedInStream = 256 << 10
     /// The longest rest after a request that overran its turn. A paused machine must not make it longer.
     static let longestRest = Interval.milliseconds(100)
@@ -58,7 +58,7 @@ final class LongRequests {
         if session.longRequests.isEmpty { session.markDirty() } else { enqueue(session) }
         guard session.session != nil, session.failure == nil, session.carrier?.isReset != true, let call = session.call(stream: stream)
         else { return }
-        if call.isAtGate { call.takeHeldPiece() } else { call.dispatchHeldMessage() }
+        if call.inputWaits == .inLongRequests { call.takeHeldPiece() } else { call.dispatchHeldMessage() }
     }
 
     private func enqueue(_ session: ServerSession) {

@@ -23,7 +23,7 @@ struct MessageAssembler: ~Copyable {
     private var count = 0
     /// The message in `base` was lent: its bytes are to be forgotten at the next call.
     private var wasLent = false
-    /// Whether the last message is packed as `grpc-encoding` says.
+    /// Whether the last message is compressed as `grpc-encoding` says.
     private(set) var isCompressed = false
 
     /// Memory up to this size is kept between messages.

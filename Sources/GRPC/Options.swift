@@ -3,7 +3,7 @@ public import TLS
 
 /// The limits of a server. Each says what happens at it.
 public struct ServerOptions: Sendable {
-    /// Longest request message, in bytes, unpacked too; a method may have another limit. A longer one: RESOURCE_EXHAUSTED,
+    /// Longest request message, in bytes, decompressed too; a method may have another limit. A longer one: RESOURCE_EXHAUSTED,
     /// and its bytes are not kept.
     public var maxMessageBytes = 4 << 20
     /// Longest header list, in bytes as RFC 9113, 6.5.2 counts them. A longer one: RESOURCE_EXHAUSTED for the

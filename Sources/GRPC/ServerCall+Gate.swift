@@ -15,20 +15,20 @@ extension ServerCall {
         caller = request.token.map { session.caller(by: $0.contents) } ?? session.certifiedCaller
         if session.access == .stranger { caller = caller.asStranger }
         if gate(self) { return true }
-        isAtGate = true
+        inputWaits = .atGate
         holdInput()
         return false
     }
 
     /// Lets in a call that the gate has kept waiting. Its handler gets what has come meanwhile.
     public func admit() {
-        guard isAtGate, phase == .running, let session else { return }
+        guard inputWaits == .atGate, phase == .running, let session else { return }
         if case .stream = serverMethod?.handler, heldMessage != nil {
             resumeInput()
             startHandler()
             return queueHeldInput(session)
         }
-        isAtGate = false
+        inputWaits = nil
         let early = heldMessage.take() ?? Bytes()
         _ = session.core.account(inbound: -early.count, of: session)
         resumeInput()
@@ -37,9 +37,9 @@ extension ServerCall {
         if isHalfClosed { requestEnded() }
     }
 
-    /// Has `LongRequests` feed a stream's held input piece by piece: a megabyte of it may take seconds. Meanwhile it counts as at the gate.
+    /// Has `LongRequests` feed a stream's held input piece by piece: a megabyte of it may take seconds.
     func queueHeldInput(_ session: ServerSession) {
-        isAtGate = true
+        inputWaits = .inLongRequests
         session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: !request.encoding.isEmpty), of: session)
     }
 
@@ -51,7 +51,7 @@ extension ServerCall {
         if count < held.count, phase == .running { heldMessage = held[count..<held.count] }
         didTake(session, heldBefore: before)
         guard heldMessage == nil else { return queueHeldInput(session) }
-        isAtGate = false
+        inputWaits = nil
         if isHalfClosed { requestEnded() }
     }
 }

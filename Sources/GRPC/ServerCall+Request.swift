@@ -197,7 +197,7 @@ extension ServerCall {
         guard phase == .running else { return }
         let held = heldBytes
         switch serverMethod?.handler {
-        case _ where isAtGate: heldMessage = (heldMessage.take() ?? Bytes()).appending(Bytes(copying: bytes))
+        case _ where inputWaits != nil: heldMessage = (heldMessage.take() ?? Bytes()).appending(Bytes(copying: bytes))
         case .message(let handler): messageData(bytes, isLastFrame, handler)
         case .stream where isLongAndCompressed(bytes):
             heldMessage = Bytes(copying: bytes)
@@ -231,7 +231,7 @@ extension ServerCall {
     /// The client has said all it will.
     func requestEnded() {
         isHalfClosed = true
-        guard phase == .running, !isDispatched, !isAtGate, let serverMethod else { return }
+        guard phase == .running, !isDispatched, inputWaits == nil, let serverMethod else { return }
         guard !assembler.isPartial else { return abort(Status(.internal, "the call ends in the middle of a message")) }
         isDispatched = true
         switch serverMethod.handler {

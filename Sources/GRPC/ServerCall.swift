@@ -57,13 +57,15 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var serverMethod: ServerMethod?
     var request = RequestHead()
     var assembler = MessageAssembler()
-    var isAtGate = false
-    /// The only message as it was sent, until the handler gets it; at the gate, all bytes that have come.
+    /// Why input is collected in `heldMessage` instead of decoded; nil when it is decoded.
+    var inputWaits: InputWait?
+    enum InputWait { case atGate, inLongRequests }
+    /// The only message as it was sent, until the handler gets it; while `inputWaits`, all bytes that have come.
     var heldMessage: Bytes?
     /// Of the only message. It stays when the call is closed, as the handler may keep the request.
     var requestBytes = 0
     var isRequestCounted = false
-    /// The last message that came packed, unpacked: lent until the next one.
+    /// The last compressed message, decompressed: lent until the next one.
     var unpacked = Bytes()
     var isHalfClosed = false
     /// The handler has been given the message, or been told that no more will come.
@@ -182,7 +184,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         self.session = session
         streamID = id
         phase = .opening
-        (caller, isAtGate, requestBytes, isRequestCounted) = (.anonymous, false, 0, false)
+        (caller, inputWaits, requestBytes, isRequestCounted) = (.anonymous, nil, 0, false)
         if context != nil { context = nil }
         request.listLimit = session.core.options.maxHeaderListBytes
         openedAt = session.core.now
