@@ -99,6 +99,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     /// Pieces of answers that the system has not taken, and when it last took one.
     private var unsent = 0
     private var sentAt = NIODeadline.now()
+    private var lastWrite: EventLoopFuture<Void>?
     /// Whether an answer has begun and not ended, and whether it is the last one.
     private var isAnswering = false
     private var isLast = false
@@ -236,6 +237,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         if unsent == 0 { sentAt = .now() }
         unsent += 1
         let promise = promise ?? context.eventLoop.makePromise()
+        lastWrite = promise.futureResult
         let room = isEnd ? self.room.take() : nil
         promise.futureResult.assumeIsolated().whenComplete { [self] _ in
             withExtendedLifetime(room) {}
@@ -244,6 +246,12 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
             if isEnd, isLast { close() }
         }
         return promise
+    }
+
+    /// Once the client has ended its side, NIO turns the end of our side into a full close and drops the unsent part of the answer.
+    func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
+        guard mode == .output, let lastWrite else { return context.close(mode: mode, promise: promise) }
+        lastWrite.assumeIsolated().whenComplete { _ in context.close(mode: mode, promise: promise) }
     }
 
     fileprivate func close() {
