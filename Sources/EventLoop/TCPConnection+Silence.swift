@@ -47,3 +47,10 @@ public func isHungUp(_ socket: Int32) -> Bool {
     var request = pollfd(fd: socket, events: 0, revents: 0)
     return poll(&request, 1, 0) == 1 && request.revents & Int16(POLLHUP) != 0
 }
+
+/// Whether the peer has ended its side of a socket.
+public func hasPeerEnded(_ socket: Int32) -> Bool {
+    // POLLRDHUP, which Glibc exports only with _GNU_SOURCE.
+    var request = pollfd(fd: socket, events: 0x2000, revents: 0)
+    return poll(&request, 1, 0) == 1
+}

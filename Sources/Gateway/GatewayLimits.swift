@@ -7,6 +7,8 @@ struct GatewayLimits {
         var name: String
         var all: Int
         var ofHost: Int
+
+        func part(of host: Substring) -> String { "\(name) of \(host)" }
     }
 
     /// Connections open at a time; `Connections` tells who gives way to one more.
@@ -23,6 +25,8 @@ struct GatewayLimits {
     var readBytes = 8 << 10
     /// Requests being answered at a time; one more gets 429.
     var requests = Share(name: "requests", all: 320, ofHost: 256)
+    /// While a host has more requests than this, a GET whose client has ended its side gets 429 instead of a long answer.
+    var requestsOfBusyHost = 16
     /// Requests that last long count apart: those that wait for a lock must not keep out the request that frees it.
     var lockWaiters = Share(name: "lock waiters", all: 320, ofHost: 256)
     var signIns = Share(name: "sign-ins", all: 128, ofHost: 64)

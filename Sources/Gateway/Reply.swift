@@ -12,6 +12,8 @@ struct Reply: Sendable {
     var headers: [(name: String, value: String)] = []
     /// Whether a write has been done, which a refusal to send its answer must not hide.
     var isApplied = false
+    /// The body was not encoded, because its client seems to have gone.
+    var isSkipped = false
     /// For the audit trail: the name of a status code of gRPC's, where the reply was made from one.
     var outcome: String?
     /// Instead of a body.
@@ -40,9 +42,12 @@ struct Reply: Sendable {
         }
     }
 
-    /// A 200 that may take long to encode; see `WorkThreads.run`. It has no body when its client has gone.
+    /// A 200 that may take long to encode; see `WorkThreads.run`.
     static func json(weight: Int, _ value: @autoclosure () -> some Encodable) async -> Reply {
-        await WorkThreads.run(weight: weight) { json(200, value()) } ?? Reply(200)
+        if let reply = await WorkThreads.run(weight: weight, { json(200, value()) }) { return reply }
+        var skipped = Reply(200)
+        skipped.isSkipped = true
+        return skipped
     }
 
     /// A refusal in the words of `/v1`.

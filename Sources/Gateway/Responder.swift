@@ -21,7 +21,7 @@ struct Responder {
     /// `channel` is the connection, for what Hummingbird does not say for us: that a body may come, and how long an answer is.
     func respond(to request: HummingbirdCore.Request, of visitor: HTTPVisitor, on channel: any Channel) async -> Response {
         var asked = Asked(request, isSecure: visitor.isStranger || visitor.certificate != nil)
-        asked.client = WorkThreads.Client(host: visitor.host) { !channel.isActive || visitor.isGone }
+        asked.client = client(visitor, on: channel, asking: asked)
         // The event fails when the connection is closed already.
         asked.whenGone = { leave in channel.triggerUserOutboundEvent(Departure(leave: leave)).whenFailure { _ in leave() } }
         var origin = Origin(request)
@@ -44,6 +44,15 @@ struct Responder {
         if incoming.isAwaited { reply.headers.append(("Connection", "close")) }
         traffic.count(reply.status)
         return Response(reply, to: asked, allowing: origin)
+    }
+
+    private func client(_ visitor: HTTPVisitor, on channel: any Channel, asking asked: Asked) -> WorkThreads.Client {
+        // Without TLS a foreign page can send GETs and abort them, until they hold all places of the browser's host. A stream has no
+        // answer in which to say 429.
+        let mayBeRefused = asked.method == "GET" && asked.path != Routes.keyWatch
+        return WorkThreads.Client(host: visitor.host) { [traffic] in
+            !channel.isActive || visitor.isGone || mayBeRefused && visitor.hasEnded && traffic.isBusy(visitor.host)
+        }
     }
 
     /// Long answers are counted until they are sent.
@@ -113,7 +122,8 @@ struct Responder {
                 defer { withExtendedLifetime(place) {} }
                 let weight = asked.path.utf8.count + asked.query.utf8.count
                 let made = try await WorkThreads.run(weight: weight, for: asked.client) { [asked] in try await handler(asked, member) }
-                guard var reply = made else { throw BadRequest.clientHasGone }
+                // A write stays a 200 in the audit trail.
+                guard var reply = made, !(reply.isSkipped && asked.method == "GET") else { throw Failure.tooManyWaiting }
                 // etcd's streams count as connections only.
                 if reply.contentType == EventsAPI.head.contentType { reply.place = place }
                 return reply

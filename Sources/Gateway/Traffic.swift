@@ -14,11 +14,13 @@ final class Traffic: Sendable {
     var requestsInFlight: Int { shares.count(limits.requests.name) }
     var unsentBytes: Int { shares.count(limits.answerBytesHeld.name) }
 
+    func isBusy(_ host: Substring) -> Bool { shares.count(limits.requests.part(of: host)) > limits.requestsOfBusyHost }
+
     func count(_ status: Int) { answers.withLock { $0[min(5, max(0, status / 100))] += 1 } }
 
     /// Nil when the host's part of the share is full. A host leaves a fifth of what the others have left, so two cannot take it all either.
     func take(_ amount: Int = 1, of share: GatewayLimits.Share, for host: Substring) -> Shares.Place? {
-        let part = "\(share.name) of \(host)"
+        let part = share.part(of: host)
         let left = share.all - (shares.count(share.name) - shares.count(part))
         return shares.take(amount, of: [share.name: share.all, part: min(share.ofHost, left - left / 5)])
     }

@@ -19,6 +19,8 @@ public struct HTTPVisitor: Sendable {
     public var host: Substring { peer.withoutPort }
     /// The client has reset its connection or its request: nobody would read an answer.
     public var isGone: Bool { isHungUp(socket) }
+    /// The client has ended its side. Browsers give up a request that way; a few clients do it and still read the answer.
+    public var hasEnded: Bool { hasPeerEnded(socket) }
 }
 
 /// Where clients that speak HTTP/1.1 come in: by the port that gRPC has too, told apart by what they say first, or by one of their own.

@@ -2,7 +2,9 @@
 `http_hostile.py DIRECTORY-OF-THE-PROGRAMS`."""
 
 import base64
+import collections
 import contextlib
+import http.client
 import json
 import pathlib
 import resource
@@ -414,6 +416,33 @@ def check_long_answers_are_not_encoded_for_clients_that_have_reset(cluster, memb
     true(spent < 4, f"they took {spent:.1f} s of processor time")
 
 
+def ask_and_end(connection, path, *headers):
+    """Sends a GET and then a FIN, as `nc -N` does."""
+    connection.sendall(request("GET", path, b"", *headers))
+    connection.shutdown(socket.SHUT_WR)
+    return connection
+
+
+def list_answer(connection):
+    """The status, and the length of the list or the code of the refusal."""
+    with connection, http.client.HTTPResponse(connection) as response:
+        response.begin()
+        body = json.loads(response.read())
+        return response.status, len(body) if response.status == 200 else body["code"]
+
+
+def check_a_client_that_ends_its_side_gets_the_whole_of_a_long_answer(cluster, members):
+    for headers in [(), ("Connection: close",)]:
+        equal(list_answer(ask_and_end(connect(members[1], 4096), "/keys/list", *headers)), (200, 300_000))
+
+
+def check_long_answers_that_a_page_has_aborted_do_not_hold_the_places_of_its_host(cluster, members):
+    """A browser aborts with a FIN too. A client that still reads gets its list or a refusal."""
+    answers = collections.Counter(map(list_answer, [ask_and_end(connect(members[1]), "/keys/list") for _ in range(100)]))
+    equal(set(answers), {(200, 300_000), (429, "RESOURCE_EXHAUSTED")})
+    true(answers[200, 300_000] < 50, f"most are not encoded: {answers}")
+
+
 def check_hosts_take_turns_at_bodies_that_are_costly_to_read(cluster, members):
     costly = request("POST", "/v1/kv/get", b'{"x":[' + b'{"\\n":1,"\\t":1},' * 14_000 + b"1]}")
     with contextlib.ExitStack() as stack:
@@ -475,6 +504,30 @@ def check_probes_are_answered_while_all_connections_are_busy(cluster, members):
     for connection in busy:
         connection.close()
     eventually(lambda: member.get("/v1/cluster/status").status_code == 200, "and served again")
+
+
+def check_a_connection_beyond_the_limit_answers_probes_alone_and_is_closed(cluster, _members):
+    class Narrow(HTTPCluster):
+        """32 connections over HTTP."""
+
+        def arguments(self, i):
+            return ["prlimit", "--nofile=1024", *super().arguments(i)]
+
+    with Narrow(cluster.binaries) as narrow, contextlib.ExitStack() as stack:
+        members = [checks_http.Member(address) for address in narrow.http]
+        checks_http.wait_until_ready(members)
+        for process in narrow.processes[1:]:
+            process.kill()
+        eventually(lambda: members[0].get("/readyz").status_code == 503, "the member has no leader")
+        # Each read waits for a leader, so its connection does not give way.
+        for _ in range(50):
+            last = stack.enter_context(connect(members[0]))
+            last.sendall(request("POST", "/v1/kv/get", b'{"key":"a"}'))
+            select.select([last], [], [], 0.01)
+        with last.makefile("rb") as until_closed:
+            answer = until_closed.read()
+        true(answer.startswith(b"HTTP/1.1 503") and b"as many requests as it can" in answer, answer)
+        probe(members[0], ["/livez"])
 
 
 def main(binaries):
