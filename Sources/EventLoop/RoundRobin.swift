@@ -20,6 +20,21 @@ public struct RoundRobin<Lane: Hashable, Element> {
         if waiting[lane]?.isEmpty == true { waiting[lane] = nil } else { turns.append(lane) }
         return first
     }
+
+    /// Removes and returns the elements of one lane that meet `condition`.
+    public mutating func remove(from lane: Lane, where condition: (Element) -> Bool) -> [Element] {
+        var removed: [Element] = []
+        waiting[lane]?.removeAll { element in
+            guard condition(element) else { return false }
+            removed.append(element)
+            return true
+        }
+        if waiting[lane]?.isEmpty == true {
+            waiting[lane] = nil
+            turns.removeAll { $0 == lane }
+        }
+        return removed
+    }
 }
 
 extension RoundRobin: Sendable where Lane: Sendable, Element: Sendable {}

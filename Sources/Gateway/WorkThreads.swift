@@ -59,7 +59,7 @@ final class WorkThreads: Sendable {
         if client == nil, current?.threads === threads { return try await body() }
         let executor = Executor(threads, client ?? current?.client ?? Client())
         return try await $current.withValue(executor) {
-            try await withTaskExecutorPreference(executor) { threads !== short && executor.client.isGone() ? nil : try await body() }
+            try await withTaskExecutorPreference(executor) { threads !== short && executor.isAbandoned ? nil : try await body() }
         }
     }
 
@@ -72,16 +72,34 @@ final class WorkThreads: Sendable {
     private final class Executor: TaskExecutor {
         let threads: WorkThreads
         let client: Client
+        private let wasGone = Atomic(false)
 
         init(_ threads: WorkThreads, _ client: Client) { (self.threads, self.client) = (threads, client) }
 
+        var lane: Lane { Lane(host: client.host, isStream: client.isStream) }
+
+        /// Stays true once the client was seen to be gone.
+        var isAbandoned: Bool { wasGone.logicalOr(client.isGone(), ordering: .relaxed).newValue }
+
         func enqueue(_ job: consuming ExecutorJob) {
-            let job = UnownedJob(job)
-            threads.jobs.withLock { $0.append((job, self), to: Lane(host: client.host, isStream: client.isStream)) }
-            threads.pool.submit { [threads] _ in
-                guard let (job, executor) = threads.jobs.withLock({ $0.popFirst() }) else { return }
-                withExtendedLifetime(executor) { job.runSynchronously(on: executor.asUnownedTaskExecutor()) }
-            }
+            if threads === long || threads === longest, !client.isStream { threads.dismissAbandoned(of: lane) }
+            threads.submit(UnownedJob(job), of: self)
+        }
+    }
+
+    private func submit(_ job: UnownedJob, of executor: Executor) {
+        jobs.withLock { $0.append((job, executor), to: executor.lane) }
+        pool.submit { [self] _ in
+            guard let (job, executor) = jobs.withLock({ $0.popFirst() }) else { return }
+            withExtendedLifetime(executor) { job.runSynchronously(on: executor.asUnownedTaskExecutor()) }
+        }
+    }
+
+    /// Lets abandoned jobs end on the short threads. Here they would hold their request places until the running job is done, and a
+    /// page can abort hundreds of requests in that time.
+    private func dismissAbandoned(of lane: Lane) {
+        for (job, executor) in jobs.withLock({ $0.remove(from: lane, where: \.executor.isAbandoned) }) {
+            Self.short.submit(job, of: executor)
         }
     }
 }

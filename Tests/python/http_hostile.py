@@ -438,9 +438,14 @@ def check_a_client_that_ends_its_side_gets_the_whole_of_a_long_answer(cluster, m
 
 def check_long_answers_that_a_page_has_aborted_do_not_hold_the_places_of_its_host(cluster, members):
     """A browser aborts with a FIN too. A client that still reads gets its list or a refusal."""
-    answers = collections.Counter(map(list_answer, [ask_and_end(connect(members[1]), "/keys/list") for _ in range(100)]))
+    connections, most = [], 0
+    for number in range(300):
+        connections.append(ask_and_end(connect(members[1]), "/keys/list"))
+        if number % 10 == 0:
+            most = max(most, metric(members[1], "swiftwater_http_requests_in_flight"))
+    answers = collections.Counter(map(list_answer, connections))
     equal(set(answers), {(200, 300_000), (429, "RESOURCE_EXHAUSTED")})
-    true(answers[200, 300_000] < 50, f"most are not encoded: {answers}")
+    true(most < 100, f"{most:.0f} requests held a place")
 
 
 def check_hosts_take_turns_at_bodies_that_are_costly_to_read(cluster, members):
