@@ -47,11 +47,10 @@ struct Responder {
     }
 
     private func client(_ visitor: HTTPVisitor, on channel: any Channel, asking asked: Asked) -> WorkThreads.Client {
-        // Without TLS a foreign page can send GETs and abort them, until they hold all places of the browser's host. A stream has no
-        // answer in which to say 429.
-        let mayBeRefused = asked.method == "GET" && asked.path != Routes.keyWatch
+        // Without TLS a foreign page can send GETs and abort them, until they hold all places of the browser's host.
+        let (isGet, isWatch) = (asked.method == "GET", asked.path == Routes.keyWatch)
         return WorkThreads.Client(host: visitor.host) { [traffic] in
-            !channel.isActive || visitor.isGone || mayBeRefused && visitor.hasEnded && traffic.isBusy(visitor.host)
+            !channel.isActive || visitor.isGone || isGet && visitor.hasEnded && (isWatch || traffic.isBusy(visitor.host))
         }
     }
 
