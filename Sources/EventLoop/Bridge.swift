@@ -61,6 +61,9 @@ public final class Bridge {
         if waiting == 0, inner.isOpen { stuckSince = nil } else if waiting != before || stuckSince == nil { stuckSince = now }
     }
 
+    /// Whether bytes for the client wait here, or may still come.
+    public var isSending: Bool { inner.isOpen || client.queuedBytes > 0 }
+
     /// Gives the client up.
     public func reset() { client.reset() }
 }

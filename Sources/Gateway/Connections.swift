@@ -248,9 +248,10 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         return promise
     }
 
-    /// Once the client has ended its side, NIO turns the end of our side into a full close and drops the unsent part of the answer.
+    /// A close drops the unsent part of an answer, so it waits for that. Hummingbird closes at its idle timeout and at a stop; NIO turns
+    /// the end of our side into a close once the client has ended its own.
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
-        guard mode == .output, let lastWrite else { return context.close(mode: mode, promise: promise) }
+        guard mode != .input, let lastWrite else { return context.close(mode: mode, promise: promise) }
         lastWrite.assumeIsolated().whenComplete { _ in context.close(mode: mode, promise: promise) }
     }
 
@@ -259,8 +260,12 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         context?.close(promise: nil)
     }
 
-    /// Hummingbird does it, who knows what is being answered.
-    fileprivate func endWhenIdle() { context?.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent()) }
+    /// Hummingbird does it, who knows what is being answered. An answer that is not read in time is cut off.
+    fileprivate func endWhenIdle() {
+        let grace = TimeAmount.nanoseconds(Int64(connections.limits.grace.nanoseconds))
+        context?.eventLoop.assumeIsolated().scheduleTask(in: grace) { [self] in close() }
+        context?.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())
+    }
 
     /// Answers, and hangs up. Where an answer has begun there is nothing to be said any more.
     fileprivate func refuse(_ status: HTTPResponse.Status, _ text: String) {

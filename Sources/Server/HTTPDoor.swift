@@ -150,6 +150,8 @@ final class HTTPDoor: @unchecked Sendable {
         listener = nil
     }
 
+    var isSending: Bool { bridges.values.contains(where: \.isSending) }
+
     /// The gateway itself ends connections when there are too many. Those that are left are on their way out, and wait for a client that
     /// does not read or hang up: the one that has done so for the longest goes. `host`: the hash of the host that must give way.
     private func makeRoom(atHost host: Int?) -> Bool {

@@ -38,6 +38,7 @@ public actor Member {
     var gate = Gate()
     let passwords: Passwords
     var audit: AuditTrail
+    private let door: HTTPDoor?
     /// To this member's own services.
     let channel: Channel
     let codec = Wire.Codec()
@@ -140,6 +141,7 @@ public actor Member {
         tap = EventTap(started.loop)
         passwords = Passwords(started.loop)
         audit = started.audit
+        door = started.door
         counters.damages = started.wasDamaged ? 1 : 0
         node = started.node
     }
@@ -337,6 +339,12 @@ public actor Member {
         }
         // What was passed on to the new leader comes back first.
         while calls.count > 0, loop.now - started < .seconds(2) { await pause(.milliseconds(5)) }
+    }
+
+    /// Waits half a second at most for the gateway's last answers to leave this process.
+    public func finishSendingHTTP() async {
+        let deadline = loop.now + .milliseconds(500)
+        while door?.isSending == true, loop.now < deadline { await pause(.milliseconds(5)) }
     }
 
     private func exportLastSpans() async {

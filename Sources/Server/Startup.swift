@@ -58,7 +58,7 @@ public actor Startup {
         let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
         TLSLedger.revoke(options.credentials?.revoked ?? [], on: loop)
         let address = try listen(server, identity)
-        try openDoor(beside: server)
+        let door = try openDoor(beside: server)
         if let blank = recovered, blank.bootstrap == nil {
             let found = try await findCluster(of: identity, at: address, server, faults)
             recovered = try change(blank, in: directory) { $0.write(token: 1, identity: found) }
@@ -66,8 +66,8 @@ public actor Startup {
         let node = try await makeNode(recovered, repairingOn: server, directory, at: address)
         try await refuseCopy(node.hello(to: 0))
         let started = StartedMember(
-            loop: loop, directory: directory, server: server, health: health, faults: faults, audit: audit, wasDamaged: wasDamaged,
-            node: node)
+            loop: loop, directory: directory, server: server, door: door, health: health, faults: faults, audit: audit,
+            wasDamaged: wasDamaged, node: node)
         let member = Member(started, options: options, log: log)
         await member.run(onFailure: onFailure)
         return member
@@ -171,18 +171,19 @@ public actor Startup {
         return known.address
     }
 
-    private func openDoor(beside server: GRPCServer) throws(StartFailure) {
-        guard let onHTTP = options.onHTTP else { return }
+    private func openDoor(beside server: GRPCServer) throws(StartFailure) -> HTTPDoor? {
+        guard let onHTTP = options.onHTTP else { return nil }
         let door = HTTPDoor(loop, options.security, log: log, serve: onHTTP)
         server.onOtherProtocol = { door.enter($0, said: $1) }
         server.onWebRequest = { door.enter($0, $1) }
         server.onDeparture { door.close() }
-        guard let http = options.http else { return }
+        guard let http = options.http else { return door }
         do {
             options.http?.port = try door.listen(at: http)
         } catch {
             throw .cannotListen(error)
         }
+        return door
     }
 
     /// Where others find the gateway: where HTTP alone is spoken, if there is such a place. One that listens on every interface goes by the
@@ -272,6 +273,7 @@ struct StartedMember: ~Copyable, @unchecked Sendable {
     let loop: Loop
     let directory: RealDirectory
     let server: GRPCServer
+    let door: HTTPDoor?
     let health: HealthService
     let faults: Faults?
     let audit: AuditTrail

@@ -99,10 +99,15 @@ actor Life {
 
     private func stop(_ member: Member) async {
         // Side by side: what the gateway still answers, the member answers it.
-        async let closed: Void = gateway.stop()
+        async let closed: Void = stopHTTP(of: member)
         await member.stop()
         await closed
         end(0)
+    }
+
+    private func stopHTTP(of member: Member) async {
+        await gateway.stop()
+        await member.finishSendingHTTP()
     }
 
     private nonisolated func end(_ code: Int32) -> Never {

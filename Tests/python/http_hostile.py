@@ -535,6 +535,23 @@ def check_a_connection_beyond_the_limit_answers_probes_alone_and_is_closed(clust
         probe(members[0], ["/livez"])
 
 
+def check_a_stop_lets_a_long_answer_be_read_to_its_end_and_cuts_off_one_that_is_not_read(cluster, _members):
+    with HTTPCluster(cluster.binaries, members=1) as alone:
+        member = checks_http.Member(alone.http[0])
+        checks_http.wait_until_ready([member])
+        equal(member.v1("kv/set", {"key": "list", "value": {"list": ["x" * 1000] * 1400}}).status_code, 200)
+        with connect(member, 4096) as reading, connect(member, 4096) as unread:
+            for connection in reading, unread:
+                connection.sendall(request("GET", "/keys/list"))
+                connection.recv(1, socket.MSG_PEEK)
+            wait_until_idle(member)
+            alone.processes[0].terminate()
+            eventually(lambda: "shutting down" in alone.logs(), "the member stops")
+            equal(list_answer(reading), (200, 1400))
+            equal(alone.processes[0].wait(10), 0)
+        true("stopping took too long" not in alone.logs(), alone.logs())
+
+
 def main(binaries):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     runner = Runner()
