@@ -82,7 +82,7 @@ final class WorkThreads: Sendable {
         var isAbandoned: Bool { wasGone.logicalOr(client.isGone(), ordering: .relaxed).newValue }
 
         func enqueue(_ job: consuming ExecutorJob) {
-            if threads === long || threads === longest, !client.isStream { threads.dismissAbandoned(of: lane) }
+            if threads === long || threads === longest { threads.dismissAbandoned(of: lane) }
             threads.submit(UnownedJob(job), of: self)
         }
     }
