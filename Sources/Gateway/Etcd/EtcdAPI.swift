@@ -37,8 +37,8 @@ struct EtcdAPI: Sendable {
         let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in
             traffic.room(for: $0, to: host)
         }
-        // Other calls are answered even after a half-close.
-        if waits { asked.whenGone { Task { await member.end(stream) } } }
+        // Calls that end by themselves are answered even after a half-close.
+        if waits, path != "/etcdserverpb.Lease/LeaseKeepAlive" { asked.whenGone { Task { await member.end(stream) } } }
         guard await member.hasNext(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
             await member.end(stream)
