@@ -14,6 +14,7 @@ let histogram = Target.Dependency.product(name: "Histogram", package: "hdrhistog
 let hummingbird = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
+let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
 let nioHTTPTypes = Target.Dependency.product(name: "NIOHTTPTypes", package: "swift-nio-extras")
 let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
 
@@ -109,7 +110,7 @@ let package = Package(
             name: "Gateway",
             dependencies: [
                 "Base", "Consensus", "Keyspace", "Replica", "EventLoop", "TLS", "GRPC", "Wire", "Server",
-                hummingbird, nioCore, nioPosix, nioHTTPTypes, httpTypes, logging,
+                hummingbird, nioCore, nioPosix, nioHTTP1, nioHTTPTypes, httpTypes, logging,
             ],
             resources: [.embedInCode("page")], swiftSettings: settings),
         room("Client", ["Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),

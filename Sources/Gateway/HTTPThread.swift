@@ -45,7 +45,12 @@ struct HTTPThread: Sendable {
         do {
             // Asked on the network thread: behind its backlog, many clients are gone.
             guard try await !loop.submit({ visitor.isGone }).get() else { return _ = close(visitor.socket) }
-            let connection = try await bootstrap.withConnectedSocket(visitor.socket) { http.setup(channel: $0, logger: log) }
+            let connection = try await bootstrap.withConnectedSocket(visitor.socket) { channel in
+                http.setup(channel: channel, logger: log).flatMapThrowing { connection in
+                    try HTTP10Closer.add(to: channel)
+                    return connection
+                }
+            }
             await http.handle(value: connection, logger: log)
         } catch {
             log.warning("a client's connection over HTTP could not be served: \(error)")

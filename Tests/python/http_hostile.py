@@ -436,6 +436,21 @@ def check_a_client_that_ends_its_side_gets_the_whole_of_a_long_answer(cluster, m
         equal(list_answer(ask_and_end(connect(members[1], 4096), "/keys/list", *headers)), (200, 300_000))
 
 
+def check_a_client_that_ends_its_side_has_its_lease_kept_alive(cluster, members):
+    equal(members[1].raw("POST", "/v3/lease/grant", b'{"ID":77,"TTL":60}').status_code, 200)
+    for _ in range(30):
+        with connect(members[1]) as connection, connection.makefile("rb") as until_closed:
+            connection.sendall(request("POST", "/v3/lease/keepalive", b'{"ID":77}'))
+            connection.shutdown(socket.SHUT_WR)
+            true(b'"TTL":"60"' in (answer := until_closed.read()), answer)
+
+
+def check_a_connection_of_http_1_0_is_closed_after_its_answer(cluster, members):
+    with connect(members[1]) as connection, connection.makefile("rb") as until_closed:
+        connection.sendall(b"GET /livez HTTP/1.0\r\nHost: localhost\r\n\r\n")
+        true(until_closed.read().startswith(b"HTTP/1.1 200"), "it is answered")
+
+
 def check_long_answers_that_a_page_has_aborted_do_not_hold_the_places_of_its_host(cluster, members):
     """A browser aborts with a FIN too. A client that still reads gets its list or a refusal."""
     connections, most = [], 0
