@@ -72,6 +72,11 @@ extension Replica {
         if isAwaitedUnknown(proposal) { return gather(request, expiry) }
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > keyspace.featureLevel {
+            // A new cluster raises its level a moment after it is ready.
+            guard now >= proposable(HeldRequest(request: request, expiry: expiry)) else {
+                pauseDispatch()
+                return hold(request, until: expiry)
+            }
             let failure: Failure =
                 switch level {
                 case .history: .needsUpgrade

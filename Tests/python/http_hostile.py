@@ -550,6 +550,14 @@ def check_a_connection_beyond_the_limit_answers_probes_alone_and_is_closed(clust
         probe(members[0], ["/livez"])
 
 
+def check_a_new_cluster_grants_a_lease_as_soon_as_it_is_ready(cluster, _members):
+    for _ in range(3):
+        with HTTPCluster(cluster.binaries) as new:
+            members = [checks_http.Member(address) for address in new.http]
+            checks_http.wait_until_ready(members)
+            equal([member.raw("POST", "/v3/lease/grant", b'{"TTL":60}').status_code for member in members], [200] * 3)
+
+
 def check_a_stop_lets_a_long_answer_be_read_to_its_end_and_cuts_off_one_that_is_not_read(cluster, _members):
     with HTTPCluster(cluster.binaries, members=1) as alone:
         member = checks_http.Member(alone.http[0])
