@@ -248,8 +248,8 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         return promise
     }
 
-    /// A close drops the unsent part of an answer, so it waits for that. Hummingbird closes at its idle timeout and at a stop; NIO turns
-    /// the end of our side into a close once the client has ended its own.
+    /// Delays a close until the last write is sent, because a close drops unsent bytes. Hummingbird closes at its idle timeout and at a
+    /// stop. After a client's FIN, NIO turns our half-close into a full close.
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         guard mode != .input, let lastWrite else { return context.close(mode: mode, promise: promise) }
         lastWrite.assumeIsolated().whenComplete { _ in context.close(mode: mode, promise: promise) }
@@ -260,7 +260,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         context?.close(promise: nil)
     }
 
-    /// Hummingbird does it, who knows what is being answered. An answer that is not read in time is cut off.
+    /// Asks Hummingbird to close after the current answer. After `GatewayLimits.grace` the connection closes anyway.
     fileprivate func endWhenIdle() {
         let grace = TimeAmount.nanoseconds(Int64(connections.limits.grace.nanoseconds))
         context?.eventLoop.assumeIsolated().scheduleTask(in: grace) { [self] in close() }

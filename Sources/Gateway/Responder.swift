@@ -121,7 +121,7 @@ struct Responder {
                 defer { withExtendedLifetime(place) {} }
                 let weight = asked.path.utf8.count + asked.query.utf8.count
                 let made = try await WorkThreads.run(weight: weight, for: asked.client) { [asked] in try await handler(asked, member) }
-                // A write stays a 200 in the audit trail.
+                // A half-closed GET may still read this refusal. A write was applied, and the audit trail must say so.
                 guard var reply = made, !(reply.isSkipped && asked.method == "GET") else { throw Failure.tooManyWaiting }
                 // etcd's streams count as connections only.
                 if reply.contentType == EventsAPI.head.contentType { reply.place = place }

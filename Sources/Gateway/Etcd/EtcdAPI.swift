@@ -37,7 +37,7 @@ struct EtcdAPI: Sendable {
         let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in
             traffic.room(for: $0, to: host)
         }
-        // Calls that end by themselves are answered even after a half-close.
+        // A half-close cancels these calls. A keep-alive is short, so it is still answered.
         if waits, path != "/etcdserverpb.Lease/LeaseKeepAlive" { asked.whenGone { Task { await member.end(stream) } } }
         guard await member.hasNext(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
