@@ -21,7 +21,7 @@ public final class Bridge {
     /// they wait, its socket is not read, and nobody would notice that it has closed. A client that was answered and does not hang up is
     /// stuck too.
     public private(set) var stuckSince: Instant?
-    /// What waited at the last look.
+    /// Bytes that waited at the last look, here and in the kernel.
     private var waiting = 0
 
     /// Takes over a connection from which `said` was read already. Nil when the system has no descriptors left.
@@ -56,9 +56,11 @@ public final class Bridge {
 
     /// Sees whether bytes move. To be called every few seconds.
     public func look(at now: Instant) {
-        let before = waiting
-        waiting = client.queuedBytes + inner.queuedBytes
-        if waiting == 0, inner.isOpen { stuckSince = nil } else if waiting != before || stuckSince == nil { stuckSince = now }
+        let (before, queued) = (waiting, client.queuedBytes + inner.queuedBytes)
+        guard queued > 0 || !inner.isOpen else { return stuckSince = nil }
+        // The kernel takes more only when a third of its buffer is free. A slow reader needs longer than that.
+        waiting = queued + client.unacknowledgedBytes
+        if waiting != before || stuckSince == nil { stuckSince = now }
     }
 
     /// Whether bytes for the client wait here, or may still come.

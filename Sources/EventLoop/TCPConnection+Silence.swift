@@ -16,6 +16,14 @@ extension TCPConnection {
         return info.tcpi_unacked > 0 && isOld(info.tcpi_last_ack_recv) && (info.tcpi_retransmits > 0 || isOld(info.tcpi_last_data_sent))
     }
 
+    /// Bytes that the kernel has taken and the peer has not acknowledged.
+    var unacknowledgedBytes: Int {
+        var descriptor: Int32 = -1
+        var count: Int32 = 0
+        guard let raw, uv_fileno(raw, &descriptor) == 0, ioctl(descriptor, UInt(TIOCOUTQ), &count) == 0 else { return 0 }
+        return Int(count)
+    }
+
     /// Whether the peer has reset the connection. What it sent before can still be read.
     public var isReset: Bool {
         var descriptor: Int32 = -1

@@ -10,7 +10,8 @@ import Server
 ///   silent for the longest; else the oldest stream that only waits for news, whose client goes on from where it was; else one whose
 ///   client reads nothing or waits for a lock.
 /// - While all of them are being answered, a new one is *spare*: it is for probes alone, and the oldest gives way to the next.
-/// - A client that takes too long to send its request, or to read its answer, loses its connection.
+/// - A client that takes too long to send its request loses its connection. The deadline for reading an answer is the loop's: only
+///   the client's own socket shows whether a slow reader moves.
 /// - So does one that sends a long body in tiny pieces.
 ///
 /// Confined to the gateway's network thread.
@@ -46,13 +47,11 @@ final class Connections {
         for connection in all.values { connection.endWhenIdle() }
     }
 
-    /// Ends those that do not move. To be called every second or so.
+    /// Refuses requests that arrive too slowly. To be called every second or so.
     func endStalled() {
         let now = NIODeadline.now()
         for connection in all.values {
-            if let since = connection.isUnreadSince, now - since > .seconds(limits.writeSeconds) {
-                connection.close()
-            } else if let since = connection.isReadingSince, now - since > .seconds(limits.bodySeconds) {
+            if let since = connection.isReadingSince, now - since > .seconds(limits.bodySeconds) {
                 connection.refuse(.requestTimeout, "the request did not arrive within \(limits.bodySeconds) seconds\n")
             }
         }
@@ -105,7 +104,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     private var isLast = false
     /// Of the answer that comes next, or is under way: given back when the last byte of it is sent.
     private var room: Shares.Place?
-    /// The newest request is the last one that this connection will bring.
+    /// The connection closes after the answer to the newest request, and that answer says so.
     private var isOver = false
     /// What is to be done if the client goes away before it is answered, and whether it has gone: it says no more, as far as we can tell.
     private var departure: Departure?
@@ -117,7 +116,6 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
 
     fileprivate var waitsForClient: Bool { unanswered == 0 || arrivingSince != nil }
     fileprivate var waitsForNews: Bool { isAnswering && unsent == 0 }
-    fileprivate var isUnreadSince: NIODeadline? { unsent > 0 ? sentAt : nil }
     fileprivate var mayWaitForEver: Bool { departure != nil || unsent > 0 && .now() - sentAt > .seconds(1) }
     /// Not while an earlier request is being answered: then this one waits for us.
     fileprivate var isReadingSince: NIODeadline? { unanswered <= 1 ? arrivingSince : nil }
@@ -125,8 +123,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
         let (channel, limits) = (context.channel, connections.limits)
-        // Left to itself the system buffers megabytes for a client that reads nothing, and we would notice minutes later. Where this
-        // fails, the deadline for writes comes later.
+        // Bytes in the system's buffer no longer count as an unsent answer. Where this fails, the buffer keeps its default size.
         channel.setOption(.socketOption(.so_sndbuf), value: SocketOptionValue(limits.sendBufferBytes)).whenFailure { _ in }
         // Little at a time, so that clients with hundreds of requests in a row do not keep the others waiting.
         channel.setOption(.maxMessagesPerRead, value: 1).whenFailure { _ in }
@@ -262,6 +259,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
 
     /// Asks Hummingbird to close after the current answer. After `GatewayLimits.grace` the connection closes anyway.
     fileprivate func endWhenIdle() {
+        isOver = true
         let grace = TimeAmount.nanoseconds(Int64(connections.limits.grace.nanoseconds))
         context?.eventLoop.assumeIsolated().scheduleTask(in: grace) { [self] in close() }
         context?.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())

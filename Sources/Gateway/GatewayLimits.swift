@@ -15,10 +15,8 @@ struct GatewayLimits {
     var connections = 512
     /// Connections for probes beside them, when all are being answered.
     var spareConnections = 32
-    /// How long a request may take to arrive, from the end of its headers on; and how long its answer may wait for a client that
-    /// reads nothing of it. Then the connection is closed.
+    /// How long a request may take to arrive, from the end of its headers on. Then the connection is closed.
     var bodySeconds: Int64 = 30
-    var writeSeconds: Int64 = 20
     /// Of an answer, so much may wait in the system for each connection.
     var sendBufferBytes = 128 << 10
     /// What is read of one connection before the others have their turn.

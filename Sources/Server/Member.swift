@@ -122,6 +122,8 @@ public actor Member {
 
     private var turns: TurnEnd?
     var isStopping = false
+    /// Requests of the gateway that wait for their answers.
+    var gatewayRequests = 0
     var onFailure: (@Sendable (ReplicaFailure) -> Void)?
 
     init(_ started: consuming StartedMember, options: MemberOptions, log: Logger) {
@@ -309,7 +311,10 @@ public actor Member {
         meters.timer?.close()
         credentialWatch?.close()
         setHealth(.notServing)
-        await handOver()
+        let deadline = loop.now + .seconds(2)
+        await handOver(until: deadline)
+        // The server below waits only for calls of gRPC.
+        while gatewayRequests > 0, loop.now < deadline { await pause(.milliseconds(5)) }
         endStreams(.stopping)
         await withCheckedContinuation { continuation in
             server.shutdown(grace: .seconds(2)) { continuation.resume() }
@@ -330,7 +335,7 @@ public actor Member {
     }
 
     /// Gives leadership to whoever is best, so that writers wait milliseconds and not an election timeout.
-    private func handOver() async {
+    private func handOver(until deadline: Instant) async {
         guard node.replica.role == .leader, node.replica.view.transferCandidate != nil else { return }
         let started = loop.now
         input.turn.requests.append(Request(id: calls.add(.none), caller: .member, body: .transferLeadership(to: nil)))
@@ -338,7 +343,7 @@ public actor Member {
             await pause(.milliseconds(5))
         }
         // What was passed on to the new leader comes back first.
-        while calls.count > 0, loop.now - started < .seconds(2) { await pause(.milliseconds(5)) }
+        while calls.count > 0, loop.now < deadline { await pause(.milliseconds(5)) }
     }
 
     /// Waits half a second at most for the gateway's last answers to leave this process.

@@ -20,58 +20,16 @@ import checks_http
 from checks_http_quorum import leader_of
 from expect import equal, eventually, true
 from http_api import HTTPCluster
+from http_raw import ask_and_end, connect, has_ended, list_answer, metric, request, wait_until_idle
 from runner import Runner
 
 MIB = 1 << 20
-
-
-def connect(member, receive_buffer=None, source=None):
-    host, port = member.address.rsplit(":", 1)
-    connection = socket.socket()
-    if receive_buffer:
-        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
-    if source:
-        connection.bind((source, 0))
-    connection.settimeout(10)
-    connection.connect((host, int(port)))
-    return connection
-
-
-def request(method, path, body=b"", *headers, length=None):
-    lines = [f"{method} {path} HTTP/1.1", "Host: localhost", f"Content-Length: {len(body) if length is None else length}", *headers]
-    return "\r\n".join(lines).encode() + b"\r\n\r\n" + body
-
-
-def has_ended(connection):
-    """Whether the member has hung up; what it said before is passed over."""
-    connection.settimeout(0.001)
-    try:
-        while connection.recv(1 << 16):
-            pass
-        return True
-    except TimeoutError:
-        return False
-    except OSError:
-        return True
 
 
 def memory(cluster, i=0):
     """Resident bytes of the i-th member."""
     status = pathlib.Path(f"/proc/{cluster.processes[i].pid}/status").read_text()
     return int(status.split("VmRSS:")[1].split()[0]) << 10
-
-
-def metric(member, name):
-    line = next(line for line in member.get("/metrics").text.splitlines() if line.startswith(name + " "))
-    return float(line.rsplit(" ", 1)[1])
-
-
-def wait_until_idle(member):
-    def is_idle():
-        before = metric(member, "process_cpu_seconds_total")
-        time.sleep(0.5)
-        return metric(member, "process_cpu_seconds_total") - before < 0.05
-    eventually(is_idle, "the member has done all that it can", 60)
 
 
 def probe(member, paths=("/livez", "/readyz", "/metrics")):
@@ -245,18 +203,6 @@ def check_a_host_with_hundreds_of_silent_connections_gives_way_before_another(cl
         equal(slow.recv(12), b"HTTP/1.1 200")
 
 
-def check_a_client_that_offers_http2_is_answered_and_told_to_connect_anew(cluster, members):
-    """As Java's HttpClient does by default. NIO reads nothing behind such a request: it must not look as if one more could follow."""
-    for headers in (["Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAEAAEAAAAIAAAAA"], ["Connection: Close"],
-                    ["Connection: keep-alive, close"]):
-        with connect(members[0]) as connection:
-            connection.sendall(request("GET", "/livez", b"", *headers))
-            answer = b""
-            while piece := connection.recv(1 << 16):
-                answer += piece
-            true(answer.startswith(b"HTTP/1.1 200") and b"connection: close" in answer.lower(), f"{headers}: {answer}")
-
-
 def check_idle_watches_give_way_to_other_requests(cluster, members):
     with contextlib.ExitStack() as stack:
         # Another host's request is on its way meanwhile.
@@ -345,13 +291,6 @@ def check_a_stream_with_junk_behind_its_last_allowed_object_is_refused(cluster, 
     equal(members[0].raw("POST", "/v3/lease/keepalive", b"{}" * 4000 + b"[]").status_code, 400)
 
 
-def check_a_client_that_half_closes_gets_the_answer_to_its_put(cluster, members):
-    with connect(members[0]) as connection:
-        connection.sendall(request("POST", "/v3/kv/put", b'{"key":"YQ==","value":"YQ=="}'))
-        connection.shutdown(socket.SHUT_WR)
-        equal(connection.recv(12), b"HTTP/1.1 200")
-
-
 def check_long_names_and_bodies_of_many_values_cost_little(cluster, members):
     """`String` compares combining marks in quadratic time. Each of these took a second or more."""
     marks = "a" + "\u0301" * 19_000 + "\u0316" * 19_000
@@ -414,41 +353,6 @@ def check_long_answers_are_not_encoded_for_clients_that_have_reset(cluster, memb
     wait_until_idle(members[1])
     spent = metric(members[1], "process_cpu_seconds_total") - before
     true(spent < 4, f"they took {spent:.1f} s of processor time")
-
-
-def ask_and_end(connection, path, *headers):
-    """Sends a GET and then a FIN, as `nc -N` does."""
-    connection.sendall(request("GET", path, b"", *headers))
-    connection.shutdown(socket.SHUT_WR)
-    return connection
-
-
-def list_answer(connection):
-    """The status, and the length of the list or the code of the refusal."""
-    with connection, http.client.HTTPResponse(connection) as response:
-        response.begin()
-        body = json.loads(response.read())
-        return response.status, len(body) if response.status == 200 else body["code"]
-
-
-def check_a_client_that_ends_its_side_gets_the_whole_of_a_long_answer(cluster, members):
-    for headers in [(), ("Connection: close",)]:
-        equal(list_answer(ask_and_end(connect(members[1], 4096), "/keys/list", *headers)), (200, 300_000))
-
-
-def check_a_client_that_ends_its_side_has_its_lease_kept_alive(cluster, members):
-    equal(members[1].raw("POST", "/v3/lease/grant", b'{"ID":77,"TTL":60}').status_code, 200)
-    for _ in range(30):
-        with connect(members[1]) as connection, connection.makefile("rb") as until_closed:
-            connection.sendall(request("POST", "/v3/lease/keepalive", b'{"ID":77}'))
-            connection.shutdown(socket.SHUT_WR)
-            true(b'"TTL":"60"' in (answer := until_closed.read()), answer)
-
-
-def check_a_connection_of_http_1_0_is_closed_after_its_answer(cluster, members):
-    with connect(members[1]) as connection, connection.makefile("rb") as until_closed:
-        connection.sendall(b"GET /livez HTTP/1.0\r\nHost: localhost\r\n\r\n")
-        true(until_closed.read().startswith(b"HTTP/1.1 200"), "it is answered")
 
 
 def check_long_answers_that_a_page_has_aborted_do_not_hold_the_places_of_its_host(cluster, members):
@@ -548,31 +452,6 @@ def check_a_connection_beyond_the_limit_answers_probes_alone_and_is_closed(clust
             answer = until_closed.read()
         true(answer.startswith(b"HTTP/1.1 503") and b"as many requests as it can" in answer, answer)
         probe(members[0], ["/livez"])
-
-
-def check_a_new_cluster_grants_a_lease_as_soon_as_it_is_ready(cluster, _members):
-    for _ in range(3):
-        with HTTPCluster(cluster.binaries) as new:
-            members = [checks_http.Member(address) for address in new.http]
-            checks_http.wait_until_ready(members)
-            equal([member.raw("POST", "/v3/lease/grant", b'{"TTL":60}').status_code for member in members], [200] * 3)
-
-
-def check_a_stop_lets_a_long_answer_be_read_to_its_end_and_cuts_off_one_that_is_not_read(cluster, _members):
-    with HTTPCluster(cluster.binaries, members=1) as alone:
-        member = checks_http.Member(alone.http[0])
-        checks_http.wait_until_ready([member])
-        equal(member.v1("kv/set", {"key": "list", "value": {"list": ["x" * 1000] * 1400}}).status_code, 200)
-        with connect(member, 4096) as reading, connect(member, 4096) as unread:
-            for connection in reading, unread:
-                connection.sendall(request("GET", "/keys/list"))
-                connection.recv(1, socket.MSG_PEEK)
-            wait_until_idle(member)
-            alone.processes[0].terminate()
-            eventually(lambda: "shutting down" in alone.logs(), "the member stops")
-            equal(list_answer(reading), (200, 1400))
-            equal(alone.processes[0].wait(10), 0)
-        true("stopping took too long" not in alone.logs(), alone.logs())
 
 
 def main(binaries):
