@@ -37,6 +37,7 @@ extension Replica {
             storage.compact(through: index)
             firstIndex = storage.firstIndex
         }
+        if firstLeaderAt == nil, raft.leader != nil { firstLeaderAt = now }
         if raftEffects.roleChanged != nil, raft.role != .leader { loseLeadership(into: &effects) }
         settleTransfer(to: transferTarget, into: &effects)
         if !changes.isEmpty { settleChanges(into: &effects) }
@@ -48,7 +49,7 @@ extension Replica {
     /// Moves gathered writes into Raft's input, unless the disk is busy: they then go out together when it is done,
     /// in one write and one message to each follower (group commit).
     private mutating func propose() -> Int {
-        guard let first = gathered.first, issued == durable, now >= proposable(first) else { return 0 }
+        guard !gathered.isEmpty, issued == durable, now >= writableAt else { return 0 }
         var bytes = 0
         var count = 0
         for waiting in gathered {
@@ -61,12 +62,11 @@ extension Replica {
         return count
     }
 
-    /// A store that nobody has written to begins at revision 1 with its history: its first writes wait for that, unless a member that
-    /// is away holds the feature level back.
-    func proposable(_ write: HeldRequest) -> Instant {
+    /// A new store begins at revision 1 once its feature level is raised, so its first writes wait for that. An absent member holds
+    /// the level back: the wait then ends half of `leaderWait` after the first election.
+    var writableAt: Instant {
         guard keyspace.revision == 0, keyspace.featureLevel < .history, limits.featureLevel >= .history else { return now }
-        let half = Instant(nanoseconds: limits.leaderWait.nanoseconds / 2)
-        return Instant(nanoseconds: (write.expiry - half).nanoseconds)
+        return firstLeaderAt.map { $0 + Interval(nanoseconds: limits.leaderWait.nanoseconds / 2) } ?? .never
     }
 
     private mutating func write() {

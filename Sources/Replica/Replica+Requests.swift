@@ -73,7 +73,7 @@ extension Replica {
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > keyspace.featureLevel {
             // A new cluster raises its level a moment after it is ready.
-            guard now >= proposable(HeldRequest(request: request, expiry: expiry)) else {
+            guard now >= writableAt else {
                 pauseDispatch()
                 return hold(request, until: expiry)
             }
@@ -204,7 +204,7 @@ extension Replica {
         }
     }
 
-    /// Who leads now, or nobody, is not to be asked again at once; another one is.
+    /// Pauses before this leader is asked again; a new leader is asked at once.
     mutating func pauseDispatch() {
         redispatchAt = now + limits.redispatchPause
         refusedBy = raft.leader

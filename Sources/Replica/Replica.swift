@@ -78,6 +78,8 @@ public struct Replica: ~Copyable {
     var greeted: [Greeting] = []
     /// When a leader may next propose a higher feature level, and a no-op for the log's time to go on.
     var raisesLevelAt = Instant.zero
+    /// When this process first knew a leader.
+    var firstLeaderAt: Instant?
     var ticksAt = Instant.zero
     /// Up to where this leader has proposed to forget the past, and until when that may take.
     var relievedTo: UInt64 = 0
@@ -296,7 +298,7 @@ public struct Replica: ~Copyable {
         }
         if let round = confirmed.first { next = min(next, round.expiry) }
         if storage.snapshotBacklogBytes < limits.snapshotBacklogBytes { next = min(next, nextSnapshotPiece) }
-        if let first = gathered.first, issued == durable { next = min(next, proposable(first)) }
+        if !gathered.isEmpty, issued == durable { next = min(next, writableAt) }
         next = min(next, doubtExpiry, watchers.deadline, min(leasesDue, scrubDeadline))
         if let first = refusals.first { next = min(next, first.request.expiry) }
         if raisableLevel != nil { next = min(next, raisesLevelAt) }
@@ -309,7 +311,7 @@ public struct Replica: ~Copyable {
     /// Whether the last turn left work that only its budget kept from being done.
     private var hasMoreToDo: Bool {
         keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply
-            || gathered.first.map { issued == durable && proposable($0) <= now } ?? false
+            || !gathered.isEmpty && issued == durable && writableAt <= now
             || keyspace.hasWaste || watchers.hasMore || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
             || !postponedReads.isEmpty || hasUndecodedPiece

@@ -120,6 +120,21 @@ struct FeatureLevelTests {
         #expect(levels(cluster) == [.newest, .newest, .newest])
     }
 
+    @Test("A new cluster's first requests wait for its feature level, also with a short deadline", arguments: 1...3)
+    func firstRequests(at number: Int) {
+        let cluster = VirtualCluster(3)
+        cluster.isolate(number % 3 + 1)
+        _ = cluster.electLeader()
+        let deadline = cluster.now + .seconds(1)
+        let write = cluster.ask(
+            number, .write(Command.single(.set(key: "k", value: .data("v"))).encode(), session: 0, sequence: 0), deadline: deadline)
+        let grant = cluster.ask(number, .grantLease(ttlMs: 60_000), deadline: deadline)
+        cluster.run(for: .milliseconds(200))
+        cluster.heal()
+        #expect(cluster.answer(to: write, at: number)?.outcome?.revision == 2)
+        #expect(cluster.answer(to: grant, at: number)?.outcome != nil)
+    }
+
     @Test("As long as one member knows no comparisons, everybody refuses them, and none gets into a log")
     func conditions() throws {
         let cluster = VirtualCluster(3)
