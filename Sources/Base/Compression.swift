@@ -17,23 +17,25 @@ public enum Compression: Sendable {
     /// Input is taken in pieces of this size. One piece of empty blocks takes 2 ms, since each block has its own tables.
     public static let pieceBytes = 4 << 10
 
-    /// Unpacks `packed`; bytes after its end are ignored. Memory grows with what comes out, never with what a header promises.
+    /// Unpacks `packed`, and refuses bytes after its end: a second gzip member may hold the conditions of a transaction.
+    /// Memory grows with what comes out, never with what a header promises.
     /// `isOverdue` is asked between pieces: empty blocks cost time without ever reaching `limit`.
     public func unpack(_ packed: UnsafeRawBufferPointer, limit: Int, isOverdue: () -> Bool = { false }) throws(Failure) -> Bytes {
         let state = UnsafeMutablePointer<inflate_state>.allocate(capacity: 1)
         defer { state.deallocate() }
         isal_inflate_init(state)
-        state.pointee.crc_flag = UInt32(self == .gzip ? ISAL_GZIP : ISAL_ZLIB)
+        state.pointee.crc_flag = UInt32(self == .gzip ? ISAL_GZIP_NO_HDR_VER : ISAL_ZLIB)
         // The library takes a pointer through which it does not write.
         state.pointee.next_in = UnsafeMutableRawPointer(mutating: packed.baseAddress)?.assumingMemoryBound(to: UInt8.self)
-        var unread = packed.count
+        var unread = self == .gzip ? try Self.skipGzipHeader(state, of: packed.count) : packed.count
+        let deflated = unread
         var capacity = min(limit, max(1024, 4 * packed.count)) + 1
         var base = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 8)
         defer { base.deallocate() }
         var count = 0
         while true {
             if state.pointee.avail_in == 0, unread > 0 {
-                guard unread == packed.count || !isOverdue() else { throw .overdue }
+                guard unread == deflated || !isOverdue() else { throw .overdue }
                 state.pointee.avail_in = UInt32(min(unread, Self.pieceBytes))
                 unread -= Int(state.pointee.avail_in)
             }
@@ -54,6 +56,18 @@ public enum Compression: Sendable {
             base.deallocate()
             base = larger
         }
+        // ISA-L keeps bytes that it has read ahead as bits.
+        guard unread == 0, state.pointee.avail_in == 0, state.pointee.read_in_length < 8 else { throw .malformed }
         return Bytes(copying: UnsafeRawBufferPointer(start: base, count: count))
+    }
+
+    /// Returns how many of `count` bytes follow the header. `isal_inflate` misreads a header that spans two pieces.
+    private static func skipGzipHeader(_ state: UnsafeMutablePointer<inflate_state>, of count: Int) throws(Failure) -> Int {
+        var header = isal_gzip_header()
+        isal_gzip_header_init(&header)
+        state.pointee.avail_in = UInt32(count)
+        guard count > 0, isal_read_gzip_header(state, &header) == ISAL_DECOMP_OK else { throw .malformed }
+        defer { state.pointee.avail_in = 0 }
+        return Int(state.pointee.avail_in)
     }
 }

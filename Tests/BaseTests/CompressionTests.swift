@@ -38,6 +38,22 @@ struct CompressionTests {
         }
     }
 
+    @Test("A gzip header may be longer than a piece")
+    func longHeader() throws {
+        // A name and a comment (RFC 1952, 2.3.1).
+        let header = Self.gzip[..<3] + [8 | 16] + Self.gzip[4..<10] + repeatElement(65, count: 5000) + [0, 66, 0]
+        #expect(try unpack(.gzip, Array(header + Self.gzip[10...])).count == 6000)
+    }
+
+    @Test("Bytes after the end are refused, a second gzip member too")
+    func trailing() {
+        for (compression, packed) in [(Compression.gzip, Self.gzip), (.zlib, Self.zlib)] {
+            for count in 1...packed.count {
+                #expect(throws: Compression.Failure.malformed) { try unpack(compression, packed + packed[..<count]) }
+            }
+        }
+    }
+
     @Test("More than the limit is refused before it is unpacked")
     func limit() {
         #expect(throws: Compression.Failure.tooLong) { try unpack(.gzip, Self.gzip, limit: 5999) }
