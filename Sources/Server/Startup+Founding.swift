@@ -10,23 +10,18 @@ import Replica
 import Storage
 import Wire
 
-// A member is who its disk says it is, and `--initial-cluster` and `--join` change nothing once it belongs to a cluster. With one
-// exception: who was first started without them has begun a cluster of one. That one is left again while it is empty.
+// `--initial-cluster` and `--join` change nothing once a member belongs to a cluster. The exception is an empty cluster that began by
+// mistake: with a forgotten flag, or with a wrong address in it.
 extension Startup {
-    /// Leaves a cluster of one in which nothing was ever written, when the flags name others.
+    /// Leaves an empty cluster when the flags name another.
     func leaveEmptyCluster(_ recovered: Recovered, in directory: RealDirectory) throws(StartFailure) -> Recovered {
-        guard options.initialCluster.count > 1 || options.join != nil, recovered.isAloneAndEmpty else { return recovered }
-        log.notice(
-            """
-            this member was started before without --initial-cluster or --join, and so began a cluster of one. Nothing was \
-            written there: it leaves it for the one that the flag names
-            """)
+        guard let mistake = mistake(in: recovered) else { return recovered }
+        log.notice("\(mistake). Nothing was written there: it leaves it for the one that the flag names")
         var identity = recovered.identity
         identity.cluster = 0
         identity.configuration = Bytes()
         // Term and vote stay. First the log goes, with its files, where a repair could find it.
-        // A crash between the two leaves an empty
-        // cluster of one, which the next start leaves.
+        // After a crash between the two steps the cluster is still empty, and the next start leaves it.
         do throws(RecoveryFailure) {
             var remains = try Remains(directory)
             do { try remains?.replaceLog(behind: .start, with: []) } catch { throw .disk(error) }
@@ -34,6 +29,17 @@ extension Startup {
             throw .recovery(error)
         }
         return try change(try recover(directory), in: directory) { $0.write(token: 1, identity: identity) }
+    }
+
+    /// Why the member's cluster is not the one that the operator meant; nil when the member must stay in it.
+    private func mistake(in recovered: Recovered) -> String? {
+        if options.initialCluster.count > 1 || options.join != nil, recovered.isAloneAndEmpty {
+            return "this member was started before without --initial-cluster or --join, and so began a cluster of one"
+        }
+        guard options.initialCluster.count > 1, let first = recovered.bootstrap, !first.members.isEmpty, recovered.hasSeenNoElection,
+            let difference = Founders(options.initialCluster).difference(from: Founders(first), there: "the earlier start")
+        else { return nil }
+        return "--initial-cluster has changed (\(difference)), and this member's cluster never held an election"
     }
 
     /// Says where the flags differ from the cluster that the member belongs to.
@@ -132,6 +138,9 @@ extension Startup {
 }
 
 extension Recovered {
+    /// Whether the member has neither voted nor heard from a leader.
+    fileprivate var hasSeenNoElection: Bool { groups[0].hardState.term == 0 && groups[0].lastIndex == 0 }
+
     /// Whether the member's cluster has never had another member, nor a client that wrote or opened a session.
     fileprivate var isAloneAndEmpty: Bool {
         let group = groups[0]

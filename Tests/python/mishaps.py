@@ -112,6 +112,19 @@ def check_members_with_different_addresses_for_one_say_so_and_a_corrected_restar
             raise AssertionError("n3 has another value")
 
 
+def check_a_wrong_port_in_the_list_of_all_founders_is_mended_by_a_corrected_restart(binaries):
+    with world(binaries) as members:
+        flag, right = members.founders()
+        for number in 1, 2, 3:
+            members.start(number, flag, right.replace(f":{members.ports[2]}", ":1"))
+        # Only n3 reaches all others.
+        members.says(3, "the cluster is complete")
+        for number in 1, 2, 3:
+            members.start(number, flag, right)
+        members.answers(3, "set", "key", "value")
+        members.says(3, "--initial-cluster has changed")
+
+
 class Firewall:
     """Passes connections on to a port, until it is closed."""
 
