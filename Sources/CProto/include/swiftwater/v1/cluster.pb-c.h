@@ -373,7 +373,8 @@ struct  Swiftwater__V1__RequestLogResponse
   uint64_t term;
   Swiftwater__V1__EntryKind kind;
   /*
-   * The wall time of the leader that proposed it, in milliseconds since 1970-01-01 UTC; never before its predecessor's.
+   * The log's time, in milliseconds since 1970-01-01 UTC; never before its predecessor's. It starts from the first leader's wall
+   * clock and then advances by the leaders' monotonic clocks, so it may differ from the wall time.
    */
   uint64_t time_ms;
   /*
