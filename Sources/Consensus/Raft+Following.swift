@@ -40,9 +40,10 @@ extension Raft {
         }
         store(request, into: &effects)
         let end = request.prevLogIndex.advanced(by: request.entries.count)
+        let isRepeat = end <= following.verified
         following.verified = max(following.verified, end)
         advanceCommit(toward: request.leaderCommit, into: &effects)
-        acknowledge(request, end: end, into: &effects)
+        acknowledge(request, end: end, isRepeat: isRepeat, into: &effects)
     }
 
     /// Part of a message from `member` has come. On a thin link one large entry takes longer than an election timeout, and heartbeats
@@ -149,12 +150,12 @@ extension Raft {
 
     /// Answers at once what asks for nothing of the disk, or what is durable already, or the first word of a round
     /// that reads wait for; else the answer comes when the entries are durable (`acknowledgeDurable`), one for all
-    /// that one sync covers.
-    private mutating func acknowledge(_ request: AppendEntries, end: Index, into effects: inout Effects) {
+    /// that one sync covers. A repeated probe is the leader's heartbeat: unanswered, a sync of a second would make it step down.
+    private mutating func acknowledge(_ request: AppendEntries, end: Index, isRepeat: Bool, into effects: inout Effects) {
         let isNewRound = request.round > following.round
         following.round = max(following.round, request.round)
         let durable = promised
-        guard request.entries.isEmpty || isNewRound || end <= durable else { return }
+        guard request.entries.isEmpty || isRepeat || isNewRound || end <= durable else { return }
         reply(.success(matchIndex: durable), round: following.round, into: &effects)
     }
 

@@ -77,6 +77,18 @@ struct SilentMemberTests {
         #expect(hung.raft.leader == nil && hung.raft.role == .follower)
     }
 
+    @Test("a new leader stays while its followers take longer than an election timeout to write its first entry")
+    func slowFirstEntry() {
+        let cluster = TestCluster(voters: 3)
+        #expect(cluster.elect(cluster.members[0], by: cluster.members))
+        cluster.disksHold = [2, 3]
+        cluster.run(.seconds(2))
+        #expect(cluster.members[0].raft.role == .leader && cluster.members[0].raft.commitIndex == 0)
+        cluster.disksHold = []
+        cluster.run(.milliseconds(100))
+        #expect(cluster.members[0].raft.term == 1 && cluster.members[0].raft.commitIndex == 1)
+    }
+
     @Test("parts of a dead leader's message keep no other member from being elected")
     func ghost() {
         let cluster = TestCluster(voters: 3)
