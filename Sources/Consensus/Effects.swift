@@ -141,6 +141,8 @@ public enum Refusal: Sendable, Equatable {
     case notOneByOne
     /// The change would lead to a configuration whose majority has not been heard from lately: it lacks these.
     case quorumSilent([MemberID])
+    /// That majority answers, but these have not written `QuorumCheck.trial` yet.
+    case quorumBehind([MemberID])
 }
 
 public struct ReadAnswer: Sendable, Equatable {

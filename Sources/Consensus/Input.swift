@@ -34,9 +34,8 @@ public struct Input: Sendable {
     public var proposals: [Proposal] = []
     /// A change of members, at most one at a time: `Effects.membership`.
     public var configuration: Configuration?
-    /// When it was asked for: those who are to make a majority after it must have been heard since.
-    public var configurationAsked = Instant.zero
-    /// Make that change though the majority that it leads to has not been heard from lately.
+    public var quorumCheck = QuorumCheck()
+    /// Make that change without `quorumCheck`.
     public var forcesConfiguration = false
     /// Another member says that the configuration of this entry is committed and has taken this one out.
     public var removedAt: Index?
@@ -77,7 +76,7 @@ public struct Input: Sendable {
         hungUp.clear()
         proposals.clear()
         configuration = nil
-        configurationAsked = .zero
+        quorumCheck = QuorumCheck()
         forcesConfiguration = false
         removedAt = nil
         reads.clear()

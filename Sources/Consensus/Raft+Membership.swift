@@ -1,13 +1,21 @@
-@_spi(Sabotage) import Base
+@_spi(Sabotage) public import Base
+
+/// What the majority of a new configuration must have done since the change was asked for.
+public struct QuorumCheck: Sendable {
+    /// They must have answered after this instant.
+    public var asked: Instant
+    /// They must have this entry on disk.
+    public var trial: Index
+
+    public init(asked: Instant = .zero, trial: Index = 0) { (self.asked, self.trial) = (asked, trial) }
+}
 
 /// Configurations as log entries (dissertation chapter 4): one server at a time, in force from the moment they are
 /// appended, undone when they are cut off.
 extension Raft {
     /// Proposes a change of members.
-    mutating func change(
-        to configuration: Configuration, asked: Instant, isForced: Bool, into effects: inout Effects
-    ) -> MembershipOutcome {
-        if let refusal = proposalRefusal ?? changeRefusal(configuration, asked: asked, isForced: isForced) { return .refused(refusal) }
+    mutating func change(to configuration: Configuration, check: QuorumCheck?, into effects: inout Effects) -> MembershipOutcome {
+        if let refusal = proposalRefusal ?? changeRefusal(configuration, check: check) { return .refused(refusal) }
         return .accepted(term: term, index: append(configuration, into: &effects))
     }
 
@@ -21,7 +29,7 @@ extension Raft {
         return entry.index
     }
 
-    func changeRefusal(_ new: Configuration, asked: Instant = .zero, isForced: Bool = false) -> Refusal? {
+    func changeRefusal(_ new: Configuration, check: QuorumCheck? = QuorumCheck()) -> Refusal? {
         // "A leader may not append a new configuration entry until it has committed an entry from its current term"
         // (Ongaro's correction to chapter 4, raft-dev, July 2015), and none while another is not committed (4.1).
         if commitIndex < leading.termStart, sabotage != .changeBeforeOwnCommit { return .changeInProgress }
@@ -30,14 +38,21 @@ extension Raft {
         let old = electorate.voters
         let changed = new.voters.count { !old.contains($0) } + old.count { !new.voters.contains($0) }
         if changed > 1 || new.voters.isEmpty { return .notOneByOne }
-        return changed == 0 || isForced || sabotage == .changeWithoutQuorum ? nil : silence(in: new, since: asked)
+        guard changed > 0, let check, sabotage != .changeWithoutQuorum else { return nil }
+        return quorumRefusal(new, check)
     }
 
-    /// The new configuration holds at once, and commits its own entry (4.1). Where its majority cannot be reached the cluster
+    /// The new configuration holds at once, and commits its own entry (4.1). If its majority cannot write that entry, the cluster
     /// is lost, and no later change can mend it (etcd: `--strict-reconfig-check`).
-    private func silence(in new: Configuration, since asked: Instant) -> Refusal? {
-        let silent = new.voters.filter { $0 != id && !isHeard($0, since: asked) }
-        return new.voters.count - silent.count < new.quorum ? .quorumSilent(silent) : nil
+    private func quorumRefusal(_ new: Configuration, _ check: QuorumCheck) -> Refusal? {
+        let silent = new.voters.filter { $0 != id && !isHeard($0, since: check.asked) }
+        guard new.voters.count - silent.count >= new.quorum else { return .quorumSilent(silent) }
+        // A member answers heartbeats without its disk.
+        let behind = new.voters.filter { voter in
+            let written = peer(voter).map { peers[$0].match } ?? durability.durableIndex
+            return written < check.trial && !silent.contains(voter)
+        }
+        return new.voters.count - silent.count - behind.count >= new.quorum ? nil : .quorumBehind(behind)
     }
 
     /// Whether a member has answered this leader since then, and lately, and has what it acknowledged.

@@ -156,7 +156,7 @@ public struct Raft: ~Copyable {
         if !input.proposals.isEmpty { propose(input.proposals, into: &effects) }
         if let configuration = input.configuration {
             effects.membership = change(
-                to: configuration, asked: input.configurationAsked, isForced: input.forcesConfiguration, into: &effects)
+                to: configuration, check: input.forcesConfiguration ? nil : input.quorumCheck, into: &effects)
         }
         if !input.reads.isEmpty { take(input.reads, into: &effects) }
         if input.wantsLease, role == .leader { wantLease() }

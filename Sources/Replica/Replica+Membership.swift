@@ -9,10 +9,10 @@ extension Replica {
     struct PendingChange {
         let id: RequestID
         let change: MemberChange
-        let asked: Instant
+        let check: QuorumCheck
         var expiry: Instant
         /// Until when it is proposed again, should Raft refuse it for a passing reason.
-        let patience: Instant
+        var patience: Instant
         /// Of its entry; nil before it is in the log.
         var index: Index?
         /// Who has to vote before it is done.
@@ -29,8 +29,8 @@ extension Replica {
         }
         changes.append(
             PendingChange(
-                id: request.id, change: change, asked: now, expiry: min(request.deadline, now + limits.membershipTimeout),
-                patience: now + limits.changePatience))
+                id: request.id, change: change, check: QuorumCheck(asked: now, trial: raft.lastIndex.next),
+                expiry: min(request.deadline, now + limits.membershipTimeout), patience: now + limits.changePatience))
     }
 
     /// Before a step of Raft: hands it the oldest change that is not in the log.
@@ -46,8 +46,12 @@ extension Replica {
                 changes[place].newcomer = changes[place].change.newcomer(in: next)
                 guard next == raft.configuration else {
                     input.configuration = next
-                    input.configurationAsked = changes[place].asked
+                    input.quorumCheck = changes[place].check
                     if case .remove(_, isForced: true) = changes[place].change { input.forcesConfiguration = true }
+                    // An idle cluster has no entry yet that would show a hung disk.
+                    if next.voters != raft.configuration.voters, raft.lastIndex < input.quorumCheck.trial, input.proposals.isEmpty {
+                        input.proposals.append(Proposal(kind: .noOperation, data: Bytes()))
+                    }
                     return
                 }
                 changes[place].index = raft.configurationIndex
@@ -60,6 +64,9 @@ extension Replica {
     /// After a step of Raft.
     mutating func settleChanges(into effects: inout ReplicaEffects) {
         if let place = changes.firstIndex(where: { $0.index == nil }) {
+            if case .refused(.quorumBehind) = raftEffects.membership {
+                changes[place].patience = min(changes[place].check.asked + limits.trialPatience, changes[place].expiry)
+            }
             switch raftEffects.membership {
             case .accepted(_, let index): changes[place].index = index
             case .refused(let refusal) where !refusal.isPassing || now >= changes[place].patience:
@@ -129,7 +136,7 @@ extension Consensus.Refusal {
     /// Whether the same change may be accepted a moment later.
     fileprivate var isPassing: Bool {
         switch self {
-        case .changeInProgress, .transferring, .overloaded, .quorumSilent: true
+        case .changeInProgress, .transferring, .overloaded, .quorumSilent, .quorumBehind: true
         case .notLeader, .notOneByOne: false
         }
     }
@@ -184,15 +191,20 @@ extension Failure {
                 .failedPrecondition,
                 "an earlier change of members, or the first entry of this leader's term, is not committed yet: try again",
                 notApplied: true)
-        case .quorumSilent(let silent):
-            let names = silent.map { members[$0]?.name ?? "member \($0)" }.joined(separator: " and ")
-            self.init(
-                .failedPrecondition,
-                "the cluster would be lost: of those who remain, \(names) cannot be reached, and the others are no majority. Bring "
-                    + "them back, or remove them first",
-                notApplied: true)
+        case .quorumSilent(let silent): self = .lossOfQuorum(silent, of: members, "cannot be reached")
+        case .quorumBehind(let behind):
+            self = .lossOfQuorum(behind, of: members, "did not write a new entry in time (a hung or full disk, or still catching up)")
         case .notOneByOne:
             self.init(.failedPrecondition, "at most one voter can be added or removed at a time", notApplied: true)
         }
+    }
+
+    private static func lossOfQuorum(_ missing: [MemberID], of members: Configuration, _ fault: String) -> Failure {
+        let names = missing.map { members[$0]?.name ?? "member \($0)" }.joined(separator: " and ")
+        return Failure(
+            .failedPrecondition,
+            "the cluster would be lost: of those who remain, \(names) \(fault), and the others are no majority. Bring them back, or "
+                + "remove them first",
+            notApplied: true)
     }
 }

@@ -91,7 +91,7 @@ final class Transcript {
         case .overloaded: "overloaded"
         case .changeInProgress: "a change is in progress"
         case .notOneByOne: "not one voter at a time"
-        case .quorumSilent(let silent): "no majority without \(silent.map(name).joined(separator: ", "))"
+        case .quorumSilent(let missing), .quorumBehind(let missing): "no majority without \(missing.map(name).joined(separator: ", "))"
         }
     }
 

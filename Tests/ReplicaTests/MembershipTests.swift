@@ -95,6 +95,22 @@ struct MembershipTests {
         #expect(cluster.answer(to: forced, at: leader.number)?.members?.voters == [MemberID(UInt64(live))])
     }
 
+    @Test("beside a member whose disk hangs a healthy one is removed only once that disk writes again, also in an idle cluster")
+    func hungMember() throws {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        cluster.run(for: .seconds(1))
+        let (healthy, hung) = (leader.number % 3 + 1, (leader.number + 1) % 3 + 1)
+        cluster[hung].isDiskHung = true
+        let refusal = try #require(change(cluster, .remove(name: "n\(healthy)"))?.failure)
+        #expect(refusal.notApplied && refusal.message.contains("n\(hung) did not write"), "\(refusal)")
+        #expect(leader.replica!.replica.configuration.voters.count == 3)
+        let again = cluster.ask(leader.number, .changeMembers(.remove(name: "n\(healthy)")))
+        cluster.run(for: .seconds(2))
+        cluster[hung].isDiskHung = false
+        #expect(cluster.answer(to: again, at: leader.number)?.members?.voters.count == 2)
+    }
+
     @Test("a member that was removed does not come back with the disk that it had")
     func removedForGood() throws {
         let cluster = VirtualCluster(3, newcomers: 1)
