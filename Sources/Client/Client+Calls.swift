@@ -7,15 +7,16 @@ extension Client {
     /// Makes a call until it is answered, judged, or out of time.
     ///
     /// `isSafe`: it changes nothing, so that it may be sent again whatever became of it. So may a write in a session. `since`:
-    /// when the caller began, if it did something before.
+    /// when the caller began, if it did something before. `writesLog`: a safe call that takes as long as a write.
     func call(
         _ path: MethodPath, _ message: Bytes, isSafe: Bool, in session: WriteSession? = nil, since first: Instant? = nil,
-        timeout: Interval? = nil
+        timeout: Interval? = nil, writesLog: Bool = false
     ) async throws(ClientError) -> Bytes {
         let began = loop.now
         let deadline = began + (timeout ?? options.timeout)
         var attempts: [ClientError.Attempt] = []
         var rounds = 0
+        var patience = isSafe && !writesLog ? options.readAttempt : options.writeAttempt
         /// How an attempt ended that may have been applied.
         var doubt: Status?
         func error(_ kind: ClientError.Kind) -> ClientError {
@@ -24,12 +25,11 @@ extension Client {
         while true {
             var unasked = inOrder
             var othersAnswer = false
+            var hasTimedOut = false
             while let endpoint = await nextMember(of: &unasked, othersAnswer: othersAnswer, until: deadline) {
                 let left = deadline - loop.now
                 guard left > .zero else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
-                let patience =
-                    isSafe ? min(left, options.readAttempt) : session == nil ? left : min(left, options.writeAttempt)
-                let result = await attempt(endpoint, path, message, timeout: patience)
+                let result = await attempt(endpoint, path, message, timeout: isSafe || session != nil ? min(left, patience) : left)
                 let verdict = Verdict(
                     result.status, neverSent: result.neverSent, trailers: result.trailers,
                     isSafe: isSafe || session != nil, inDoubt: doubt != nil)
@@ -52,11 +52,14 @@ extension Client {
                     if Task.isCancelled { throw error(.cancelled(isCertain: doubt == nil)) }
                     attempts.note(endpoint, ClientError.text(result.status))
                     if !result.neverSent, result.status.code != .deadlineExceeded { othersAnswer = true }
+                    if result.status.code == .deadlineExceeded { hasTimedOut = true }
                 }
             }
             note(unasked: unasked, in: &attempts)
             guard loop.now < deadline else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
             rounds += 1
+            // The whole cluster may be slower than one attempt allows.
+            if hasTimedOut { patience = patience + patience }
             await pause(min(backoff(after: rounds), deadline - loop.now))
             if Task.isCancelled { throw error(.cancelled(isCertain: doubt == nil)) }
         }

@@ -91,7 +91,7 @@ extension Client {
         do throws(ClientError) {
             // To open one in vain does no harm.
             let answer = try await call(
-                Self.openSessionPath, codec.encodeOpenSessionRequest(), isSafe: true, timeout: deadline - loop.now)
+                Self.openSessionPath, codec.encodeOpenSessionRequest(), isSafe: true, timeout: deadline - loop.now, writesLog: true)
             let id = try read(answer, isWrite: false, codec.decodeOpenSessionResponse)
             writeSession = WriteSession(id: id)
         } catch {

@@ -10,7 +10,8 @@ public struct ClientOptions: Sendable {
     /// How long one attempt at a read may take before another member is asked. (A write without a session is
     /// sent once and waited for: to send it again could apply it twice.)
     public var readAttempt = Interval.seconds(1)
-    /// How long one attempt at a write may take that a session keeps from being applied twice, before it is sent again.
+    /// How long one attempt at a write may take that a session keeps from being applied twice, before it is sent again. Both
+    /// limits double after each round in which an attempt ran out of time.
     public var writeAttempt = Interval.seconds(2)
     /// Writes travel in a session that is opened with the first one, and are applied once however often they are sent
     /// (Raft dissertation 6.3). Without, a write is sent once.

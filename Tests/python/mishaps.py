@@ -292,6 +292,22 @@ def check_a_newcomer_whose_disk_hangs_holds_up_no_other(binaries):
         members.says(1, "n3 has caught up")
 
 
+def check_two_members_whose_syncs_take_over_a_second_elect_a_leader_and_the_command_line_writes(binaries):
+    with world(binaries) as members, contextlib.ExitStack() as stack:
+        for number in 1, 2, 3:
+            members.start(number, *members.founders())
+        members.answers(1, "transfer-leadership", "n3")
+        for number in 1, 2:
+            delay = ["strace", "-f", "-o", "/dev/null", "-e", "inject=fdatasync,fsync:delay_enter=1200ms", f"-p{members.running[number].pid}"]
+            slowing = stack.enter_context(subprocess.Popen(delay, stderr=subprocess.PIPE))
+            stack.callback(slowing.kill)
+            slowing.stderr.readline()
+        members.running[3].kill()
+        written = members.run(1, "set", "key", "value", timeout="90s")
+        if written.returncode != 0:
+            raise AssertionError(written.stderr)
+
+
 def check_a_member_that_moved_and_leads_tells_the_cluster_its_new_address(binaries):
     with world(binaries) as members:
         members.start(1)
