@@ -10,7 +10,9 @@ struct RequestHead: ~Copyable {
     private var fields: [(name: OpaquePointer, value: OpaquePointer)] = []
     /// As RFC 9113, 6.5.2 counts: names, values, and 32 for each field.
     var listBytes = 0
-    /// Of `fields`, counted the same way, as far as it is accounted for.
+    /// What the fields take: nghttp2 allocates each name and each value apart.
+    var memoryBytes: Int { listBytes + 96 * fields.count }
+    /// `memoryBytes`, once it is accounted for.
     var keptBytes = 0
     /// `ServerOptions.maxHeaderListBytes`.
     var listLimit = 0
@@ -151,7 +153,7 @@ extension ServerCall {
         }
         phase = .running
         // Nearly all of it is custom metadata, when it is much.
-        request.keptBytes = request.listBytes
+        request.keptBytes = request.memoryBytes
         guard session.core.account(inbound: request.keptBytes, of: session) else { return endOverloaded(session) }
         let limit = session.core.options.maxHeaderListBytes
         guard request.listBytes <= limit else {

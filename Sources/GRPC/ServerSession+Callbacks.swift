@@ -74,10 +74,12 @@ private func serverBeginsHeaders(
     _: OpaquePointer?, _ frame: UnsafePointer<nghttp2_frame>?, _ data: UnsafeMutableRawPointer?
 ) -> Int32 {
     let session = server(data)
-    // A stream after the last one that a GOAWAY names is not served, whether the GOAWAY has left or waits: the client sends
-    // the request again elsewhere (RFC 9113, 6.8).
+    // nghttp2 has rejected that call's headers. Its stream lives until the client reads the reset, and nothing counts the fields.
+    session.reading?.request.removeAll()
     session.reading = nil
     session.trailerBytes = 0
+    // A stream after the last one that a GOAWAY names is not served, whether the GOAWAY has left or waits: the client sends
+    // the request again elsewhere (RFC 9113, 6.8).
     guard frame!.pointee.headers.cat == NGHTTP2_HCAT_REQUEST, session.departure != .final else { return 0 }
     guard session.mayOpenCall else {
         session.resetStream(frame!.pointee.hd.stream_id, NGHTTP2_REFUSED_STREAM)

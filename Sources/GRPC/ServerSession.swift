@@ -34,6 +34,8 @@ final class ServerSession: HTTP2Session {
     private var strayResets = StrayResets()
     /// Of the trailers that are being read: gRPC requests have none.
     var trailerBytes = 0
+    /// What an unfinished header block counts among `inboundBytes`.
+    private var headerBlockBytes = 0
 
     /// What the peer was told about going away.
     enum Departure { case no, noticed, final }
@@ -88,7 +90,16 @@ final class ServerSession: HTTP2Session {
     override func receive(_ bytes: UnsafeRawBufferPointer) -> Bool {
         bytesAtOnce = LongRequests.bytesAtOnce
         strayResets.pass(bytes) { _ = super.receive($0) }
+        // Huffman codes unpack to less than twice their size.
+        account(headerBlock: 2 * strayResets.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))
         return failure == nil
+    }
+
+    private func account(headerBlock bytes: Int) {
+        guard bytes != headerBlockBytes else { return }
+        // Over the connection's own limit, the call is refused when its headers are whole.
+        _ = core.account(inbound: bytes - headerBlockBytes, of: self)
+        headerBlockBytes = bytes
     }
 
     /// The connection is gone: its calls are cancelled. Not from within `receive` or `nextOutput`.
@@ -96,6 +107,7 @@ final class ServerSession: HTTP2Session {
         guard session != nil else { return }
         core.lifeSigns.cancel(lifeSign)
         while let call = calls.first { closeCall(Unmanaged.passUnretained(call).toOpaque()) }
+        account(headerBlock: 0)
         waitingForRoom = []
         abandoned.onFewer = nil
         if isPreferred { core.preferredCount -= 1 }

@@ -10,7 +10,14 @@ struct StrayResets {
     /// The newest stream that the client began.
     private var newest: UInt32 = 0
 
+    /// Length of the last header block's frames so far, and whether more of them must follow.
+    private var blockBytes = 0
+    private var blockGoesOn = false
+
     private static let headBytes = 9
+
+    /// Bytes that have come of an unfinished header block. nghttp2 buffers them, and does not tell how many they are.
+    var unfinishedHeaderBytes: Int { blockGoesOn || left > 0 ? max(0, blockBytes - left) : 0 }
 
     /// Gives `bytes` on to `feed`, in as few pieces as it takes: mostly one.
     mutating func pass(_ bytes: UnsafeRawBufferPointer, to feed: (UnsafeRawBufferPointer) -> Void) {
@@ -54,5 +61,9 @@ struct StrayResets {
         let stream = UInt32(bigEndian: header.loadUnaligned(fromByteOffset: 5, as: UInt32.self)) & 0x7fff_ffff
         isLeftOut = header[3] == 3 && stream > newest
         if header[3] == 1 { newest = max(newest, stream) }
+        // HEADERS is 1, CONTINUATION 9, and END_HEADERS their flag 4.
+        let isOfBlock = header[3] == 1 || header[3] == 9
+        blockBytes = isOfBlock ? (blockGoesOn ? blockBytes : 0) + left : 0
+        blockGoesOn = isOfBlock && header[4] & 4 == 0
     }
 }

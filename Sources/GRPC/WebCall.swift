@@ -17,7 +17,7 @@ extension ServerCall {
     func beginWeb(_ handler: (ServerCall, WebRequest) -> Void, isLast: Bool) {
         guard let session else { return }
         guard request.listBytes <= session.core.options.maxHeaderListBytes else { return refuse(http: "431") }
-        request.keptBytes = request.listBytes
+        request.keptBytes = request.memoryBytes
         guard session.core.account(inbound: request.keptBytes, of: session) else { return refuse(http: "503") }
         serverMethod = session.core.webMethod
         phase = .running

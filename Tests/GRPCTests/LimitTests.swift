@@ -30,6 +30,35 @@ struct LimitTests {
         other.end()
     }
 
+    @Test("Tiny headers count with the memory that they take")
+    func tinyHeaders() {
+        let server = RawServer()
+        server.feed(RawFrame.start + RawFrame.call(1, "/t.T/Never", Array(repeating: ("a", ""), count: 400)))
+        #expect(server.session.inboundBytes > 400 * 128)
+    }
+
+    @Test("An unfinished header block counts until it ends, or its connection does", arguments: [false, true])
+    func unfinishedHeaders(isFinished: Bool) {
+        let server = RawServer()
+        let field = RawFrame.field("a", String(repeating: "b", count: 12_000))
+        let first = Array(RawFrame.call(1, "/t.T/Missing").dropFirst(9))
+        server.feed(RawFrame.start + RawFrame.frame(1, flags: 0, stream: 1, first))
+        let last = RawFrame.frame(9, flags: 4, stream: 1, field)
+        server.feed(Array(last.dropLast()))
+        #expect(server.core.inboundBytes > 12_000)
+        if isFinished { server.feed(Array(last.suffix(1))) } else { server.session.end() }
+        _ = server.output()
+        #expect(server.core.inboundBytes == 0)
+    }
+
+    @Test("Malformed headers are not kept while their resets wait for the client")
+    func rejectedHeaders() {
+        let server = RawServer()
+        let calls = [1, 3].flatMap { RawFrame.call($0, "/t.T/Never", [("a", "b")], without: ":scheme") }
+        _ = (RawFrame.start + calls).withUnsafeBytes { server.session.receive($0) }
+        #expect(server.session.call(stream: 1)?.request.memoryBytes == 0)
+    }
+
     @Test("Requests of closed connections count while somebody works for them, and keep only large ones out")
     func closedConnectionsCount() {
         var options = ServerOptions()
