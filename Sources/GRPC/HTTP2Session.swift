@@ -128,6 +128,9 @@ class HTTP2Session {
     /// What is to be said when output was flushed and streams have room again.
     func flushed() {}
 
+    /// So much memory holds output that the peer does not take, outside the streams' queues.
+    func noteBacklog(bytes: Int) {}
+
     // MARK: Bytes
 
     /// Feeds what came from the peer. False when the connection must be closed: see `failure`.

@@ -38,6 +38,8 @@ struct MessageQueue {
     var isEnded = false
 
     var isEmpty: Bool { !hasCurrent }
+    /// Bytes of the current message that are written and still in memory.
+    var sentPart: Int { offset }
 
     mutating func append(_ message: Bytes) {
         bufferedBytes += message.count + prefixBytes

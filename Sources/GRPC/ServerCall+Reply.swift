@@ -108,10 +108,20 @@ extension ServerCall {
     /// So many bytes of `outgoing` are sent, or forgotten.
     func account(gone bytes: Int) {
         guard bytes > 0, let session else { return }
-        guard heldBySource > 0 else { return session.core.account(outbound: -bytes, of: session) }
+        guard heldBySource > 0 else {
+            session.core.account(outbound: -bytes, of: session)
+            return accountSentPart(session)
+        }
         guard outgoing.isEmpty else { return }
         session.core.account(outbound: -heldBySource, of: session)
         heldBySource = 0
+    }
+
+    /// A message keeps all its memory until its last byte is sent. The sent part counts, but keeps no other call waiting.
+    private func accountSentPart(_ session: ServerSession) {
+        guard outgoing.sentPart != heldSentPart else { return }
+        session.core.account(unsent: outgoing.sentPart - heldSentPart, of: session)
+        heldSentPart = outgoing.sentPart
     }
 
     /// Ends a call that its handler did not end, and tells it.
@@ -202,6 +212,9 @@ extension ServerCall {
     /// Not gRPC at all: an HTTP status says so best.
     func refuse(http code: StaticString) {
         guard let session else { return }
+        // The stream lives until the client reads this answer.
+        releaseInput(session)
+        request.removeAll()
         phase = .ended
         headersSent = true
         var list = HeaderList()

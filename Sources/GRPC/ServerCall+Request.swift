@@ -36,7 +36,7 @@ struct RequestHead: ~Copyable {
             nghttp2_rcbuf_decref(field.name)
             nghttp2_rcbuf_decref(field.value)
         }
-        fields.removeAll(keepingCapacity: true)
+        fields.removeAll(keepingCapacity: fields.count <= 16)
         token = nil
         listBytes = 0
         keptBytes = 0

@@ -83,6 +83,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var outgoing = MessageQueue()
     /// What the message holds that is made as it is read; 0: there is none.
     var heldBySource = 0
+    /// `outgoing.sentPart`, as far as it is accounted for.
+    var heldSentPart = 0
     /// See `countUnsent`.
     var heldByHandler = 0
     var headersSent = false

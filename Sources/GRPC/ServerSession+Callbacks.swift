@@ -159,6 +159,7 @@ func sessionComplains(
     _: OpaquePointer?, _: Int32, _ text: UnsafePointer<CChar>?, _ count: Int, _ data: UnsafeMutableRawPointer?
 ) -> Int32 {
     let session = Unmanaged<HTTP2Session>.fromOpaque(data!).takeUnretainedValue()
-    session.noteComplaint(String(decoding: UnsafeRawBufferPointer(start: text, count: count), as: UTF8.self))
+    // nghttp2 quotes a bad header field whole.
+    session.noteComplaint(String(decoding: UnsafeRawBufferPointer(start: text, count: min(count, 200)), as: UTF8.self))
     return 0
 }

@@ -36,6 +36,8 @@ final class ServerSession: HTTP2Session {
     var trailerBytes = 0
     /// What an unfinished header block counts among `inboundBytes`.
     private var headerBlockBytes = 0
+    /// See `noteBacklog`.
+    private var backlogBytes = 0
 
     /// What the peer was told about going away.
     enum Departure { case no, noticed, final }
@@ -108,6 +110,7 @@ final class ServerSession: HTTP2Session {
         core.lifeSigns.cancel(lifeSign)
         while let call = calls.first { closeCall(Unmanaged.passUnretained(call).toOpaque()) }
         account(headerBlock: 0)
+        noteBacklog(bytes: 0)
         waitingForRoom = []
         abandoned.onFewer = nil
         if isPreferred { core.preferredCount -= 1 }
@@ -173,6 +176,12 @@ final class ServerSession: HTTP2Session {
         guard hasWaitingWriters else { return }
         hasWaitingWriters = false
         calls.forEach { $0.tellWritable() }
+    }
+
+    override func noteBacklog(bytes: Int) {
+        guard bytes != backlogBytes, session != nil else { return }
+        core.account(unsent: bytes - backlogBytes, of: self)
+        backlogBytes = bytes
     }
 
     private func abortStalledCalls(at now: Instant) {

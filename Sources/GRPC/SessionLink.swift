@@ -39,6 +39,8 @@ final class SessionLink: SessionCarrier {
     static let maxOwedAcknowledgements = 1000
     /// Nor one for which so many frames of any kind wait: each malformed or refused request leaves a reset behind.
     static let maxQueuedFrames = 20_000
+    /// Such a frame, and the stream that lives until the frame is sent.
+    private static let bytesPerQueuedFrame = 1 << 10
 
     init(tcp: TCPConnection, session: HTTP2Session, buffer: OutputBuffer, isAccepted: Bool = false) {
         self.tcp = tcp
@@ -147,6 +149,7 @@ final class SessionLink: SessionCarrier {
         while !isBlocked, buffer.fill(from: session) {
             isBlocked = !buffer.write(to: tcp)
         }
+        session.noteBacklog(bytes: isBlocked ? tcp.queuedBytes + session.queuedFrames * Self.bytesPerQueuedFrame : 0)
         if session.failure != nil {
             drop()
         } else if session.isOver, !isBlocked {

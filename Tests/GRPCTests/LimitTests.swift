@@ -51,10 +51,21 @@ struct LimitTests {
         #expect(server.core.inboundBytes == 0)
     }
 
-    @Test("Malformed headers are not kept while their resets wait for the client")
-    func rejectedHeaders() {
+    @Test("A message that is nearly sent still counts whole")
+    func nearlySent() {
         let server = RawServer()
-        let calls = [1, 3].flatMap { RawFrame.call($0, "/t.T/Never", [("a", "b")], without: ":scheme") }
+        server.core.register(
+            ServerMethod(path: "/t.T/Long", handler: .message { call, _ in call.reply(Bytes(Array(repeating: 1, count: 66_000))) }))
+        server.feed(RawFrame.start + RawFrame.call(1, "/t.T/Long") + RawFrame.message(1, []))
+        #expect(server.session.outboundBytes < 1_000 && server.core.outboundBytes == 66_000)
+        server.feed(RawFrame.windowUpdate(0, 1_000) + RawFrame.windowUpdate(1, 1_000))
+        #expect(server.core.outboundBytes == 0)
+    }
+
+    @Test("Malformed or refused headers are not kept while the answer waits for the client", arguments: [":scheme", "content-type"])
+    func rejectedHeaders(missing: String) {
+        let server = RawServer()
+        let calls = [1, 3].flatMap { RawFrame.call($0, "/t.T/Never", [("a", "b")], without: missing) }
         _ = (RawFrame.start + calls).withUnsafeBytes { server.session.receive($0) }
         #expect(server.session.call(stream: 1)?.request.memoryBytes == 0)
     }

@@ -21,6 +21,7 @@ import grpc
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import cluster as clusters  # noqa: E402
+from expect import eventually  # noqa: E402
 from http2 import CONTINUATION, DATA, HEADERS, PING, PREFACE, RST, SETTINGS, WINDOW, frame, literal, request_headers  # noqa: E402
 from runner import Runner, checks_of  # noqa: E402
 
@@ -169,6 +170,23 @@ def holds_little(world, pieces, settings=b""):
 def check_resets_that_nobody_reads_do_not_pile_up(world):
     holds_little(world, (b"".join(frame(HEADERS, 5, stream, b"\x83") for stream in range(first, first + 40_000, 2))
                          for first in range(1, 8_000_000, 40_000)))
+
+
+def check_what_waits_for_a_hundred_connections_that_read_nothing_is_bounded_for_all_together(world):
+    """Each leaves 20,000 resets behind."""
+    rejected = b"".join(frame(HEADERS, 5, stream, b"\x83") for stream in range(1, 80_000, 2))
+    host, port = world.cluster.endpoints[0].split(":")
+    with contextlib.ExitStack() as stack:
+        for _ in range(100):
+            connection = stack.enter_context(socket.socket())
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)
+            connection.settimeout(2)
+            connection.connect((host, int(port)))
+            with contextlib.suppress(ConnectionError, TimeoutError):
+                connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + rejected)
+        eventually(lambda: "bytes of answers wait for clients" in world.cluster.logs(), "some of them are dropped", 30)
+        world.honest()
 
 
 def check_web_requests_that_are_reset_at_once_do_not_take_all_descriptors(world):
