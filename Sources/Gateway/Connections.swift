@@ -10,8 +10,8 @@ import Server
 ///   silent for the longest; else the oldest stream that only waits for news, whose client goes on from where it was; else one whose
 ///   client reads nothing or waits for a lock.
 /// - While all of them are being answered, a new one is *spare*: it is for probes alone, and the oldest gives way to the next.
-/// - A client that takes too long to send its request loses its connection. The deadline for reading an answer is the loop's: only
-///   the client's own socket shows whether a slow reader moves.
+/// - A client that takes too long to send its request loses its connection.
+/// - So does a slow reader, while room for answers is short. Otherwise only the loop drops readers: it sees whether their sockets move.
 /// - So does one that sends a long body in tiny pieces.
 ///
 /// Confined to the gateway's network thread.
@@ -47,11 +47,14 @@ final class Connections {
         for connection in all.values { connection.endWhenIdle() }
     }
 
-    /// Refuses requests that arrive too slowly. To be called every second or so.
-    func endStalled() {
+    /// Ends connections that are too slow. To be called every second or so. `unsentBytes`: of all long answers.
+    func endStalled(unsentBytes: Int) {
         let now = NIODeadline.now()
+        let isRoomShort = unsentBytes > limits.answerBytesHeld.all / 2
         for connection in all.values {
-            if let since = connection.isReadingSince, now - since > .seconds(limits.bodySeconds) {
+            if isRoomShort, let since = connection.isUnreadSince, now - since > .seconds(limits.writeSeconds) {
+                connection.close()
+            } else if let since = connection.isReadingSince, now - since > .seconds(limits.bodySeconds) {
                 connection.refuse(.requestTimeout, "the request did not arrive within \(limits.bodySeconds) seconds\n")
             }
         }
@@ -116,6 +119,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
 
     fileprivate var waitsForClient: Bool { unanswered == 0 || arrivingSince != nil }
     fileprivate var waitsForNews: Bool { isAnswering && unsent == 0 }
+    fileprivate var isUnreadSince: NIODeadline? { unsent > 0 ? sentAt : nil }
     fileprivate var mayWaitForEver: Bool { departure != nil || unsent > 0 && .now() - sentAt > .seconds(1) }
     /// Not while an earlier request is being answered: then this one waits for us.
     fileprivate var isReadingSince: NIODeadline? { unanswered <= 1 ? arrivingSince : nil }

@@ -17,6 +17,8 @@ struct GatewayLimits {
     var spareConnections = 32
     /// How long a request may take to arrive, from the end of its headers on. Then the connection is closed.
     var bodySeconds: Int64 = 30
+    /// How long a piece of an answer may wait for its client while over half of `answerBytesHeld` is taken.
+    var writeSeconds: Int64 = 20
     /// Of an answer, so much may wait in the system for each connection.
     var sendBufferBytes = 128 << 10
     /// What is read of one connection before the others have their turn.

@@ -23,7 +23,9 @@ struct HTTPThread: Sendable {
         self.loop = loop
         let connections = NIOLoopBoundBox.makeBoxSendingValue(Connections(limits), eventLoop: loop)
         self.connections = connections
-        watch = loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in connections.value.endStalled() }
+        watch = loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in
+            connections.value.endStalled(unsentBytes: responder.traffic.unsentBytes)
+        }
         self.limits = limits
         self.responder = responder
     }

@@ -190,6 +190,22 @@ def check_clients_that_send_or_read_nothing_more_keep_nobody_out(cluster, member
         connection.close()
 
 
+def check_readers_that_trickle_give_up_their_room_when_it_is_short(cluster, members):
+    member = members[0]
+    with contextlib.ExitStack() as stack:
+        trickling = [stack.enter_context(connect(member, 2048, f"127.0.2.{host}")) for host in range(1, 31)]
+        for connection in trickling:
+            connection.sendall(request("POST", "/v1/kv/get", b'{"key":"dear"}'))
+        eventually(lambda: metric(member, "swiftwater_http_unsent_bytes") > 40 * MIB, "they hold half of the room", 30)
+
+        def is_freed():
+            for connection in trickling:
+                connection.recv(200)
+            time.sleep(0.3)
+            return metric(member, "swiftwater_http_unsent_bytes") <= 40 * MIB
+        eventually(is_freed, "their room is free again", 40)
+
+
 def check_a_host_with_hundreds_of_silent_connections_gives_way_before_another(cluster, members):
     host, port = members[0].address.split(":")
     with contextlib.ExitStack() as stack:
