@@ -141,7 +141,7 @@ public enum Refusal: Sendable, Equatable {
     case notOneByOne
     /// The change would lead to a configuration whose majority has not been heard from lately: it lacks these.
     case quorumSilent([MemberID])
-    /// That majority answers, but these have not written `QuorumCheck.trial` yet.
+    /// That majority answers, but these have full disks or have not written `QuorumCheck.trial` yet.
     case quorumBehind([MemberID])
 }
 

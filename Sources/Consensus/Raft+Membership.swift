@@ -47,10 +47,13 @@ extension Raft {
     private func quorumRefusal(_ new: Configuration, _ check: QuorumCheck) -> Refusal? {
         let silent = new.voters.filter { $0 != id && !isHeard($0, since: check.asked) }
         guard new.voters.count - silent.count >= new.quorum else { return .quorumSilent(silent) }
-        // A member answers heartbeats without its disk.
+        // The others already commit without a silent voter, however slow their disks are.
+        if electorate.voters.contains(where: { $0 != id && !new.voters.contains($0) && !isHeard($0, since: .zero) }) { return nil }
+        // A member answers heartbeats without its disk, and a full disk takes the trial entry but no command. Full disks still count
+        // where they stop all writes already: a change of members is the way out.
         let behind = new.voters.filter { voter in
-            let written = peer(voter).map { peers[$0].match } ?? durability.durableIndex
-            return written < check.trial && !silent.contains(voter)
+            let (written, isFull) = peer(voter).map { (peers[$0].match, peers[$0].isDiskFull) } ?? (durability.durableIndex, isDiskFull)
+            return !silent.contains(voter) && (written < check.trial || isFull && !hasFullQuorum && !isDiskFull)
         }
         return new.voters.count - silent.count - behind.count >= new.quorum ? nil : .quorumBehind(behind)
     }

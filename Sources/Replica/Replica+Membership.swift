@@ -11,8 +11,8 @@ extension Replica {
         let change: MemberChange
         let check: QuorumCheck
         var expiry: Instant
-        /// Until when it is proposed again, should Raft refuse it for a passing reason.
-        var patience: Instant
+        /// Until when it is proposed again, should Raft refuse it for a passing reason. It counts only for the first in line.
+        var patience = Instant.never
         /// Of its entry; nil before it is in the log.
         var index: Index?
         /// Who has to vote before it is done.
@@ -30,7 +30,7 @@ extension Replica {
         changes.append(
             PendingChange(
                 id: request.id, change: change, check: QuorumCheck(asked: now, trial: raft.lastIndex.next),
-                expiry: min(request.deadline, now + limits.membershipTimeout), patience: now + limits.changePatience))
+                expiry: min(request.deadline, now + limits.membershipTimeout)))
     }
 
     /// Before a step of Raft: hands it the oldest change that is not in the log.
@@ -81,6 +81,9 @@ extension Replica {
             } else {
                 place += 1
             }
+        }
+        if let first = changes.firstIndex(where: { $0.index == nil }), changes[first].patience == .never {
+            changes[first].patience = now + limits.changePatience
         }
     }
 
@@ -193,7 +196,7 @@ extension Failure {
                 notApplied: true)
         case .quorumSilent(let silent): self = .lossOfQuorum(silent, of: members, "cannot be reached")
         case .quorumBehind(let behind):
-            self = .lossOfQuorum(behind, of: members, "did not write a new entry in time (a hung or full disk, or still catching up)")
+            self = .lossOfQuorum(behind, of: members, "cannot write new entries (a hung or full disk, or still catching up)")
         case .notOneByOne:
             self.init(.failedPrecondition, "at most one voter can be added or removed at a time", notApplied: true)
         }

@@ -48,6 +48,21 @@ struct FullDiskTests {
         #expect(cluster.answer(to: write, at: 1)?.outcome != nil)
     }
 
+    @Test("beside a full disk that lacks no entry a healthy member cannot be removed; the full one can")
+    func removalBesideFullDisk() throws {
+        let (cluster, leader, full) = clusterWithFullFollower()
+        for number in 0..<200 where !full.replica!.replica.isDiskFull {
+            _ = cluster.answer(to: cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: leader.number), at: leader.number)
+        }
+        func remove(_ number: Int) -> Answer.Result? {
+            let asked = cluster.ask(leader.number, .changeMembers(.remove(name: "n\(number)")))
+            return cluster.answer(to: asked, at: leader.number, within: .seconds(10))
+        }
+        let refusal = try #require(remove(6 - leader.number - full.number)?.failure)
+        #expect(refusal.message.contains("n\(full.number) cannot write"), "\(refusal)")
+        #expect(remove(full.number)?.members?.voters.count == 2)
+    }
+
     @Test("a follower on a full disk takes no more commands, still votes, and catches up when there is space")
     func fullFollower() throws {
         let (cluster, leader, full) = clusterWithFullFollower()

@@ -103,12 +103,27 @@ struct MembershipTests {
         let (healthy, hung) = (leader.number % 3 + 1, (leader.number + 1) % 3 + 1)
         cluster[hung].isDiskHung = true
         let refusal = try #require(change(cluster, .remove(name: "n\(healthy)"))?.failure)
-        #expect(refusal.notApplied && refusal.message.contains("n\(hung) did not write"), "\(refusal)")
+        #expect(refusal.notApplied && refusal.message.contains("n\(hung) cannot write"), "\(refusal)")
         #expect(leader.replica!.replica.configuration.voters.count == 3)
         let again = cluster.ask(leader.number, .changeMembers(.remove(name: "n\(healthy)")))
         cluster.run(for: .seconds(2))
         cluster[hung].isDiskHung = false
         #expect(cluster.answer(to: again, at: leader.number)?.members?.voters.count == 2)
+    }
+
+    @Test("a dead member is removed however long the others' disks take")
+    func deadBesideSlow() {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        let (slow, dead) = (leader.number % 3 + 1, (leader.number + 1) % 3 + 1)
+        cluster.run(for: .seconds(1))
+        cluster.isolate(dead)
+        cluster.run(for: .seconds(2))
+        cluster[slow].isDiskHung = true
+        let asked = cluster.ask(leader.number, .changeMembers(.remove(name: "n\(dead)")))
+        cluster.run(for: .seconds(6))
+        cluster[slow].isDiskHung = false
+        #expect(cluster.answer(to: asked, at: leader.number)?.members?.voters.count == 2)
     }
 
     @Test("a member that was removed does not come back with the disk that it had")
