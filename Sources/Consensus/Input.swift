@@ -34,6 +34,7 @@ public struct Input: Sendable {
     public var proposals: [Proposal] = []
     /// A change of members, at most one at a time: `Effects.membership`.
     public var configuration: Configuration?
+    /// What the majority after that change must have done.
     public var quorumCheck = QuorumCheck()
     /// Make that change without `quorumCheck`.
     public var forcesConfiguration = false

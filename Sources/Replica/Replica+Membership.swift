@@ -13,6 +13,8 @@ extension Replica {
         var expiry: Instant
         /// Until when it is proposed again, should Raft refuse it for a passing reason. It counts only for the first in line.
         var patience = Instant.never
+        /// Its patience was extended for the trial entry.
+        var waitsForDisks = false
         /// Of its entry; nil before it is in the log.
         var index: Index?
         /// Who has to vote before it is done.
@@ -64,8 +66,9 @@ extension Replica {
     /// After a step of Raft.
     mutating func settleChanges(into effects: inout ReplicaEffects) {
         if let place = changes.firstIndex(where: { $0.index == nil }) {
-            if case .refused(.quorumBehind) = raftEffects.membership {
-                changes[place].patience = min(changes[place].check.asked + limits.trialPatience, changes[place].expiry)
+            if case .refused(.quorumBehind) = raftEffects.membership, !changes[place].waitsForDisks {
+                changes[place].waitsForDisks = true
+                changes[place].patience = min(now + limits.trialPatience, changes[place].expiry)
             }
             switch raftEffects.membership {
             case .accepted(_, let index): changes[place].index = index

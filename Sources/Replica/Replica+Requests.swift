@@ -72,8 +72,8 @@ extension Replica {
         if isAwaitedUnknown(proposal) { return gather(request, expiry) }
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > keyspace.featureLevel {
-            // A new cluster raises its level a moment after it is ready.
-            guard now >= writableAt else {
+            // A new cluster raises its level a moment after it is ready, and a joiner learns it from the log.
+            guard now >= writableAt, keyspace.appliedIndex > 0 else {
                 pauseDispatch()
                 return hold(request, until: expiry)
             }

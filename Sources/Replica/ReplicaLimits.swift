@@ -39,7 +39,7 @@ public struct ReplicaLimits: Sendable {
     /// How long a change is proposed again and again that cannot be made at the moment, before it is refused.
     public var changePatience = Interval.seconds(1)
     /// The same while members that answer have yet to write the change's trial entry: their disks may only be slow.
-    public var trialPatience = Interval.seconds(4)
+    public var trialPatience = Interval.seconds(10)
     /// How many bytes of log there may be since the last snapshot when the next one is done: so many; or as much as keeps all
     /// that is on the disk, both snapshots included, below this part of the state.
     public var snapshotLogBytes = 8 << 20

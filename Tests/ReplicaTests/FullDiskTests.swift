@@ -56,7 +56,7 @@ struct FullDiskTests {
         }
         func remove(_ number: Int) -> Answer.Result? {
             let asked = cluster.ask(leader.number, .changeMembers(.remove(name: "n\(number)")))
-            return cluster.answer(to: asked, at: leader.number, within: .seconds(10))
+            return cluster.answer(to: asked, at: leader.number, within: .seconds(20))
         }
         let refusal = try #require(remove(6 - leader.number - full.number)?.failure)
         #expect(refusal.message.contains("n\(full.number) cannot write"), "\(refusal)")

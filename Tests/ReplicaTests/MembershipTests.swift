@@ -95,14 +95,16 @@ struct MembershipTests {
         #expect(cluster.answer(to: forced, at: leader.number)?.members?.voters == [MemberID(UInt64(live))])
     }
 
-    @Test("beside a member whose disk hangs a healthy one is removed only once that disk writes again, also in an idle cluster")
-    func hungMember() throws {
+    @Test("beside a member whose disk hangs a healthy one is removed only once that disk writes again", arguments: [false, true])
+    func hungMember(isHealthyOneStopped: Bool) throws {
         let cluster = VirtualCluster(3)
         let leader = cluster.electLeader()
         cluster.run(for: .seconds(1))
         let (healthy, hung) = (leader.number % 3 + 1, (leader.number + 1) % 3 + 1)
         cluster[hung].isDiskHung = true
-        let refusal = try #require(change(cluster, .remove(name: "n\(healthy)"))?.failure)
+        if isHealthyOneStopped { cluster.isolate(healthy) }
+        cluster.run(for: .seconds(2))
+        let refusal = try #require(change(cluster, .remove(name: "n\(healthy)"), within: .seconds(20))?.failure)
         #expect(refusal.notApplied && refusal.message.contains("n\(hung) cannot write"), "\(refusal)")
         #expect(leader.replica!.replica.configuration.voters.count == 3)
         let again = cluster.ask(leader.number, .changeMembers(.remove(name: "n\(healthy)")))
@@ -111,7 +113,7 @@ struct MembershipTests {
         #expect(cluster.answer(to: again, at: leader.number)?.members?.voters.count == 2)
     }
 
-    @Test("a dead member is removed however long the others' disks take")
+    @Test("a dead member is removed though another disk takes six seconds")
     func deadBesideSlow() {
         let cluster = VirtualCluster(3)
         let leader = cluster.electLeader()
