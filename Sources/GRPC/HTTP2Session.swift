@@ -128,7 +128,7 @@ class HTTP2Session {
     /// What is to be said when output was flushed and streams have room again.
     func flushed() {}
 
-    /// So much memory holds output that the peer does not take, outside the streams' queues.
+    /// Counts output that waits for the peer outside the streams' queues.
     func noteBacklog(bytes: Int) {}
 
     // MARK: Bytes

@@ -108,10 +108,8 @@ extension ServerCall {
     /// So many bytes of `outgoing` are sent, or forgotten.
     func account(gone bytes: Int) {
         guard bytes > 0, let session else { return }
-        guard heldBySource > 0 else {
-            session.core.account(outbound: -bytes, of: session)
-            return accountSentPart(session)
-        }
+        defer { accountSentPart(session) }
+        guard heldBySource > 0 else { return session.core.account(outbound: -bytes, of: session) }
         guard outgoing.isEmpty else { return }
         session.core.account(outbound: -heldBySource, of: session)
         heldBySource = 0

@@ -74,7 +74,7 @@ private func serverBeginsHeaders(
     _: OpaquePointer?, _ frame: UnsafePointer<nghttp2_frame>?, _ data: UnsafeMutableRawPointer?
 ) -> Int32 {
     let session = server(data)
-    // nghttp2 has rejected that call's headers. Its stream lives until the client reads the reset, and nothing counts the fields.
+    // If `reading` is still set, nghttp2 rejected its headers. That stream lives until the client reads the reset.
     session.reading?.request.removeAll()
     session.reading = nil
     session.trailerBytes = 0

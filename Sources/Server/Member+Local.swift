@@ -23,8 +23,8 @@ extension Member {
     public func submitted(_ body: LocalRequest, within patience: Interval, sendBy: Instant = .never) async -> Answer {
         guard !isStopping else { return Answer(id: RequestID(0), result: .failed(.stopping)) }
         let deadline = min(loop.now + patience, sendBy)
-        gatewayRequests += 1
-        defer { gatewayRequests -= 1 }
+        localRequests += 1
+        defer { localRequests -= 1 }
         return await withCheckedContinuation { continuation in
             Visit.current?.note(body)
             let id = ask(

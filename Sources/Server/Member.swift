@@ -122,8 +122,8 @@ public actor Member {
 
     private var turns: TurnEnd?
     var isStopping = false
-    /// Requests of the gateway that wait for their answers.
-    var gatewayRequests = 0
+    /// Requests of tasks in this process, such as the gateway's, that wait for their answers.
+    var localRequests = 0
     var onFailure: (@Sendable (ReplicaFailure) -> Void)?
 
     init(_ started: consuming StartedMember, options: MemberOptions, log: Logger) {
@@ -314,7 +314,7 @@ public actor Member {
         let deadline = loop.now + .seconds(2)
         await handOver(until: deadline)
         // The server below waits only for calls of gRPC.
-        while gatewayRequests > 0, loop.now < deadline { await pause(.milliseconds(5)) }
+        while localRequests > 0, loop.now < deadline { await pause(.milliseconds(5)) }
         endStreams(.stopping)
         await withCheckedContinuation { continuation in
             server.shutdown(grace: .seconds(2)) { continuation.resume() }

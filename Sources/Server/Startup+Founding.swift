@@ -16,7 +16,7 @@ extension Startup {
     /// Leaves an empty cluster when the flags name another.
     func leaveEmptyCluster(_ recovered: Recovered, in directory: RealDirectory) throws(StartFailure) -> Recovered {
         guard let mistake = mistake(in: recovered) else { return recovered }
-        log.notice("\(mistake). Nothing was written there: it leaves it for the one that the flag names")
+        log.notice("\(mistake). This member holds no data, and goes to the cluster that the flag names")
         var identity = recovered.identity
         identity.cluster = 0
         identity.configuration = Bytes()
@@ -39,7 +39,7 @@ extension Startup {
         guard options.initialCluster.count > 1, let first = recovered.bootstrap, !first.members.isEmpty, recovered.hasSeenNoElection,
             let difference = Founders(options.initialCluster).difference(from: Founders(first), there: "the earlier start")
         else { return nil }
-        return "--initial-cluster has changed (\(difference)), and this member's cluster never held an election"
+        return "--initial-cluster has changed (\(difference)), and this member never saw an election"
     }
 
     /// Says where the flags differ from the cluster that the member belongs to.

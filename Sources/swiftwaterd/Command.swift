@@ -26,7 +26,7 @@ struct Command: ParsableCommand {
 
               swiftwaterd --name n4 --data-dir d4 --listen 127.0.0.1:7404 --join 127.0.0.1:7401
 
-            A member that has started once is who its data directory says it is: --initial-cluster is then ignored, \
+            A member that holds data is who its data directory says it is: --initial-cluster is then ignored, \
             and so is --join, once it is in the cluster.
 
             Every flag is also an environment variable and a key of the file that --config names: --data-dir is \
