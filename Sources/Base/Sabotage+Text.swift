@@ -40,7 +40,7 @@ extension Sabotage {
         case .backUpTooFew: 37
         case .fullDiskDecidesApply, .fullDiskCompacts: 38
         case .forwardRetried, .forwardsNotSplit: 39
-        case .campaignsDoNotWait, .candidateHurries: 42
+        case .campaignsDoNotWait: 42
         case .changeWithoutQuorum: 43
         case .lossIgnored, .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: 44
         case .levelRaisedUnasked: 46
@@ -67,7 +67,6 @@ extension Sabotage {
         case .voteByLength: "a vote is granted to a longer log whatever the term of its last entry"
         case .electMinusOne: "a candidate is elected by one vote fewer than a quorum"
         case .campaignsDoNotWait: "a candidate's timer runs while votes are still being synced"
-        case .candidateHurries: "a candidate waits only one election timeout for votes, however long its own took"
         case .changeBeforeOwnCommit: "a new leader changes members before it has committed an entry of its own term"
         case .changesOverlap: "members are changed again before the last change is committed"
         case .changeWithoutQuorum: "members are changed though the new majority cannot be reached"
@@ -186,7 +185,7 @@ extension Sabotage {
         case .readWithoutRound: "dissertation 6.4"
         case .readNumberReused: "etcd, issue 20418"
         case .leaseOnArrival, .leaseOutlivesTransfer, .promiseForgotten, .leaseUnasked: "dissertation 6.4.1"
-        case .campaignsDoNotWait, .candidateHurries, .ownSilence, .fullDiskLeads: "Swiftwater itself"
+        case .campaignsDoNotWait, .ownSilence, .fullDiskLeads: "Swiftwater itself"
         case .singleNotDurable: "etcd, issue 14370"
         case .lateCompletion: "etcd-io/raft, testdata async_storage_writes_append_aba_race"
         case .fullDiskIgnored: "dqlite, issues 283 and 309"

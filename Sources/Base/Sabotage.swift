@@ -18,7 +18,6 @@
     case voteByLength = "vote-by-length"
     case electMinusOne = "elect-minus-one"
     case campaignsDoNotWait = "campaigns-do-not-wait"
-    case candidateHurries = "candidate-hurries"
 
     // Members and leadership
     case changeBeforeOwnCommit = "change-before-own-commit"

@@ -6,10 +6,9 @@ extension Raft {
     mutating func completeWrites(through token: WriteToken, into effects: inout Effects) {
         let before = durability.durableIndex
         let wasTermDurable = isTermDurable
-        let took = now - (durability.waitingSince ?? now)
         durability.complete(through: token, now: now)
         if durability.durableIndex > before { effects.noteRoutine(.durable(through: durability.durableIndex)) }
-        if !wasTermDurable, isTermDurable { hardStateBecameDurable(after: took, into: &effects) }
+        if !wasTermDurable, isTermDurable { hardStateBecameDurable(into: &effects) }
         // A leader's own copy counts from `durability` when it next looks for what is committed.
         if role == .follower { acknowledgeDurable(into: &effects) }
     }

@@ -156,16 +156,11 @@ extension Raft {
         }
     }
 
-    /// A term or a vote became durable; its write `took` so long.
-    mutating func hardStateBecameDurable(after took: Interval, into effects: inout Effects) {
+    /// A term or a vote became durable.
+    mutating func hardStateBecameDurable(into effects: inout Effects) {
         // From now on others can answer: the timer starts here (`campaignDeadline`).
         if leader == nil, role != .leader, sabotage != .campaignsDoNotWait { resetElectionTimer() }
         guard role == .candidate else { return }
-        // The voters' disks may be as slow as this one. The bound is for a disk that hung.
-        let longest = parameters.electionTimeout.upperBound
-        if sabotage != .campaignsDoNotWait, sabotage != .candidateHurries {
-            electionDeadline = electionDeadline + min(took, longest + longest)
-        }
         // A candidate's vote for itself counts like any other: when it is durable.
         votes.count(id, granted: true)
         concludeElection(into: &effects)

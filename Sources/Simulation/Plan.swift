@@ -42,8 +42,7 @@ public struct Plan: Sendable {
     var checksCatchUp = false
 
     /// Within this time of the calm's beginning a leader leads and a new write has succeeded.
-    /// An election and a first write take about ten syncs in a row.
-    public var liveness: Interval { .seconds(syncsTake.map { $0 > .seconds(1) ? 25 : 7 } ?? 5) }
+    public var liveness: Interval { .seconds(syncsTake == nil ? 5 : 7) }
 
     /// Draws everything from `seed`.
     public init(

@@ -20,7 +20,7 @@ extension Sabotage {
         case .hungDiskLeads: scenario.hangingDisks()
         case .leaseUnasked: scenario.brokenStreams()
         case .fullDiskLeads: scenario.fullDisks()
-        case .campaignsDoNotWait, .candidateHurries: scenario.deathsWithSlowDisks()
+        case .campaignsDoNotWait: scenario.deathsWithSlowDisks()
         case .learnerRefusesVotes: scenario.missedPromotion()
         case .changeWithoutQuorum: scenario.removalBesideLoss()
         case .olderSnapshotInstalled: scenario.overtakenSnapshots()

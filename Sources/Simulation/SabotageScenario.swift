@@ -45,15 +45,14 @@ extension Plan {
             replicaLimits.snapshotBacklogBytes = 1 << 20
             workload.transferEvery = 0
         }
-        if sabotage == .campaignsDoNotWait || sabotage == .candidateHurries {
-            // Longer than the shortest election timeout, or than the longest.
-            let factor: UInt64 = sabotage == .candidateHurries ? 3 : 1
-            syncsTake = .milliseconds(600 * factor)
-            calm = .seconds(16 * factor * factor)
+        if sabotage == .campaignsDoNotWait {
+            // As long as an election timeout, and more.
+            syncsTake = .milliseconds(600)
+            calm = .seconds(16)
             replicaLimits.snapshotLogBytes = 1 << 40
             storageLimits.maxFrameBytes = 8 << 10
-            workload.rate = 8 / Int(factor)
-            workload.patience = .seconds(2 * factor) ... .seconds(4 * factor)
+            workload.rate = 8
+            workload.patience = .seconds(2) ... .seconds(4)
         }
         if sabotage == .forwardsNotSplit {
             // Much waits at each member while nobody leads.
@@ -108,7 +107,7 @@ extension Sabotage {
     fileprivate var members: Int {
         switch self {
         case .singleNotDurable: 1
-        case .learnerRefusesVotes, .campaignsDoNotWait, .candidateHurries, .changeWithoutQuorum: 3
+        case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum: 3
         default: 5
         }
     }
@@ -132,7 +131,7 @@ extension Sabotage {
     fileprivate var storm: Interval {
         switch self {
         case .staleLeaderUnanswered: .seconds(7)
-        case .campaignsDoNotWait, .candidateHurries, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum: .seconds(30)
+        case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum: .seconds(30)
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
         default: .seconds(120)
