@@ -42,7 +42,7 @@ public struct Plan: Sendable {
     var checksCatchUp = false
 
     /// Within this time of the calm's beginning a leader leads and a new write has succeeded.
-    public var liveness: Interval { .seconds(syncsTake == nil ? 5 : 7) }
+    public var liveness: Interval { .seconds(syncsTake.map { $0 > .milliseconds(500) ? 11 : 7 } ?? 5) }
 
     /// Draws everything from `seed`.
     public init(
