@@ -1,5 +1,6 @@
 """Every route of the gateway, good and bad input, over real sockets: `http_api.py DIRECTORY-OF-THE-PROGRAMS`."""
 
+import contextlib
 import sys
 
 import checks_events
@@ -23,12 +24,18 @@ class HTTPCluster(Cluster):
         return super().arguments(i) + (["--http", self.http[i]] if self.http[i] != self.endpoints[i] else [])
 
 
-def main(binaries):
-    runner = Runner()
+@contextlib.contextmanager
+def ready_cluster(binaries, runner):
     with HTTPCluster(binaries) as cluster:
         members = [checks_http.Member(address) for address in cluster.http]
         if not runner.check("the cluster gets a leader", checks_http.wait_until_ready, members):
             print(cluster.logs())
+        yield cluster, members
+
+
+def main(binaries):
+    runner = Runner()
+    with ready_cluster(binaries, runner) as (cluster, members):
         for i, member in enumerate(members):
             for title, check in checks_of(checks_http_lists, checks_http):
                 runner.check(f"n{i + 1}: {title}", check, member)

@@ -10,7 +10,7 @@ import time
 
 import checks_http
 from expect import equal, eventually, true
-from http_api import HTTPCluster
+from http_api import HTTPCluster, ready_cluster
 from http_raw import ask_and_end, connect, has_ended, list_answer, request, wait_until_idle
 from runner import Runner, checks_of
 
@@ -132,10 +132,7 @@ def check_a_stop_answers_each_write_that_it_applies(cluster, _members):
 
 def main(binaries):
     runner = Runner()
-    with HTTPCluster(binaries) as cluster:
-        members = [checks_http.Member(address) for address in cluster.http]
-        if not runner.check("the cluster gets a leader", checks_http.wait_until_ready, members):
-            print(cluster.logs())
+    with ready_cluster(binaries, runner) as (cluster, members):
         for title, check in checks_of(sys.modules[__name__]):
             runner.check(title, check, cluster, members)
     return runner.finish()

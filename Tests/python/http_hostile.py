@@ -19,7 +19,7 @@ import urllib.parse
 import checks_http
 from checks_http_quorum import leader_of
 from expect import equal, eventually, true
-from http_api import HTTPCluster
+from http_api import HTTPCluster, ready_cluster
 from http_raw import ask_and_end, connect, has_ended, list_answer, metric, request, wait_until_idle
 from runner import Runner
 
@@ -473,10 +473,7 @@ def check_a_connection_beyond_the_limit_answers_probes_alone_and_is_closed(clust
 def main(binaries):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     runner = Runner()
-    with HTTPCluster(binaries) as cluster:
-        members = [checks_http.Member(address) for address in cluster.http]
-        if not runner.check("the cluster gets a leader", checks_http.wait_until_ready, members):
-            print(cluster.logs())
+    with ready_cluster(binaries, runner) as (cluster, members):
         for name, check in [(name, value) for name, value in globals().items() if name.startswith("check_")]:
             runner.check(name.removeprefix("check_").replace("_", " "), check, cluster, members)
         runner.check("all members still run", equal, [process.poll() for process in cluster.processes], [None] * 3)
