@@ -150,7 +150,7 @@ extension Raft {
 
     /// Answers at once what asks for nothing of the disk, or what is durable already, or the first word of a round
     /// that reads wait for; else the answer comes when the entries are durable (`acknowledgeDurable`), one for all
-    /// that one sync covers. A repeated probe is the leader's heartbeat: unanswered, a sync of a second would make it step down.
+    /// that one sync covers. A repeated probe is answered at once too: it is a heartbeat, and the leader steps down without answers.
     private mutating func acknowledge(_ request: AppendEntries, end: Index, isRepeat: Bool, into effects: inout Effects) {
         let isNewRound = request.round > following.round
         following.round = max(following.round, request.round)

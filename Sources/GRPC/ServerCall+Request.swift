@@ -10,7 +10,7 @@ struct RequestHead: ~Copyable {
     private var fields: [(name: OpaquePointer, value: OpaquePointer)] = []
     /// As RFC 9113, 6.5.2 counts: names, values, and 32 for each field.
     var listBytes = 0
-    /// What the fields take: nghttp2 allocates each name and each value apart.
+    /// Memory of the fields. nghttp2 allocates each name and each value apart.
     var memoryBytes: Int { listBytes + 96 * fields.count }
     /// `memoryBytes`, once it is accounted for.
     var keptBytes = 0

@@ -34,7 +34,7 @@ final class ServerSession: HTTP2Session {
     private var strayResets = StrayResets()
     /// Of the trailers that are being read: gRPC requests have none.
     var trailerBytes = 0
-    /// What an unfinished header block counts among `inboundBytes`.
+    /// The part of `inboundBytes` that counts an unfinished header block.
     private var headerBlockBytes = 0
     /// See `noteBacklog`.
     private var backlogBytes = 0

@@ -11,8 +11,8 @@ import Server
 ///   client reads nothing or waits for a lock.
 /// - While all of them are being answered, a new one is *spare*: it is for probes alone, and the oldest gives way to the next.
 /// - A client that takes too long to send its request loses its connection.
-/// - So does a slow reader, while room for answers is short. Otherwise only the loop drops readers: it sees whether their sockets move.
 /// - So does one that sends a long body in tiny pieces.
+/// - So does a slow reader, while room for answers is short. Otherwise only `HTTPDoor` drops readers: it sees their sockets.
 ///
 /// Confined to the gateway's network thread.
 final class Connections {

@@ -78,9 +78,9 @@ public struct Replica: ~Copyable {
     var greeted: [Greeting] = []
     /// When a leader may next propose a higher feature level, and a no-op for the log's time to go on.
     var raisesLevelAt = Instant.zero
+    var ticksAt = Instant.zero
     /// When this process first knew a leader.
     var firstLeaderAt: Instant?
-    var ticksAt = Instant.zero
     /// Up to where this leader has proposed to forget the past, and until when that may take.
     var relievedTo: UInt64 = 0
     var relievesAt = Instant.zero
