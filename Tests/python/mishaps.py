@@ -4,6 +4,7 @@
     mishaps.py .build/release
 """
 
+import concurrent.futures
 import contextlib
 import fcntl
 import os
@@ -15,6 +16,8 @@ import sys
 import tempfile
 import threading
 import time
+
+import grpc
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
@@ -253,7 +256,35 @@ def check_etcdctl_takes_its_watch_and_its_writes_from_a_removed_member_to_anothe
         members.answers(1, "set", "key", "after")
         all_hear("after")
         for _ in range(10):
-            subprocess.run([*etcdctl, "put", "a", "b"], capture_output=True, check=True)
+            put = subprocess.run([*etcdctl, "put", "a", "b"], capture_output=True, text=True, check=False)
+            if put.returncode != 0:
+                raise AssertionError(put.stderr)
+
+
+def check_a_write_through_etcds_api_that_meets_its_members_removal_may_be_sent_to_another(binaries):
+    with world(binaries) as members, grpc.insecure_channel(f"127.0.0.1:{members.ports[1]}") as channel:
+        members.start(1)
+        members.start(2, "--join", f"127.0.0.1:{members.ports[0]}")
+        members.says(1, "n2 has caught up")
+        members.answers(2, "set", "key", "value")
+
+        def first_failure(_):
+            try:
+                while True:
+                    channel.unary_unary("/etcdserverpb.KV/Put")(b"\n\x01a", timeout=PATIENCE)
+            except grpc.RpcError as error:
+                return error.details()
+        with concurrent.futures.ThreadPoolExecutor(32) as pool:
+            failures = pool.map(first_failure, range(32))
+            try:
+                members.answers(1, "remove-server", "n2")
+                members.says(2, "removed")
+            except AssertionError:
+                members.stop(2)
+                raise
+        # Only after these words does etcd's Go client repeat a write.
+        if (found := set(failures)) != {"there is no connection available"}:
+            raise AssertionError(found)
 
 
 def check_beside_a_dead_member_a_live_one_is_removed_only_by_force(binaries):

@@ -6,7 +6,8 @@ extension Status {
     /// The same in etcd's words, where it has some.
     public init(etcd failure: Failure) {
         switch failure {
-        case .noLeader, .notLeader, .removed, .unjudged: self = EtcdStatus.noLeader
+        case .noLeader, .notLeader, .unjudged: self = EtcdStatus.noLeader
+        case .removed: self = EtcdStatus.noConnection
         case .behind: self = EtcdStatus.timedOut
         case .tooManyWaiting, .overQuota, .tooManyAttempts: self = EtcdStatus.tooManyRequests
         case .diskFull, .disksFull: self = EtcdStatus.noSpace

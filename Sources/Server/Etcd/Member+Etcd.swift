@@ -22,11 +22,12 @@ extension Member {
     /// Fails the call and returns false when it needs a leader and there is none, or when this member has left its cluster. A removed
     /// etcd exits, and its clients move on; ours runs until it is stopped, so it sends them away.
     func admitsEtcd(_ call: ServerCall, alsoWhenRemoved: Bool = false) -> Bool {
-        guard node.replica.leader == nil else { return true }
+        // It may still know a leader, but that leader is about to close their connection.
         if node.replica.isRemoved, !alsoWhenRemoved {
             call.fail(EtcdStatus.noConnection)
             return false
         }
+        guard node.replica.leader == nil else { return true }
         if call.needsLeader { call.fail(EtcdStatus.noLeader) }
         return !call.needsLeader
     }
