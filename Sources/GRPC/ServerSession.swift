@@ -31,7 +31,7 @@ final class ServerSession: HTTP2Session {
     /// Calls that wait in `LongRequests`, and what the input being fed has left of `LongRequests.bytesAtOnce`.
     var longRequests = Deque<LongRequests.Call>()
     var bytesAtOnce = 0
-    private var strayResets = StrayResets()
+    private var scanner = FrameScanner()
     /// Of the trailers that are being read: gRPC requests have none.
     var trailerBytes = 0
     /// The part of `inboundBytes` that counts an unfinished header block.
@@ -91,9 +91,9 @@ final class ServerSession: HTTP2Session {
 
     override func receive(_ bytes: UnsafeRawBufferPointer) -> Bool {
         bytesAtOnce = LongRequests.bytesAtOnce
-        strayResets.pass(bytes) { _ = super.receive($0) }
+        scanner.pass(bytes) { _ = super.receive($0) }
         // Huffman codes unpack to less than twice their size.
-        account(headerBlock: 2 * strayResets.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))
+        account(headerBlock: 2 * scanner.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))
         return failure == nil
     }
 

@@ -7,7 +7,7 @@ import Testing
 struct FairnessTests {
     @Test("Resets of streams that were never begun are left out, wherever the bytes are cut", arguments: 1...24)
     func strayResets(piece: Int) {
-        var resets = StrayResets()
+        var resets = FrameScanner()
         let begun = RawFrame.start + RawFrame.call(3, "/t.T/Echo") + RawFrame.message(3, Array("hello".utf8))
         let sent = begun + RawFrame.reset(5) + RawFrame.ping + RawFrame.reset(3) + RawFrame.reset(7) + RawFrame.reset(9)
         var passed: [UInt8] = []

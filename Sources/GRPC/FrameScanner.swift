@@ -1,7 +1,8 @@
-/// Leaves RST_STREAM frames out of what a client sends that are for streams which it never began. nghttp2 ends the connection for one,
-/// as RFC 9113, 5.1, has it. But grpc-go sends them when a server's goodbye crosses a call that it was about to begin, and its
-/// other calls on the connection would all end in doubt.
-struct StrayResets {
+/// Reads the headers of a client's frames before nghttp2 does, to measure unfinished header blocks and to drop stray resets.
+///
+/// A stray RST_STREAM names a stream that the client never began. nghttp2 ends the connection for it (RFC 9113, 5.1). But grpc-go
+/// sends one when a GOAWAY crosses a call that it was about to begin, and its other calls would all end in doubt.
+struct FrameScanner {
     /// Bytes of the present frame that are still to come: at first of the client's preface.
     private var left = 24
     private var isLeftOut = false
