@@ -3,11 +3,17 @@ import CUV
 import Glibc
 
 extension TCPConnection {
+    /// The socket, while it is open.
+    private var descriptor: Int32? {
+        var descriptor: Int32 = -1
+        guard let raw, uv_fileno(raw, &descriptor) == 0 else { return nil }
+        return descriptor
+    }
+
     /// Whether something that was sent waits for an acknowledgement, and none has come for so long. The kernel keeps it, and
     /// delivers it when the network is back, also after this process has ended, unless the connection is reset.
     public func isSilent(for interval: Interval) -> Bool {
-        var descriptor: Int32 = -1
-        guard let raw, uv_fileno(raw, &descriptor) == 0 else { return false }
+        guard let descriptor else { return false }
         var info = tcp_info()
         var size = socklen_t(MemoryLayout<tcp_info>.size)
         guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &info, &size) == 0 else { return false }
@@ -18,23 +24,17 @@ extension TCPConnection {
 
     /// Bytes that the kernel has taken and the peer has not acknowledged.
     var unacknowledgedBytes: Int {
-        var descriptor: Int32 = -1
         var count: Int32 = 0
-        guard let raw, uv_fileno(raw, &descriptor) == 0, ioctl(descriptor, UInt(TIOCOUTQ), &count) == 0 else { return 0 }
+        guard let descriptor, ioctl(descriptor, UInt(TIOCOUTQ), &count) == 0 else { return 0 }
         return Int(count)
     }
 
     /// Whether the peer has reset the connection. What it sent before can still be read.
-    public var isReset: Bool {
-        var descriptor: Int32 = -1
-        guard let raw, uv_fileno(raw, &descriptor) == 0 else { return false }
-        return isHungUp(descriptor)
-    }
+    public var isReset: Bool { descriptor.map(isHungUp) ?? false }
 
     /// How much the kernel takes for a peer that does not read. Left to itself it takes megabytes.
     func limitSendBuffer(to bytes: Int32) {
-        var descriptor: Int32 = -1
-        guard let raw, uv_fileno(raw, &descriptor) == 0 else { return }
+        guard let descriptor else { return }
         var value = bytes
         setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &value, socklen_t(MemoryLayout<Int32>.size))
     }
@@ -43,8 +43,7 @@ extension TCPConnection {
     /// nobody waits for any more. With `true` the kernel throws that away and resets the connection, unless it is closed in the
     /// ordinary way before.
     func sendsNothingAfterDeath(_ isOn: Bool) {
-        var descriptor: Int32 = -1
-        guard let raw, uv_fileno(raw, &descriptor) == 0 else { return }
+        guard let descriptor else { return }
         var value = linger(l_onoff: isOn ? 1 : 0, l_linger: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &value, socklen_t(MemoryLayout<linger>.size))
     }
