@@ -204,6 +204,7 @@ extension CommandReference {
             details: [
                 "The member must be running: swiftwaterd --name NAME --listen ADDR --join ADDR-OF-ANOTHER does this by itself.",
                 "It catches up first, and then votes. A member that is in already gets a new address; a learner a vote.",
+                "A voter keeps its vote, also with --learner.",
             ],
             options: [Option(name: "--learner", value: nil, meaning: "it receives everything, serves reads, and never votes")],
             arguments: [.newName, .address]),
