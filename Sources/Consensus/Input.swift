@@ -34,10 +34,8 @@ public struct Input: Sendable {
     public var proposals: [Proposal] = []
     /// A change of members, at most one at a time: `Effects.membership`.
     public var configuration: Configuration?
-    /// What the majority after that change must have done.
-    public var quorumCheck = QuorumCheck()
-    /// Make that change without `quorumCheck`.
-    public var forcesConfiguration = false
+    /// What the majority after that change must have done; nil forces the change.
+    public var quorumCheck: QuorumCheck? = QuorumCheck()
     /// Another member says that the configuration of this entry is committed and has taken this one out.
     public var removedAt: Index?
     /// Reads that want an index: `Effects.reads` answers each exactly once, now or in a later turn.
@@ -78,7 +76,6 @@ public struct Input: Sendable {
         proposals.clear()
         configuration = nil
         quorumCheck = QuorumCheck()
-        forcesConfiguration = false
         removedAt = nil
         reads.clear()
         areReadsShared = false

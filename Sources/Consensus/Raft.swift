@@ -155,8 +155,7 @@ public struct Raft: ~Copyable {
         promoteNewcomers(into: &effects)
         if !input.proposals.isEmpty { propose(input.proposals, into: &effects) }
         if let configuration = input.configuration {
-            effects.membership = change(
-                to: configuration, check: input.forcesConfiguration ? nil : input.quorumCheck, into: &effects)
+            effects.membership = change(to: configuration, check: input.quorumCheck, into: &effects)
         }
         if !input.reads.isEmpty { take(input.reads, into: &effects) }
         if input.wantsLease, role == .leader { wantLease() }

@@ -49,9 +49,9 @@ extension Replica {
                 guard next == raft.configuration else {
                     input.configuration = next
                     input.quorumCheck = changes[place].check
-                    if case .remove(_, isForced: true) = changes[place].change { input.forcesConfiguration = true }
+                    if case .remove(_, isForced: true) = changes[place].change { input.quorumCheck = nil }
                     // An idle cluster has no entry yet that would show a hung disk.
-                    if next.voters != raft.configuration.voters, raft.lastIndex < input.quorumCheck.trial, input.proposals.isEmpty {
+                    if next.voters != raft.configuration.voters, raft.lastIndex < changes[place].check.trial, input.proposals.isEmpty {
                         input.proposals.append(Proposal(kind: .noOperation, data: Bytes()))
                     }
                     return

@@ -10,7 +10,7 @@ struct SilentMemberTests {
         let left = leader.raft.configuration.members.filter { $0.id != gone }
         cluster.turn(leader) {
             $0.configuration = Configuration(members: left)
-            $0.forcesConfiguration = isForced
+            if isForced { $0.quorumCheck = nil }
         }
         return leader.raft.configuration.voters.count
     }
