@@ -82,9 +82,9 @@ class HTTP2Session {
     var owedAcknowledgements = 0
     /// Frames other than DATA that nghttp2 has not given out yet.
     var queuedFrames: Int { session.map(nghttp2_session_get_outbound_queue_size) ?? 0 }
-    /// `bytesReceived` when the peer last sent a compressed message.
+    /// `bytesReceived` when the peer last sent a compressed message or a long header list.
     final var unpackedAt: UInt64?
-    /// Whether the peer sent a compressed message within its last 64 KiB. A few of its bytes may then cost much work.
+    /// Whether the peer sent one of those within its last 64 KiB. A few of its bytes may then cost much work.
     final var compresses: Bool { unpackedAt.map { bytesReceived - $0 < 64 << 10 } ?? false }
     /// Whether the peer must wait until work that it began is done.
     var isOverworked: Bool { false }

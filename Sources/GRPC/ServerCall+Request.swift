@@ -22,8 +22,13 @@ struct RequestHead: ~Copyable {
     var isGRPC = false
     var timeout: Interval?
     var hasBadTimeout = false
-    /// The compression that the client named; empty for identity.
+    /// The start of the compression's name; empty for identity.
     var encoding = ""
+
+    /// No compression has a longer name.
+    static let maxEncodingBytes = 15
+    /// HPACK can name a list of this size in a few bytes, so such a list counts as a compressed message.
+    static let longListBytes = 4 << 10
 
     mutating func add(_ name: OpaquePointer, _ value: OpaquePointer) {
         nghttp2_rcbuf_incref(name)
@@ -57,8 +62,10 @@ struct RequestHead: ~Copyable {
         }
     }
 
+    /// Nil also for a value that is not ASCII: gRPC does not allow it, and `String` is slow to decode and to compare it.
     func text(_ name: String) -> String? {
-        find(name).map { String(decoding: $0, as: UTF8.self) }
+        guard let value = find(name), value.allSatisfy({ $0 < 0x80 }) else { return nil }
+        return String(decoding: value, as: UTF8.self)
     }
 
     func bytes(_ name: String) -> Bytes? {
@@ -108,6 +115,7 @@ extension ServerCall {
         let valueBytes = value.contents
         let limit = request.listLimit
         request.listBytes += nameBytes.count + valueBytes.count + 32
+        if request.listBytes > RequestHead.longListBytes, let session { session.unpackedAt = session.bytesReceived }
         guard request.listBytes <= limit else { return request.listBytes <= 16 * limit }
         switch nameBytes.count {
         case 2 where nameBytes.equals("te"): break
@@ -126,7 +134,8 @@ extension ServerCall {
             request.timeout = Timeout.parse(valueBytes)
             request.hasBadTimeout = request.timeout == nil
         case 13 where nameBytes.equals("grpc-encoding"):
-            if !valueBytes.equals("identity") { request.encoding = String(decoding: valueBytes, as: UTF8.self) }
+            if valueBytes.equals("identity") { break }
+            request.encoding = String(decoding: valueBytes.prefix(RequestHead.maxEncodingBytes), as: UTF8.self)
         case 5 where nameBytes.equals("token"), 13 where nameBytes.equals("authorization"):
             request.add(name, value)
             if !valueBytes.isEmpty { request.token = value }

@@ -1,15 +1,13 @@
 import Base
 import CNGHTTP2
 
-/// The head of a request over HTTP/2 that is no gRPC, such as a browser's.
+/// The head of a request over HTTP/2 that is no gRPC, such as a browser's. It stays bytes: they need not be UTF-8.
 public struct WebRequest: Sendable {
-    public var method = ""
-    public var path = ""
-    public var authority = ""
+    public var method = Bytes()
+    public var path = Bytes()
+    public var authority = Bytes()
     /// Names in lower case.
-    public var fields: [(name: String, value: String)] = []
-
-    public subscript(name: String) -> String? { fields.last { $0.name == name }?.value }
+    public var fields: [(name: Bytes, value: Bytes)] = []
 }
 
 // Such a call's body comes to `onMessage` piece by piece, as it is. It is answered by `respond`, `send` and `finish`.
@@ -42,8 +40,8 @@ extension RequestHead {
     fileprivate var web: WebRequest {
         var web = WebRequest()
         forEach { name, value in
-            let value = String(decoding: value, as: UTF8.self)
-            switch String(decoding: name, as: UTF8.self) {
+            let value = Bytes(copying: value)
+            switch Bytes(copying: name) {
             case ":method": web.method = value
             case ":path": web.path = value
             case ":authority": web.authority = value

@@ -57,6 +57,8 @@ struct Authority: Equatable, Sendable {
     var port: UInt16?
 
     init?(_ text: String) {
+        // A name has at most 255 bytes (RFC 1035, 2.3.4), and the port six.
+        guard text.utf8.count <= 261 else { return nil }
         let hasPort = text.lastIndex(of: ":").map { !text[$0...].contains("]") } ?? false
         guard let address = HostPort(hasPort ? text : "\(text):0"), !hasPort || address.port > 0 else { return nil }
         host = address.host.lowercased()

@@ -77,6 +77,8 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     typealias OutboundIn = HTTPResponsePart
     typealias OutboundOut = HTTPResponsePart
 
+    /// Of one request's header fields, as over HTTP/2. Only the request line may be longer.
+    private static let maxFieldBytes = 16 << 10
     /// In the headers of one request. `String` compares a run of combining marks in quadratic time.
     private static let maxBytesBeyondASCII = 2 << 10
 
@@ -171,6 +173,10 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
             unanswered += 1
             guard unanswered <= Self.maxUnanswered else { return refuse(.tooManyRequests, "too many requests wait on this connection\n") }
             // `Host` is no longer among the fields.
+            let fieldBytes = request.headerFields.reduce(request.authority?.utf8.count ?? 0) {
+                $0 + $1.name.rawName.utf8.count + $1.withUnsafeBytesOfValue(\.count)
+            }
+            guard fieldBytes <= Self.maxFieldBytes else { return refuse(.requestHeaderFieldsTooLarge, "the headers have over 16 KiB\n") }
             let inHost = request.authority?.utf8.count { $0 >= 0x80 } ?? 0
             let beyondASCII = request.headerFields.reduce(inHost) { $0 + $1.withUnsafeBytesOfValue { $0.count { $0 >= 0x80 } } }
             guard beyondASCII <= Self.maxBytesBeyondASCII else {
@@ -278,7 +284,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
             status: status,
             headerFields: [.connection: "close", .contentType: "text/plain; charset=utf-8", .contentLength: "\(text.utf8.count)"])
         // A bad request stays bad.
-        if status != .badRequest { answer.headerFields[.retryAfter] = "1" }
+        if status != .badRequest, status != .requestHeaderFieldsTooLarge { answer.headerFields[.retryAfter] = "1" }
         context.write(wrapOutboundOut(.head(answer)), promise: nil)
         context.write(wrapOutboundOut(.body(ByteBuffer(string: text))), promise: nil)
         let sent = context.eventLoop.makePromise(of: Void.self)
@@ -294,7 +300,7 @@ extension HTTPRequest {
     /// Its client says so, or asks for another protocol, as Java's `HttpClient` does: NIO's decoder reads nothing behind such a request.
     fileprivate var endsConnection: Bool {
         if method == .connect || headerFields[.upgrade] != nil { return true }
-        let options = headerFields[.connection]?.lowercased().split(separator: ",") ?? []
-        return options.contains { $0.drop { $0 == " " }.prefix { $0 != " " } == "close" }
+        let options = headerFields[.connection]?.utf8.split { $0 == UInt8(ascii: ",") || $0 == UInt8(ascii: " ") } ?? []
+        return options.contains { $0.lazy.map { $0 | 0x20 }.elementsEqual("close".utf8) }
     }
 }

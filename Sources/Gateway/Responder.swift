@@ -241,8 +241,8 @@ extension Asked {
         isCrossSite = request.headers[.fetchSite] == "cross-site"
         self.isSecure = isSecure
         let start = AuthAPI.cookie(isSecure: isSecure) + "="
-        let pairs = (request.headers[.cookie] ?? "").split { $0 == ";" || $0 == " " }
-        cookie = pairs.first { $0.hasPrefix(start) }.map { String($0.dropFirst(start.count)) }
+        let pairs = (request.headers[.cookie] ?? "").utf8.split { $0 == UInt8(ascii: ";") || $0 == UInt8(ascii: " ") }
+        cookie = pairs.first { $0.starts(with: start.utf8) }.map { String(decoding: $0.dropFirst(start.utf8.count), as: UTF8.self) }
     }
 }
 

@@ -28,21 +28,23 @@ final class WebExchange {
         guard let (inner, socket) = TCPConnection.toSocket(on: loop) else { return nil }
         (self.call, self.inner, self.socket) = (call, inner, socket)
         isHead = request.method == "HEAD"
-        isChunked = request["content-length"] == nil && !["GET", "HEAD", "OPTIONS"].contains(request.method)
+        isChunked = !request.fields.contains { $0.name == "content-length" } && !["GET", "HEAD", "OPTIONS"].contains(request.method)
         connect()
-        inner.write(Bytes(utf8: head(of: request)))
+        inner.write(head(of: request))
         inner.resumeReading()
     }
 
     /// HTTP/2 has let through no line breaks (RFC 9113, 8.2.1). The gateway is not asked to close: after an early answer the rest of
     /// the body would break the socket before that answer is read.
-    private func head(of request: WebRequest) -> String {
-        var head = "\(request.method) \(request.path) HTTP/1.1\r\nhost: \(request.authority)\r\n"
+    private func head(of request: WebRequest) -> Bytes {
+        var head = ByteWriter()
+        for part in [request.method, " ", request.path, " HTTP/1.1\r\nhost: ", request.authority, "\r\n"] { head.write(part) }
         // What HTTP/2 says about the connection is for HTTP/2 (8.2.2).
         for (name, value) in request.fields where !["host", "te", "expect", "connection", "transfer-encoding"].contains(name) {
-            head += "\(name): \(value)\r\n"
+            for part in [name, ": ", value, "\r\n"] { head.write(part) }
         }
-        return head + (isChunked ? "transfer-encoding: chunked\r\n\r\n" : "\r\n")
+        head.write(utf8: isChunked ? "transfer-encoding: chunked\r\n\r\n" : "\r\n")
+        return head.finish()
     }
 
     // The handlers hold this object, until both sides are done.
