@@ -25,15 +25,15 @@ public struct ServerOptions: Sendable {
     public var maxInboundBytesPerConnection = 128 << 20
     /// Go with that refusal: the handler has not seen the call's request.
     public var refusalTrailers = Metadata()
-    /// The same for all connections together; more closes the connection that holds most. Also bounds the requests of calls that were
-    /// given up and are still worked for: beyond it, large requests get RESOURCE_EXHAUSTED.
+    /// The same for all connections together; more closes connections, by `ServerCore.suspicion`. Also bounds the requests of calls
+    /// that were given up and are still worked for: beyond it, large requests get RESOURCE_EXHAUSTED.
     public var maxInboundBytes = 256 << 20
     /// How long a client may leave a message half sent, or read nothing of an answer. Longer ends the call: with
     /// DEADLINE_EXCEEDED, or with a reset (ENHANCE_YOUR_CALM), which a client sees that does not read. Connections are looked
     /// at every `keepaliveInterval`.
     public var stallTimeout = Interval.seconds(60)
-    /// Bytes of answers that clients have not read yet, in all; more closes the connection that holds most. One connection has no
-    /// limit of its own: a client that deletes a hundred large values at a time gets a hundred large answers at a time.
+    /// Bytes of answers that clients have not read yet, in all; more closes connections, by `ServerCore.suspicion`. One connection
+    /// has no limit of its own: a client that deletes a hundred large values at a time gets a hundred large answers at a time.
     public var maxOutboundBytes = 512 << 20
     /// The same for a connection within this process. Beyond it, the call with the most unread bytes is reset.
     public var maxOwnOutboundBytes = 128 << 20

@@ -132,13 +132,13 @@ final class ServerCore {
     /// Accounts for `more` bytes (fewer, when negative) of requests of `session`. False when that is more than one
     /// connection may have; when it is more than all may have together, some connection pays: see `suspicion`.
     func account(inbound more: Int, of session: ServerSession) -> Bool {
-        if session.inboundBytes <= Self.fewBytes { session.holdsMuchSince = now }
+        if session.inboundBytes <= Self.fewBytes { session.muchInboundSince = now }
         session.inboundBytes += more
         inboundBytes += more
         guard more > 0 else { return true }
         if inboundBytes > options.maxInboundBytes {
             drop(
-                by: \.inboundBytes, rank: suspicion, of: inboundBytes, over: options.maxInboundBytes,
+                by: \.inboundBytes, since: \.muchInboundSince, of: inboundBytes, over: options.maxInboundBytes,
                 "bytes of unfinished requests are held")
         }
         return session.inboundBytes <= options.maxInboundBytesPerConnection
@@ -147,42 +147,48 @@ final class ServerCore {
     /// Accounts for `more` bytes (fewer, when negative) that wait for the client of `session`.
     func account(outbound more: Int, of session: ServerSession) {
         session.outboundBytes += more
-        account(outbound: more)
+        didAccount(outbound: more, of: session)
     }
 
     /// The same for bytes that are no messages yet: they do not keep other calls of the connection waiting.
     func account(unsent more: Int, of session: ServerSession) {
         session.unsentBytes += more
-        account(outbound: more)
+        didAccount(outbound: more, of: session)
     }
 
-    private func account(outbound more: Int) {
+    private func didAccount(outbound more: Int, of session: ServerSession) {
+        if session.heldBytes - more <= Self.fewBytes { session.muchHeldSince = now }
         outboundBytes += more
         guard more > 0 else { return }
         if outboundBytes > options.maxOutboundBytes {
-            drop(by: \.heldBytes, rank: { _ in 0 }, of: outboundBytes, over: options.maxOutboundBytes, "bytes of answers wait for clients")
+            drop(
+                by: \.heldBytes, since: \.muchHeldSince, of: outboundBytes, over: options.maxOutboundBytes,
+                "bytes of answers wait for clients")
         }
     }
 
-    /// Drops connections until `total` is within its limit, those of the highest `rank` first and among them the largest. Bytes of
+    /// Drops connections until `total` is within its limit, the most suspect first and among them the largest. Bytes of
     /// connections that are closing already do not count.
     private func drop(
-        by bytes: (ServerSession) -> Int, rank: (ServerSession) -> Int, of total: Int, over limit: Int, _ what: String
+        by bytes: (ServerSession) -> Int, since: (ServerSession) -> Instant, of total: Int, over limit: Int, _ what: String
     ) {
         var left = sessions.values.reduce(total) { $1.failure == nil ? $0 : $0 - bytes($1) }
         guard left > limit else { return }
-        let holders = sessions.values.filter { $0.failure == nil && bytes($0) > 0 }.map { (rank: rank($0), bytes: bytes($0), session: $0) }
+        let holders = sessions.values.filter { $0.failure == nil && bytes($0) > 0 }.map {
+            (rank: suspicion(of: $0, holding: bytes($0), since: since($0)), bytes: bytes($0), session: $0)
+        }
         for holder in holders.sorted(by: { ($0.rank, $0.bytes) > ($1.rank, $1.bytes) }) where left > limit {
             holder.session.fail("\(total) \(what), \(holder.bytes) of them for this one")
             left -= holder.bytes
         }
     }
 
-    /// Many small squatters must not make one large request pay: strangers go first, then those who sit on much, other members last.
-    private func suspicion(of session: ServerSession) -> Int {
-        if session.isPreferred { return 0 }
+    /// Many small squatters must not make one large request or answer pay. Strangers go first, then connections that have held much for a
+    /// second; other members and the gateway go last.
+    private func suspicion(of session: ServerSession, holding bytes: Int, since: Instant) -> Int {
+        if session.isPreferred || session.isOwn { return 0 }
         if session.access == .stranger, !session.isVouchedFor { return 3 }
-        return session.inboundBytes > Self.fewBytes && now - session.holdsMuchSince > .seconds(1) ? 2 : 1
+        return bytes > Self.fewBytes && now - since > .seconds(1) ? 2 : 1
     }
 
     /// The headers of some open streams.

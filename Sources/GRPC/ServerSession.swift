@@ -23,8 +23,9 @@ final class ServerSession: HTTP2Session {
     private var lastToken = (header: Bytes(), caller: Caller.anonymous)
     /// See `ServerCall.vouchForConnection`.
     var isVouchedFor = false
-    /// When its unfinished requests last took next to no memory.
-    var holdsMuchSince = Instant.zero
+    /// When `inboundBytes` and `heldBytes` were last close to nothing.
+    var muchInboundSince = Instant.zero
+    var muchHeldSince = Instant.zero
     /// It comes from within this process.
     var isOwn = false
     private let abandoned: AbandonedCalls

@@ -26,6 +26,24 @@ struct UnreadTests {
         #expect(frames.last?.type == 1)
     }
 
+    @Test("Small answers that stay unread give way to a large new one")
+    func squatters() {
+        var options = ServerOptions()
+        options.maxOutboundBytes = 500_000
+        let server = RawServer(options)
+        server.core.register(
+            ServerMethod(path: "/t.T/Swell", handler: .message { call, _ in call.reply(Bytes(repeating: 1, count: 99_000)) }))
+        let squatters = (0..<30).map { ServerSession(core: server.core, peer: "squatter \($0)") }
+        let unread = RawFrame.start + RawFrame.call(1, "/t.T/Echo") + RawFrame.message(1, [UInt8](repeating: 1, count: 16_000))
+        for squatter in squatters { _ = unread.withUnsafeBytes { squatter.receive($0) } }
+        _ = server.advance(.seconds(2))
+        #expect(squatters.allSatisfy { $0.failure == nil })
+        server.feed(RawFrame.start + RawFrame.call(1, "/t.T/Swell") + RawFrame.message(1, []))
+        #expect(server.session.failure == nil)
+        #expect((1..<10).contains(squatters.count { $0.failure != nil }))
+        for squatter in squatters { squatter.end() }
+    }
+
     @Test("All clients together may leave so much unread; the one that leaves most pays")
     func unreadTogether() {
         var options = ServerOptions()
