@@ -259,6 +259,13 @@ struct SessionTests {
         #expect(server.session.complaint?.contains("max concurrent streams exceeded") == true)
     }
 
+    @Test("Of a long header field that nghttp2 refuses, only the start is kept for the log")
+    func longComplaint() {
+        let server = RawServer()
+        server.feed(RawFrame.start + RawFrame.call(1, "/t.T/Echo", [("connection", String(repeating: "a", count: 10_000))]))
+        #expect(server.session.complaint?.utf8.count == 200)
+    }
+
     @Test("A connection that never shakes hands is let go")
     func noHandshake() {
         let server = RawServer()

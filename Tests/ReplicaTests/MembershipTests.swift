@@ -113,6 +113,18 @@ struct MembershipTests {
         #expect(cluster.answer(to: again, at: leader.number)?.members?.voters.count == 2)
     }
 
+    @Test("a change that waits behind another asks for no turn in the past")
+    func queuedChange() {
+        let cluster = VirtualCluster(3, newcomers: 1)
+        let leader = cluster.electLeader()
+        cluster.run(for: .seconds(1))
+        cluster[leader.number % 3 + 1].isDiskHung = true
+        cluster.ask(leader.number, .changeMembers(.remove(name: "n\((leader.number + 1) % 3 + 1)")))
+        cluster.ask(leader.number, .changeMembers(.add(member(4, .learner))))
+        cluster.run(for: .seconds(2))
+        #expect(leader.replica!.replica.changes.count == 2 && leader.deadline > cluster.now)
+    }
+
     @Test("a dead member is removed though another disk takes six seconds")
     func deadBesideSlow() {
         let cluster = VirtualCluster(3)
