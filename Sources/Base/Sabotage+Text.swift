@@ -41,7 +41,7 @@ extension Sabotage {
         case .fullDiskDecidesApply, .fullDiskCompacts: 38
         case .forwardRetried, .forwardsNotSplit: 39
         case .campaignsDoNotWait: 42
-        case .changeWithoutQuorum: 43
+        case .changeWithoutQuorum, .changeWithoutTrial: 43
         case .lossIgnored, .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: 44
         case .levelRaisedUnasked: 46
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
@@ -70,6 +70,7 @@ extension Sabotage {
         case .changeBeforeOwnCommit: "a new leader changes members before it has committed an entry of its own term"
         case .changesOverlap: "members are changed again before the last change is committed"
         case .changeWithoutQuorum: "members are changed though the new majority cannot be reached"
+        case .changeWithoutTrial: "a member is removed though the new majority cannot write"
         case .transferAsksFirst: "whoever is handed leadership asks for pre-votes first, which all refuse"
         case .removedCampaigns: "a member that was removed, or is a learner, goes on campaigning"
         case .leaderNotProtected: "members that hear their leader vote for others all the same"
@@ -185,7 +186,7 @@ extension Sabotage {
         case .readWithoutRound: "dissertation 6.4"
         case .readNumberReused: "etcd, issue 20418"
         case .leaseOnArrival, .leaseOutlivesTransfer, .promiseForgotten, .leaseUnasked: "dissertation 6.4.1"
-        case .campaignsDoNotWait, .ownSilence, .fullDiskLeads: "Swiftwater itself"
+        case .campaignsDoNotWait, .changeWithoutTrial, .ownSilence, .fullDiskLeads: "Swiftwater itself"
         case .singleNotDurable: "etcd, issue 14370"
         case .lateCompletion: "etcd-io/raft, testdata async_storage_writes_append_aba_race"
         case .fullDiskIgnored: "dqlite, issues 283 and 309"

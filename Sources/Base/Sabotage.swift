@@ -23,6 +23,7 @@
     case changeBeforeOwnCommit = "change-before-own-commit"
     case changesOverlap = "changes-overlap"
     case changeWithoutQuorum = "change-without-quorum"
+    case changeWithoutTrial = "change-without-trial"
     case transferAsksFirst = "transfer-asks-first"
     case removedCampaigns = "removed-campaigns"
     case leaderNotProtected = "leader-not-protected"

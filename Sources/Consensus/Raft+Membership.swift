@@ -47,6 +47,7 @@ extension Raft {
     private func quorumRefusal(_ new: Configuration, _ check: QuorumCheck) -> Refusal? {
         let silent = new.voters.filter { $0 != id && !isHeard($0, since: check.asked) }
         guard new.voters.count - silent.count >= new.quorum else { return .quorumSilent(silent) }
+        if sabotage == .changeWithoutTrial { return nil }
         // A member answers heartbeats without its disk, and a full disk takes the trial entry but no command. Full disks still count
         // where they stop all writes already: a change of members is the way out.
         let behind = new.voters.filter { voter in

@@ -23,6 +23,7 @@ extension Sabotage {
         case .campaignsDoNotWait: scenario.deathsWithSlowDisks()
         case .learnerRefusesVotes: scenario.missedPromotion()
         case .changeWithoutQuorum: scenario.removalBesideLoss()
+        case .changeWithoutTrial: scenario.removalBesideHungDisk()
         case .olderSnapshotInstalled: scenario.overtakenSnapshots()
         case .logNotKept: scenario.slowNewcomer()
         case .unknownEntryTaken:
@@ -192,6 +193,13 @@ private struct Scenario {
         let lost = 1 + draw(below: 3)
         add(1_500, .transfer(to: lost, .lose(afterEffects: 1)))
         add(3_500, .removeServer(lost % 3 + 1, stopped: false))
+    }
+
+    /// The disk of one of three members hangs, and an operator has one of the other two removed.
+    mutating func removalBesideHungDisk() {
+        let hung = 1 + draw(below: 3)
+        add(1_500, .hang(hung, lasting: .seconds(20)))
+        add(13_000, .removeServer(hung % 3 + 1, stopped: false))
     }
 
     /// A member needs a snapshot, and its disk hangs when all of it is in; its leader dies, and another one, whose log reaches

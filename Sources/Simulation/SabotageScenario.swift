@@ -107,7 +107,7 @@ extension Sabotage {
     fileprivate var members: Int {
         switch self {
         case .singleNotDurable: 1
-        case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum: 3
+        case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum, .changeWithoutTrial: 3
         default: 5
         }
     }
@@ -121,7 +121,7 @@ extension Sabotage {
             .transferToLearner, .transferToLaggard, .transferInDoubt, .learnerRefusesVotes, .learnerCounts, .removedLeaderCountsItself,
             .removedLeaderStays, .configurationNotRolledBack, .snapshotDropsLog, .olderSnapshotInstalled, .gapAfterRestart,
             .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .answersNotInSnapshot, .historyNotInSnapshot,
-            .staleConfigurationInSnapshot, .wipedDiskRejoins:
+            .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial:
             true
         default: false
         }
@@ -131,7 +131,8 @@ extension Sabotage {
     fileprivate var storm: Interval {
         switch self {
         case .staleLeaderUnanswered: .seconds(7)
-        case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum: .seconds(30)
+        case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum, .changeWithoutTrial:
+            .seconds(30)
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
         default: .seconds(120)

@@ -89,6 +89,8 @@ final class SimulatedMember {
     /// When each lane is free again.
     @exclusivity(unchecked) var laneFree: [UInt64] = [0, 0, 0]
     @exclusivity(unchecked) var hangs = 0
+    /// When its disk began to hang. Valid while `hangs` is above 0.
+    var hangsSince: UInt64 = 0
     @exclusivity(unchecked) var slowness: [Int] = []
     var isFull = 0
     /// What its log and its hard state are known to hold durably.

@@ -88,6 +88,11 @@ extension World {
         if next.voters.without(last.voters).count + last.voters.without(next.voters).count > 1 || next.voters.count == 0 {
             report("membership", member, "makes voters \(next.voters) of \(last.voters) in one step")
         }
+        // A new configuration commits its own entry, so its majority must be able to write.
+        let hung = members.count { next.voters.contains($0.number) && $0.hangs > 0 && now > $0.hangsSince + 10_000_000_000 }
+        if next.voters.count < last.voters.count, 2 * hung >= next.voters.count {
+            report("membership", member, "leaves voters \(next.voters), of which \(hung) have had a hung disk for 10 s")
+        }
     }
 
     /// What a member takes for its configuration must be the newest of its log.

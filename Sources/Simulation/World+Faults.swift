@@ -242,7 +242,9 @@ extension World {
             members[number - 1].isFull += 1
             members[number - 1].disk.capacity = members[number - 1].disk.used + room
         case .slow(let number, let times, _): members[number - 1].slowness.append(times)
-        case .hang(let number, _): members[number - 1].hangs += 1
+        case .hang(let number, _):
+            if members[number - 1].hangs == 0 { members[number - 1].hangsSince = now }
+            members[number - 1].hangs += 1
         case .wipe(let number):
             guard mayLose(number) else { return }
             wipe(members[number - 1])
