@@ -19,9 +19,10 @@ public final class HealthService: @unchecked Sendable {
     /// Longest name of a service that is watched, in bytes.
     static let maxNameBytes = 1024
 
-    private var services: [String: Serving] = ["": .unknown]
+    /// Names are bytes: `String` hashes a run of combining marks in quadratic time.
+    private var services: [Bytes: Serving] = ["": .unknown]
     /// By the watched service's name.
-    private var watchers: [String: [ServerCall]] = [:]
+    private var watchers: [Bytes: [ServerCall]] = [:]
     private var watcherCount = 0
 
     public init(on server: GRPCServer) {
@@ -37,7 +38,9 @@ public final class HealthService: @unchecked Sendable {
     }
 
     /// Sets what is said of a service, and tells those who watch it.
-    public func set(_ service: String, _ serving: Serving) {
+    public func set(_ service: String, _ serving: Serving) { set(named: Bytes(utf8: service), serving) }
+
+    private func set(named service: Bytes, _ serving: Serving) {
         guard services.updateValue(serving, forKey: service) != serving else { return }
         for call in watchers[service] ?? [] {
             if call.isWritable {
@@ -52,13 +55,13 @@ public final class HealthService: @unchecked Sendable {
     private func check(_ call: ServerCall, _ request: Bytes) {
         guard let service = Self.service(in: request) else { return call.fail(Self.malformed) }
         guard let serving = services[service] else {
-            return call.fail(Status(.notFound, "unknown service: \(service)"))
+            return call.fail(Status(.notFound, "unknown service: \(service.utf8String ?? "")"))
         }
         call.reply(Self.response(serving))
     }
 
     private func watch(_ call: ServerCall, _ request: Bytes) {
-        guard let service = Self.service(in: request), service.utf8.count <= Self.maxNameBytes else {
+        guard let service = Self.service(in: request), service.count <= Self.maxNameBytes else {
             return call.fail(Self.malformed)
         }
         guard call.mayTakePlace(taken: watcherCount, of: Self.maxWatchers) else {
@@ -71,7 +74,7 @@ public final class HealthService: @unchecked Sendable {
         call.send(Self.response(services[service] ?? .serviceUnknown))
     }
 
-    private func forget(_ call: ServerCall, _ service: String) {
+    private func forget(_ call: ServerCall, _ service: Bytes) {
         guard let place = watchers[service]?.firstIndex(where: { $0 === call }) else { return }
         watchers[service]?.remove(at: place)
         if watchers[service]?.isEmpty == true { watchers[service] = nil }
@@ -80,7 +83,7 @@ public final class HealthService: @unchecked Sendable {
 
     /// The server stops: watchers would keep it for ever.
     private func depart() {
-        for service in services.keys { set(service, .notServing) }
+        for service in services.keys { set(named: service, .notServing) }
         let calls = watchers.values.flatMap { $0 }
         watchers = [:]
         watcherCount = 0
@@ -92,21 +95,21 @@ public final class HealthService: @unchecked Sendable {
     private static let malformed = Status(.invalidArgument, "malformed HealthCheckRequest")
 
     /// HealthCheckRequest: the service's name, or nil when the message is malformed.
-    private static func service(in request: Bytes) -> String? {
+    private static func service(in request: Bytes) -> Bytes? {
         var reader = ByteReader(request)
-        var service: String? = ""
+        var service = Bytes()
         do {
             while !reader.isAtEnd {
                 let (field, type) = try reader.readTag()
                 switch (field, type) {
-                case (1, .lengthDelimited): service = try reader.readLengthDelimited().utf8String
+                case (1, .lengthDelimited): service = try reader.readLengthDelimited()
                 default: try reader.skip(type)
                 }
             }
         } catch {
             return nil
         }
-        return service
+        return service.isValidUTF8 ? service.compacted() : nil
     }
 
     private static func response(_ serving: Serving) -> Bytes {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Headers that are cheap to send and costly to read. Each check looks at processor time, so a busy machine does not matter.
+"""Headers and names that are cheap to send and costly to read. Each check looks at processor time, so a busy machine does not matter.
 
     hostile_headers.py .build/release
 """
@@ -58,6 +58,15 @@ def check_metadata_that_is_no_utf8_costs_little(cluster, _members):
                  for stream in range(3, 2003, 2)]
         seconds = cost(cluster, name, b"\xff" * 3900, calls)
         true(seconds < 0.2, f"{name}: {seconds:.2f} s")
+
+
+def check_combining_marks_in_a_health_check_cost_little(cluster, _members):
+    name = ("\u0344" * 1020 + "\u0334" * 1020).encode()
+    message = struct.pack(">BI", 0, len(name) + 3) + b"\n\xf0\x1f" + name
+    calls = [frame(HEADERS, END_HEADERS, stream, request_headers(b"/grpc.health.v1.Health/Check")) + frame(DATA, END_STREAM, stream, message)
+             for stream in range(3, 103, 2)]
+    seconds = cost(cluster, b"a", b"b", calls)
+    true(seconds < 0.2, f"{seconds:.2f} s")
 
 
 def check_web_requests_whose_fields_are_no_utf8_cost_little(cluster, _members):
