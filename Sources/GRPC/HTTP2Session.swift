@@ -131,6 +131,9 @@ class HTTP2Session {
     /// Counts output that waits for the peer outside the streams' queues.
     func noteBacklog(bytes: Int) {}
 
+    /// Counts input that was read and waits for a later turn.
+    func noteUnfed(bytes: Int) {}
+
     // MARK: Bytes
 
     /// Feeds what came from the peer. False when the connection must be closed: see `failure`.

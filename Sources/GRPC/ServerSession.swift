@@ -37,8 +37,9 @@ final class ServerSession: HTTP2Session {
     var trailerBytes = 0
     /// The part of `inboundBytes` that counts an unfinished header block.
     private var headerBlockBytes = 0
-    /// See `noteBacklog`.
+    /// See `noteBacklog` and `noteUnfed`.
     private var backlogBytes = 0
+    private var unfedBytes = 0
 
     /// What the peer was told about going away.
     enum Departure { case no, noticed, final }
@@ -112,6 +113,7 @@ final class ServerSession: HTTP2Session {
         while let call = calls.first { closeCall(Unmanaged.passUnretained(call).toOpaque()) }
         account(headerBlock: 0)
         noteBacklog(bytes: 0)
+        noteUnfed(bytes: 0)
         waitingForRoom = []
         abandoned.onFewer = nil
         if isPreferred { core.preferredCount -= 1 }
@@ -183,6 +185,13 @@ final class ServerSession: HTTP2Session {
         guard bytes != backlogBytes, session != nil else { return }
         core.account(unsent: bytes - backlogBytes, of: self)
         backlogBytes = bytes
+    }
+
+    override func noteUnfed(bytes: Int) {
+        guard bytes != unfedBytes, session != nil else { return }
+        // One read is far below a connection's own limit.
+        _ = core.account(inbound: bytes - unfedBytes, of: self)
+        unfedBytes = bytes
     }
 
     private func abortStalledCalls(at now: Instant) {

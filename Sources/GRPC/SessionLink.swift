@@ -102,6 +102,7 @@ final class SessionLink: SessionCarrier {
             let taken = feed(bytes)
             return taken < bytes.count ? Bytes(copying: UnsafeRawBufferPointer(rebasing: bytes[taken...])) : Bytes()
         }
+        if !rest.isEmpty { session.noteUnfed(bytes: rest.count) }
         afterFeeding()
     }
 
@@ -128,6 +129,11 @@ final class SessionLink: SessionCarrier {
         guard tcp.isOpen, reason == nil else { return }
         let taken = rest.withUnsafeBytes { feed($0) }
         rest = rest[taken..<rest.count]
+        if rest.isEmpty {
+            // A slice keeps the whole copy.
+            rest = Bytes()
+            session.noteUnfed(bytes: 0)
+        }
         afterFeeding()
     }
 
