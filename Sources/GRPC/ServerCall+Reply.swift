@@ -44,6 +44,11 @@ extension ServerCall {
         return true
     }
 
+    /// The request takes this much memory as the handler has decoded it. To be called before `countRequest`.
+    public func noteDecodedRequest(bytes: Int) {
+        if session != nil { requestBytes = max(requestBytes, bytes) }
+    }
+
     /// The handler keeps its request while it waits: that counts as unsent bytes do.
     public func countRequest() {
         guard requestBytes > Self.smallRequestBytes, !isRequestCounted else { return }

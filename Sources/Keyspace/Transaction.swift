@@ -47,6 +47,9 @@ public struct Transaction: Hashable, Sendable {
             }
     }
 
+    /// Memory of its steps, without their keys and values. A step may come in two bytes.
+    public var stepBytes: Int { stepCount * max(MemoryLayout<Condition>.stride, MemoryLayout<Operation>.stride) }
+
     /// The sum over both branches.
     func sum<N: AdditiveArithmetic>(_ number: (Operation) -> N) -> N {
         steps.reduce(.zero) { $0 + number($1) }

@@ -14,6 +14,7 @@ extension Member {
     private static let costlyWrite = 4_000
 
     func ask(reading command: Command, _ freshness: Freshness, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+        if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
         guard node.replica.looks(atMoreThan: Self.costlyRead, command) else { return ask(.read(command, freshness), by: call, for: waiter) }
         becomeFresh(freshness, for: call, orTell: waiter) { [self] in
             costlyReads.enter(call, work: { [self] in ask(.read(command, .local), by: call, for: .queued(costlyReads, waiter)) })
@@ -59,7 +60,7 @@ extension Member {
         let refused = PendingCalls.Waiter.then { if case .failed(let failure) = $0 { goOn(.failure(failure)) } }
         becomeFresh(freshness, for: call, orTell: refused) { [self] in
             scans.enter(call) {
-                goOn(.failure(Failure(.unavailable, "the call has ended")))
+                goOn(.failure(.callEnded))
             } work: { [self] in
                 ask(.freeze(.local, for: right), by: call, for: waiter)
             }
@@ -80,6 +81,10 @@ extension Member {
             }
         }
     }
+}
+
+extension Failure {
+    static let callEnded = Failure(.unavailable, "the call has ended")
 }
 
 /// Carries a version of the store to another thread, which is then the one to free it.
