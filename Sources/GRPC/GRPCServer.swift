@@ -116,6 +116,8 @@ public final class GRPCServer: @unchecked Sendable {
 
     public var connectionCount: Int { links.count }
     public var openCallCount: Int { core.openCalls }
+    /// Whether a handler still holds a call whose stream is gone.
+    public var hasAbandonedCalls: Bool { core.abandoned.count > 0 }
     /// Bytes of answers that clients have not read yet.
     public var outboundBytes: Int { core.outboundBytes }
 

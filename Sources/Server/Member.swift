@@ -2,6 +2,7 @@ import Base
 import Consensus
 public import EventLoop
 import GRPC
+import Keyspace
 import LogFormat
 import Logging
 import Node
@@ -185,6 +186,7 @@ public actor Member {
     private func takeTurn() {
         let now = loop.now
         guard !input.isEmpty || now >= node.deadline else { return arm() }
+        if server.hasAbandonedCalls { dropGivenUpWrites() }
         input.turn.now = now
         input.turn.wallMs = wallMilliseconds()
         if tap.isWatched { input.turn.messages.forEach(tap.received) }
@@ -194,6 +196,14 @@ public actor Member {
         waiting.turn(calls.clients, now)
         effects.removeAll()
         arm()
+    }
+
+    /// After a cut network heals, TCP delivers a write together with its reset. It would overwrite what its client has written since.
+    private func dropGivenUpWrites() {
+        let givenUp = input.turn.requests.filter(calls.isGivenUpWrite)
+        guard !givenUp.isEmpty else { return }
+        input.turn.requests.removeAll(where: calls.isGivenUpWrite)
+        for write in givenUp { give(Answer(id: write.id, result: .failed(.callEnded))) }
     }
 
     /// Not through `effects.group`: without optimization Swift 6.3 reads from that accessor's frame after freeing it (AddressSanitizer).

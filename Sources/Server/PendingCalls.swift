@@ -54,6 +54,15 @@ struct PendingCalls {
         return RequestID(waiters.add(waiter))
     }
 
+    /// Whether the request is a write whose call has ended.
+    func isGivenUpWrite(_ request: Request) -> Bool {
+        guard case .propose = request.body else { return false }
+        switch waiters[request.id.rawValue] {
+        case .unary(let call), .etcdWrite(let call): return call.isClosed
+        default: return false
+        }
+    }
+
     /// Each request is answered exactly once, so a number that nobody has is a defect.
     mutating func take(_ id: RequestID) -> Waiter {
         guard let waiter = waiters.take(id.rawValue) else { preconditionFailure("an answer to a request that nobody made") }

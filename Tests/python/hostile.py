@@ -222,6 +222,34 @@ def check_small_answers_that_nobody_reads_take_little_more_than_their_bytes(worl
                  settings=struct.pack(">HI", 4, 0))
 
 
+def check_transactions_that_wait_for_their_reader_count_as_they_are_decoded(world):
+    member = world.members[0]
+    pb = member.pb
+    member.set(b"unread", b"x" * 1_400_000)
+    get = pb.GetRequest(key=b"unread").SerializeToString()
+    pings = pb.TransactRequest(operations=[pb.Operation(ping=pb.PingRequest())] * 4_000).SerializeToString()
+    with world.http2() as connection:
+        connection.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0)) + b"".join(call(n, b"/swiftwater.v1.KV/Get", get) for n in (1, 3, 5, 7)))
+        send_all(connection, b"".join(call(stream, b"/swiftwater.v1.KV/Transact", pings) for stream in range(9, 8_000, 2)))
+        until_closed(connection)
+    world.honest()
+
+
+def check_a_write_that_arrives_together_with_its_reset_is_not_applied(world):
+    for index, member in enumerate(world.members):
+        key = member.key()
+        member.set(key, b"new")
+        late = member.pb.SetRequest(key=key, value=member.data(b"given up")).SerializeToString()
+        with world.http2(index) as connection:
+            connection.sendall(call(1, b"/swiftwater.v1.KV/Set", late) + frame(RST, 0, 1, struct.pack(">I", 8)) + frame(PING, 0, 0, b"all read"))
+            heard = b""
+            while b"all read" not in heard:
+                heard += connection.recv(4096) or b"all read"
+            member.set(member.key(), b"behind it")
+        if (value := member.get(key).value.data) != b"new":
+            raise AssertionError(value)
+
+
 def check_keep_alives_of_one_connection_get_no_other_client_refused(world):
     """Two megabytes ask more questions than a member takes requests at a time. The others are frozen meanwhile: no question is answered."""
     member, head = world.members[0], request_headers(b"/swiftwater.v1.Lease/KeepAlive")
