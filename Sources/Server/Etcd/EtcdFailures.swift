@@ -6,8 +6,9 @@ extension Status {
     /// The same in etcd's words, where it has some.
     public init(etcd failure: Failure) {
         switch failure {
-        case .noLeader, .notLeader, .unjudged: self = EtcdStatus.noLeader
-        case .removed: self = EtcdStatus.noConnection
+        case .noLeader, .notLeader: self = EtcdStatus.noLeader
+        // Another member can serve these. At "no leader", etcd's Go client would end its watches for good.
+        case .removed, .unjudged: self = EtcdStatus.noConnection
         case .behind: self = EtcdStatus.timedOut
         case .tooManyWaiting, .overQuota, .tooManyAttempts: self = EtcdStatus.tooManyRequests
         case .diskFull, .disksFull: self = EtcdStatus.noSpace
