@@ -36,6 +36,12 @@ final class EtcdWatchStream: @unchecked Sendable {
     /// Those that still hear something.
     var live: [EtcdWatch] { watches.values.filter { !$0.isCompacted } }
 
+    func forget(_ watch: EtcdWatch) {
+        watches[watch.id] = nil
+        // A dictionary keeps its largest capacity, and no limit counts that.
+        if watches.count < watches.capacity / 8 { watches = Dictionary(uniqueKeysWithValues: watches.lazy.map { ($0, $1) }) }
+    }
+
     func take(_ request: Wire.Etcd.WatchRequest, bytes: Int) {
         requests.append(request)
         let size = bytes + 2 * MemoryLayout<Wire.Etcd.WatchRequest>.stride

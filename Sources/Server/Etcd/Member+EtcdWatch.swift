@@ -124,7 +124,7 @@ extension Member {
     private func cancel(_ watch: EtcdWatch, at revision: UInt64, compacted: UInt64 = 0, reason: String = "") {
         watch.isCompacted = compacted > 0
         if !watch.isCompacted {
-            watch.stream.watches[watch.id] = nil
+            watch.stream.forget(watch)
             _ = watch.stream.paused.remove(watch.id)
             leave(watch.listener)
         }
