@@ -211,7 +211,8 @@ extension CommandReference {
         CommandReference(
             name: "remove-server", chapter: .cluster, synopsis: ["[--force] NAME"], summary: "let a member go",
             details: [
-                "It does not come back with the same data directory. Refused when a majority of the others cannot be reached."
+                "It does not come back with the same data directory. Refused when a majority of the others cannot be reached.",
+                "Stop its process afterwards: it refuses calls, and gRPC's clients stay with it until then.",
             ],
             options: [
                 Option(name: "--force", value: nil, meaning: "even so: the cluster is lost unless they come back")
