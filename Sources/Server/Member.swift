@@ -198,7 +198,7 @@ public actor Member {
         arm()
     }
 
-    /// After a cut network heals, TCP delivers a write together with its reset. It would overwrite what its client has written since.
+    /// After a cut network heals, a write may arrive together with its reset. It would overwrite what its client has written since.
     private func dropGivenUpWrites() {
         let givenUp = input.turn.requests.filter(calls.isGivenUpWrite)
         guard !givenUp.isEmpty else { return }
