@@ -408,7 +408,7 @@ def check_long_names_and_runs_of_combining_marks_are_refused_at_once(cluster, st
             answer = httpx.post(f"http://{cluster.endpoints[0]}/v1/kv/get", content=json.dumps(body, ensure_ascii=escapes), timeout=5)
             true(answer.status_code == 400 and "combining marks" in answer.text, answer.text[:200])
     for header in ("Connection", "Origin", "Cookie"):
-        answer = httpx.get(f"http://{cluster.endpoints[0]}/version", headers={header: marks[:15_000].encode()}, timeout=5)
+        answer = httpx.get(f"http://{cluster.endpoints[0]}/version", headers={header: marks[:7_000].encode()}, timeout=5)
         true(answer.status_code == 400 and "ASCII" in answer.text, answer.text[:200])
 
 

@@ -311,11 +311,11 @@ def check_long_names_and_bodies_of_many_values_cost_little(cluster, members):
     """`String` compares combining marks in quadratic time. Each of these took a second or more."""
     marks = "a" + "\u0301" * 19_000 + "\u0316" * 19_000
     before = metric(members[0], "process_cpu_seconds_total")
-    for costly in [f"GET /v1/cluster/status HTTP/1.1\r\nHost: {marks}\r\n\r\n".encode(),
-                   request("GET", f"/v1/kv/watch?{urllib.parse.quote(marks)}=1"), request("POST", "/v3/kv/range", b"1 " * 4_900_000)]:
+    for status, costly in [(431, f"GET /v1/cluster/status HTTP/1.1\r\nHost: {marks}\r\n\r\n".encode()),
+                           (400, request("GET", f"/v1/kv/watch?{urllib.parse.quote(marks)}=1")),
+                           (400, request("POST", "/v3/kv/range", b"1 " * 4_900_000))]:
         with connect(members[0]) as connection:
-            connection.sendall(costly)
-            equal(connection.recv(12), b"HTTP/1.1 400")
+            equal(status_of(connection, costly), status)
     spent = metric(members[0], "process_cpu_seconds_total") - before
     true(spent < 0.8, f"they took {spent:.1f} s of processor time")
 
