@@ -11,9 +11,8 @@ import sys
 
 from expect import equal, true
 from http2 import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, SETTINGS, frame, literal, request_headers
-from http_api import ready_cluster
+from http_api import run_checks
 from http_raw import connect, request
-from runner import Runner, checks_of
 
 # HPACK: the newest entry of the dynamic table (RFC 7541, 2.3.3).
 NEWEST = b"\xbe"
@@ -84,15 +83,7 @@ def check_header_fields_over_http1_may_have_16_kib(_cluster, members):
                 equal(connection.recv(100).split()[1], status)
 
 
-def main(binaries):
-    runner = Runner()
-    with ready_cluster(binaries, runner) as (cluster, members):
-        for title, check in checks_of(sys.modules[__name__]):
-            runner.check(title, check, cluster, members)
-    return runner.finish()
-
-
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    sys.exit(main(sys.argv[1]))
+    sys.exit(run_checks(sys.modules[__name__], sys.argv[1]))

@@ -33,6 +33,15 @@ def ready_cluster(binaries, runner):
         yield cluster, members
 
 
+def run_checks(module, binaries):
+    """Runs a module's checks on one cluster, and returns the exit status."""
+    runner = Runner()
+    with ready_cluster(binaries, runner) as (cluster, members):
+        for title, check in checks_of(module):
+            runner.check(title, check, cluster, members)
+    return runner.finish()
+
+
 def main(binaries):
     runner = Runner()
     with ready_cluster(binaries, runner) as (cluster, members):

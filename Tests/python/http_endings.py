@@ -10,9 +10,8 @@ import time
 
 import checks_http
 from expect import equal, eventually, true
-from http_api import HTTPCluster, ready_cluster
+from http_api import HTTPCluster, run_checks
 from http_raw import ask_and_end, connect, has_ended, list_answer, request, wait_until_idle
-from runner import Runner, checks_of
 
 
 def set_long_list(member):
@@ -130,15 +129,7 @@ def check_a_stop_answers_each_write_that_it_applies(cluster, _members):
             equal(applied ^ {item for item, status in statuses.items() if status == 204}, set())
 
 
-def main(binaries):
-    runner = Runner()
-    with ready_cluster(binaries, runner) as (cluster, members):
-        for title, check in checks_of(sys.modules[__name__]):
-            runner.check(title, check, cluster, members)
-    return runner.finish()
-
-
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit("usage: http_endings.py DIRECTORY-OF-THE-PROGRAMS")
-    sys.exit(main(sys.argv[1]))
+    sys.exit(run_checks(sys.modules[__name__], sys.argv[1]))
