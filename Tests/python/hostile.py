@@ -244,7 +244,9 @@ def check_a_write_that_arrives_together_with_its_reset_is_not_applied(world):
             connection.sendall(call(1, b"/swiftwater.v1.KV/Set", late) + frame(RST, 0, 1, struct.pack(">I", 8)) + frame(PING, 0, 0, b"all read"))
             heard = b""
             while b"all read" not in heard:
-                heard += connection.recv(4096) or b"all read"
+                if not (more := connection.recv(4096)):
+                    raise AssertionError("the member closed the connection")
+                heard += more
             member.set(member.key(), b"behind it")
         if (value := member.get(key).value.data) != b"new":
             raise AssertionError(value)

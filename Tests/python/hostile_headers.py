@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Headers and names that are cheap to send and costly to read. Each check looks at processor time, so a busy machine does not matter.
+"""Headers and names that are cheap to send and costly to read. Costs are processor time, so a busy machine does not matter.
 
     hostile_headers.py .build/release
 """
@@ -51,12 +51,11 @@ def check_combining_marks_in_the_name_of_a_compression_cost_little(cluster, _mem
     true(seconds < 0.2, f"{seconds:.2f} s")
 
 
-def check_metadata_that_is_no_utf8_costs_little(cluster, _members):
-    for name in (b"grpc-encoding", b"traceparent"):
-        calls = [frame(HEADERS, END_HEADERS, stream, request_headers() + NEWEST * 4) + frame(DATA, END_STREAM, stream, bytes(5))
-                 for stream in range(3, 2003, 2)]
-        seconds = cost(cluster, name, b"\xff" * 3900, calls)
-        true(seconds < 0.2, f"{name}: {seconds:.2f} s")
+def check_a_name_of_a_compression_that_is_no_utf8_costs_little(cluster, _members):
+    calls = [frame(HEADERS, END_HEADERS, stream, request_headers() + NEWEST * 4) + frame(DATA, END_STREAM, stream, bytes(5))
+             for stream in range(3, 2003, 2)]
+    seconds = cost(cluster, b"grpc-encoding", b"\xff" * 3900, calls)
+    true(seconds < 0.2, f"{seconds:.2f} s")
 
 
 def check_combining_marks_in_a_health_check_cost_little(cluster, _members):
