@@ -50,6 +50,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var lastTurn: (end: UInt64, idle: UInt64)?
     /// Requests on libuv's pool that have not come back.
     var pendingWork = 0
+    let resolver = Resolver()
     /// What another room shares among all that it has on this loop, by its type. Loop's thread only.
     public var residents: [ObjectIdentifier: AnyObject] = [:]
     /// Threads that end before the loop does.

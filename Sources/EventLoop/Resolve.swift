@@ -3,13 +3,15 @@ import Glibc
 
 /// Asks for the addresses of a name, on libuv's pool. A numeric address is answered without asking, and also
 /// never from inside this call. The answer holds at least one address. Fails at once (`resolverFailed`) when
-/// `Loop.workLimit` requests to the pool are under way. The end of the loop waits for the system's answer.
+/// `Loop.workLimit` requests to the pool are under way. The end of the loop waits for the system's answer. See `Resolver`.
 public func resolve(
     _ host: String, port: UInt16, on loop: Loop,
     completion: @escaping (Result<[SocketAddress], NetworkError>) -> Void
 ) {
     loop.mustBeCurrent()
-    Resolution(host: host, port: port, loop: loop, completion: completion).start()
+    loop.resolver.resolve(joined(host: host, port: port), on: loop, completion: completion) {
+        Resolution(host: host, port: port, loop: loop, completion: $0).start()
+    }
 }
 
 /// The same, waiting for the answer: for start-up, before anything else needs the thread.
@@ -68,8 +70,6 @@ final class Resolution {
             answerLater(.failure(error(failure)))
         }
     }
-
-    func cancel() { completion = nil }
 
     private func error(_ code: Int32) -> NetworkError { NetworkError(.resolve, host, code) }
 

@@ -72,8 +72,8 @@ public final class ConnectAttempt {
 
     private func timerFired() {
         guard addresses.isEmpty || loop.now >= deadline else { return tryNext() }
-        let silent = sockets.first.map { name(of: $0.address) } ?? joined(host: host, port: port)
-        finish(.failure(NetworkError(.connect, silent, UV_ETIMEDOUT.rawValue)))
+        guard let silent = sockets.first else { return finish(.failure(NetworkError(.resolve, host, UV_ETIMEDOUT.rawValue))) }
+        finish(.failure(NetworkError(.connect, name(of: silent.address), UV_ETIMEDOUT.rawValue)))
     }
 
     private func tryNext() {
