@@ -102,6 +102,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     private var stalledSince = Instant.zero
     private(set) var timeout: TimeoutNode!
     public internal(set) var deadline: Instant?
+    /// See `expireLate`.
+    private var lateStatus: Status?
 
     /// Bytes in waiting above which `isWritable` is false.
     public static let writableLimit = 256 << 10
@@ -151,8 +153,10 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         taken < limit || taken < limit + limit / 5 && (holding + 1) * (session?.openCalls ?? 1) <= ServerSession.fairShare
     }
 
-    /// Ends the call a quarter of its time after its deadline, so that the client's own timer comes first even if this clock runs fast.
-    public func expireLate() {
+    /// Ends the call with `status`, a quarter of its time after its deadline. The client's own timer then comes first, unless this clock is
+    /// far off.
+    public func expireLate(with status: Status) {
+        lateStatus = status
         guard phase == .running, let deadline, let core = session?.core, deadline > core.now else { return }
         core.deadlines.schedule(timeout, at: deadline + Interval(nanoseconds: (deadline - core.now).nanoseconds / 4))
     }
@@ -225,6 +229,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         outgoing.isEnded = false
         outgoing.isFramed = true
         deadline = nil
+        lateStatus = nil
         if !trailers.isEmpty { trailers = Metadata() }
         if !responseMetadata.isEmpty { responseMetadata = Metadata() }
         if !status.isOK { status = .ok }
@@ -299,6 +304,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 extension ServerCall: TimeoutTarget {
     func timeoutExpired(at now: Instant) {
         guard phase == .running else { return }
-        abort(Status(.deadlineExceeded, "the call's deadline passed on the server: if it was a write, it may have been applied"))
+        abort(
+            lateStatus ?? Status(.deadlineExceeded, "the call's deadline passed on the server: if it was a write, it may have been applied")
+        )
     }
 }

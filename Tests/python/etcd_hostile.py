@@ -25,7 +25,7 @@ from etcd_services import Store, Watches, election_pb2, lock_pb2, rpc
 from etcd_stores import wait_until_ready
 from expect import equal, eventually, true
 from hostile import call, until_closed
-from http2 import ACK, DATA, HEADERS, PING, PREFACE, SETTINGS, WINDOW, frame, request_headers
+from http2 import ACK, DATA, HEADERS, PING, PREFACE, SETTINGS, WINDOW, decoded, frame, request_headers
 from runner import Runner, checks_of
 
 KEYS = 50_000
@@ -52,11 +52,13 @@ def overwrite(store, megabytes):
 
 
 def wait_for_headers(connection, count):
+    """Returns the last block."""
     with connection.makefile("rb") as frames:
         while count:
             head = frames.read(9)
-            frames.read(int.from_bytes(head[:3]))
+            payload = frames.read(int.from_bytes(head[:3]))
             count -= head[3] == HEADERS
+    return payload
 
 
 def check_unread_range_streams_do_not_fill_the_member(cluster, store):
@@ -526,13 +528,14 @@ def check_a_lock_does_not_wait_behind_observers_of_a_long_queue(cluster, store):
 
 
 def check_a_call_is_not_ended_at_its_deadline_by_the_members_clock(cluster, store):
-    """A member whose clock runs fast would end it early, and etcd's Go client would then repeat a write."""
+    """A member whose clock runs fast would end it early. At DEADLINE_EXCEEDED etcd's Go client would then repeat a write."""
     store.locks.Lock(lock_pb2.LockRequest(name=b"held"), timeout=20)
     with socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20) as connection:
         began = time.monotonic()
         connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + call(1, b"/v3lockpb.Lock/Lock", field(1, b"held"), (b"grpc-timeout", b"2S")))
-        wait_for_headers(connection, 1)
+        trailers = wait_for_headers(connection, 1)
         true(time.monotonic() - began > 2.4, "it has a quarter more")
+        equal(decoded(trailers)["grpc-message"], "etcdserver: request timed out")
 
 
 def main():

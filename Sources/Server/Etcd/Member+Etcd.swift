@@ -56,7 +56,7 @@ extension GRPCServer {
         register(reading: path) { [unowned member] call, message throws(Wire.DecodeFailure) in
             guard member.assumeIsolated({ $0.admitsEtcd(call, alsoWhenRemoved: isForOperators) }) else { return }
             // etcd's Go client repeats even a write that ends with DEADLINE_EXCEEDED before its own deadline.
-            call.expireLate()
+            call.expireLate(with: EtcdStatus.timedOut)
             try handle(call, message)
         }
     }

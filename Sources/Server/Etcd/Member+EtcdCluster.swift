@@ -106,7 +106,7 @@ extension Member {
             } else if response.status == .ok {
                 call.reply(codec.encodeEtcdMembers(members, scheme: scheme, etcdHeader(revision: 0)))
             } else {
-                call.fail(Status(.deadlineExceeded, response.message))
+                call.fail(Status(.unavailable, response.message))
             }
         }
         if leader.id == node.identity.member {
