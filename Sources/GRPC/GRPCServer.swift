@@ -119,7 +119,7 @@ public final class GRPCServer: @unchecked Sendable {
     /// Whether a handler still holds a call whose stream is gone.
     public var hasAbandonedCalls: Bool { core.abandoned.count > 0 }
     /// Bytes of answers that clients have not read yet.
-    public var outboundBytes: Int { core.outboundBytes }
+    public var outboundBytes: Int { core.outbound.total }
 
     /// Stops: no new connections and calls, those in flight may finish within `grace`, then what is left is closed.
     /// `completion` is called once the last connection is gone, never from inside this call.

@@ -47,9 +47,9 @@ final class ServerCore {
     /// The time of the latest read, flush or tick.
     var now: Instant
     /// Bytes of answers that clients have not read yet.
-    private(set) var outboundBytes = 0
+    private(set) var outbound: ByteBudget
     /// Bytes of requests that are not yet whole, or whose call is open still: messages and headers.
-    private(set) var inboundBytes = 0
+    private(set) var inbound: ByteBudget
     /// Open calls on all connections.
     var openCalls = 0
     let abandoned = AbandonedCalls()
@@ -73,6 +73,8 @@ final class ServerCore {
         self.options = options
         self.flushList = flushList
         self.now = now
+        outbound = ByteBudget(limit: options.maxOutboundBytes)
+        inbound = ByteBudget(limit: options.maxInboundBytes)
         deadlines = TimeoutWheel(tick: .milliseconds(5), slots: 2048, now: now)
         lifeSigns = TimeoutWheel(tick: .milliseconds(250), slots: 256, now: now)
         callbacks = ServerSession.makeCallbacks()
@@ -134,14 +136,8 @@ final class ServerCore {
     func account(inbound more: Int, of session: ServerSession) -> Bool {
         if session.inboundBytes <= Self.fewBytes { session.muchInboundSince = now }
         session.inboundBytes += more
-        inboundBytes += more
-        guard more > 0 else { return true }
-        if inboundBytes > options.maxInboundBytes {
-            drop(
-                by: \.inboundBytes, since: \.muchInboundSince, of: inboundBytes, over: options.maxInboundBytes,
-                "bytes of unfinished requests are held")
-        }
-        return session.inboundBytes <= options.maxInboundBytesPerConnection
+        if inbound.add(more) { drop(by: \.inboundBytes, since: \.muchInboundSince, over: inbound, "bytes of unfinished requests are held") }
+        return more <= 0 || session.inboundBytes <= options.maxInboundBytesPerConnection
     }
 
     /// Accounts for `more` bytes (fewer, when negative) that wait for the client of `session`.
@@ -158,20 +154,13 @@ final class ServerCore {
 
     private func didAccount(outbound more: Int, of session: ServerSession) {
         if session.heldBytes - more <= Self.fewBytes { session.muchHeldSince = now }
-        outboundBytes += more
-        guard more > 0 else { return }
-        if outboundBytes > options.maxOutboundBytes {
-            drop(
-                by: \.heldBytes, since: \.muchHeldSince, of: outboundBytes, over: options.maxOutboundBytes,
-                "bytes of answers wait for clients")
-        }
+        if outbound.add(more) { drop(by: \.heldBytes, since: \.muchHeldSince, over: outbound, "bytes of answers wait for clients") }
     }
 
-    /// Drops connections until `total` is within its limit, the most suspect first and among them the largest. Bytes of
+    /// Drops connections until the budget is within its limit, the most suspect first and among them the largest. Bytes of
     /// connections that are closing already do not count.
-    private func drop(
-        by bytes: (ServerSession) -> Int, since: (ServerSession) -> Instant, of total: Int, over limit: Int, _ what: String
-    ) {
+    private func drop(by bytes: (ServerSession) -> Int, since: (ServerSession) -> Instant, over budget: ByteBudget, _ what: String) {
+        let (total, limit) = (budget.total, budget.limit)
         var left = sessions.values.reduce(total) { $1.failure == nil ? $0 : $0 - bytes($1) }
         guard left > limit else { return }
         let holders = sessions.values.filter { $0.failure == nil && bytes($0) > 0 }.map {

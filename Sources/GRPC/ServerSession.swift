@@ -35,11 +35,12 @@ final class ServerSession: HTTP2Session {
     private var scanner = FrameScanner()
     /// Of the trailers that are being read: gRPC requests have none.
     var trailerBytes = 0
-    /// The part of `inboundBytes` that counts an unfinished header block.
+    /// The parts of `inboundBytes` that belong to no call.
     private var headerBlockBytes = 0
-    /// See `noteBacklog` and `noteUnfed`.
-    private var backlogBytes = 0
+    private var streamTableBytes = 0
     private var unfedBytes = 0
+    /// See `noteBacklog`.
+    private var backlogBytes = 0
 
     /// What the peer was told about going away.
     enum Departure { case no, noticed, final }
@@ -95,15 +96,21 @@ final class ServerSession: HTTP2Session {
         bytesAtOnce = LongRequests.bytesAtOnce
         scanner.pass(bytes) { _ = super.receive($0) }
         // Huffman codes unpack to less than twice their size.
-        account(headerBlock: 2 * scanner.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))
+        set(&headerBlockBytes, to: 2 * scanner.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))
+        // nghttp2's tables of streams never shrink. A refused stream stays in them until its reset is sent.
+        let streams = min(openCalls + queuedFrames, core.options.maxConcurrentStreams)
+        set(&streamTableBytes, to: max(streamTableBytes, (streams - Self.uncountedStreams) * Self.tableBytesPerStream))
         return failure == nil
     }
 
-    private func account(headerBlock bytes: Int) {
-        guard bytes != headerBlockBytes else { return }
-        // Over the connection's own limit, the call is refused when its headers are whole.
-        _ = core.account(inbound: bytes - headerBlockBytes, of: self)
-        headerBlockBytes = bytes
+    private static let uncountedStreams = 256
+    private static let tableBytesPerStream = 44
+
+    /// Changes a part of `inboundBytes`. Over the connection's own limit, the next call is refused.
+    private func set(_ part: inout Int, to bytes: Int) {
+        guard bytes != part, session != nil else { return }
+        _ = core.account(inbound: bytes - part, of: self)
+        part = bytes
     }
 
     /// The connection is gone: its calls are cancelled. Not from within `receive` or `nextOutput`.
@@ -111,9 +118,10 @@ final class ServerSession: HTTP2Session {
         guard session != nil else { return }
         core.lifeSigns.cancel(lifeSign)
         while let call = calls.first { closeCall(Unmanaged.passUnretained(call).toOpaque()) }
-        account(headerBlock: 0)
+        set(&headerBlockBytes, to: 0)
+        set(&streamTableBytes, to: 0)
+        set(&unfedBytes, to: 0)
         noteBacklog(bytes: 0)
-        noteUnfed(bytes: 0)
         waitingForRoom = []
         abandoned.onFewer = nil
         if isPreferred { core.preferredCount -= 1 }
@@ -187,12 +195,7 @@ final class ServerSession: HTTP2Session {
         backlogBytes = bytes
     }
 
-    override func noteUnfed(bytes: Int) {
-        guard bytes != unfedBytes, session != nil else { return }
-        // One read is far below a connection's own limit.
-        _ = core.account(inbound: bytes - unfedBytes, of: self)
-        unfedBytes = bytes
-    }
+    override func noteUnfed(bytes: Int) { set(&unfedBytes, to: bytes) }
 
     private func abortStalledCalls(at now: Instant) {
         calls.forEach { $0.abortIfStalled(at: now, after: core.options.stallTimeout) }

@@ -45,10 +45,43 @@ struct LimitTests {
         server.feed(RawFrame.start + RawFrame.frame(1, flags: 0, stream: 1, first))
         let last = RawFrame.frame(9, flags: 4, stream: 1, field)
         server.feed(Array(last.dropLast()))
-        #expect(server.core.inboundBytes > 12_000)
+        #expect(server.core.inbound.total > 12_000)
         if isFinished { server.feed(Array(last.suffix(1))) } else { server.session.end() }
         _ = server.output()
-        #expect(server.core.inboundBytes == 0)
+        #expect(server.core.inbound.total == 0)
+    }
+
+    @Test("nghttp2's tables count by the most streams that a connection has had", arguments: ["", ":scheme"])
+    func streamTables(missing: String) {
+        let server = RawServer()
+        let streams = stride(from: UInt32(1), to: 8_000, by: 2)
+        server.feed(RawFrame.start + streams.flatMap { RawFrame.call($0, "/t.T/Never", without: missing) })
+        if missing.isEmpty { server.feed(streams.flatMap { RawFrame.reset($0) }) }
+        #expect(server.core.openCalls == 0)
+        #expect(server.core.inbound.total > 150_000)
+    }
+
+    @Test("Input that waits for a later turn counts")
+    func unfedInput() {
+        let server = RawServer()
+        server.session.noteUnfed(bytes: 60_000)
+        #expect(server.core.inbound.total == 60_000)
+    }
+
+    @Test("A total that stays at its limit causes one look for each 32nd of the limit that is added")
+    func fewLooks() {
+        var budget = ByteBudget(limit: 32_000)
+        let isDueAtLimit = budget.add(32_000)
+        #expect(!isDueAtLimit)
+        var looks = 0
+        for _ in 0..<10_000 where budget.add(1) {
+            looks += 1
+            _ = budget.add(budget.limit - budget.total)
+        }
+        #expect(looks == 10)
+        _ = budget.add(-budget.total)
+        let isDueOverLimit = budget.add(32_001)
+        #expect(isDueOverLimit)
     }
 
     @Test("A message that is nearly sent still counts whole")
@@ -57,9 +90,9 @@ struct LimitTests {
         server.core.register(
             ServerMethod(path: "/t.T/Long", handler: .message { call, _ in call.reply(Bytes(Array(repeating: 1, count: 66_000))) }))
         server.feed(RawFrame.start + RawFrame.call(1, "/t.T/Long") + RawFrame.message(1, []))
-        #expect(server.session.outboundBytes < 1_000 && server.core.outboundBytes == 66_000)
+        #expect(server.session.outboundBytes < 1_000 && server.core.outbound.total == 66_000)
         server.feed(RawFrame.windowUpdate(0, 1_000) + RawFrame.windowUpdate(1, 1_000))
-        #expect(server.core.outboundBytes == 0)
+        #expect(server.core.outbound.total == 0)
     }
 
     @Test("Malformed or refused headers are not kept while the answer waits for the client", arguments: [":scheme", "content-type"])
@@ -147,8 +180,8 @@ struct LimitTests {
             bytes += RawFrame.data(1, Array(message[start..<min(start + 16_000, message.count)]))
         }
         #expect(!server.feed(bytes).contains { $0.isHeaders })
-        #expect(server.core.inboundBytes >= 60_000 && server.core.inboundBytes < 62_000)
+        #expect(server.core.inbound.total >= 60_000 && server.core.inbound.total < 62_000)
         server.feed(RawFrame.reset(1))
-        #expect(server.core.inboundBytes == 0)
+        #expect(server.core.inbound.total == 0)
     }
 }

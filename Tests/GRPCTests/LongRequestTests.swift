@@ -149,7 +149,7 @@ final class LongRequestTests {
         others[0].end()
         server.startLongRequests()
         #expect(handled == ["raw 1048576"])
-        #expect(server.core.inboundBytes == server.session.inboundBytes)
+        #expect(server.core.inbound.total == server.session.inboundBytes)
     }
 
     @Test("A few bytes that end many calls at once do not start them all")

@@ -126,7 +126,7 @@ final class RawServer {
         // The list holds sessions that nobody flushed: a loop does so at the end of each turn.
         _ = core.flushList.flush()
         precondition(core.openCalls == 0, "calls are left")
-        precondition(core.outboundBytes == 0, "bytes are left")
+        precondition(core.outbound.total == 0, "bytes are left")
         precondition(session.inboundBytes == 0, "input is left")
     }
 
