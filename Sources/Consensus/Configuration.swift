@@ -47,10 +47,17 @@ public struct Configuration: Sendable, Equatable {
 
     public init(members: [Member], removed: [MemberID] = []) {
         self.members = members.sorted { $0.id < $1.id }
-        self.removed = removed.filter { id in !members.contains { $0.id == id } }.suffix(Self.maxRemoved)
+        let ids = Set(members.map(\.id))
+        self.removed = removed.filter { !ids.contains($0) }.suffix(Self.maxRemoved)
         for (a, b) in zip(self.members, self.members.dropFirst()) {
             precondition(a.id != b.id, "a member occurs twice in a configuration")
         }
+    }
+
+    /// The first member with the id or the name of an earlier one. Compares bytes: `String` is slow on combining marks.
+    public static func duplicate(among members: [Member]) -> Member? {
+        var (ids, names) = (Set<MemberID>(), Set<Bytes>())
+        return members.first { !ids.insert($0.id).inserted || !names.insert(Bytes(utf8: $0.name)).inserted }
     }
 
     public subscript(id: MemberID) -> Member? { members.first { $0.id == id } }
@@ -91,6 +98,7 @@ extension Configuration {
     public init(decoding bytes: Bytes) throws(ByteReader.Failure) {
         var reader = ByteReader(bytes)
         let count = try reader.readVarint()
+        guard count <= Self.maxMembers else { throw .badWireType(at: 0) }
         var members: [Member] = []
         for _ in 0..<count {
             let id = MemberID(try reader.read(UInt64.self))
@@ -98,11 +106,11 @@ extension Configuration {
             let priority = head & Self.hasPriority == 0 ? 0 : try reader.read(UInt8.self)
             guard let standing = Standing(rawValue: head & ~Self.hasPriority),
                 priority != 0 || head & Self.hasPriority == 0, let name = try reader.readLengthDelimited().utf8String,
-                let address = try reader.readLengthDelimited().utf8String,
-                !members.contains(where: { $0.id == id || $0.name == name })
+                let address = try reader.readLengthDelimited().utf8String
             else { throw .badWireType(at: reader.offset) }
             members.append(Member(id: id, name: name, address: address, standing: standing, priority: priority))
         }
+        guard Self.duplicate(among: members) == nil else { throw .badWireType(at: reader.offset) }
         var removed: [MemberID] = []
         if !reader.isAtEnd {
             for _ in 0..<(try reader.readVarint()) { removed.append(MemberID(try reader.read(UInt64.self))) }

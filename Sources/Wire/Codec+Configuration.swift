@@ -44,10 +44,8 @@ extension Swiftwater__V1__Configuration {
             }
             var list: [Configuration.Member] = []
             for number in 0..<n_members { list.append(try members[number]!.pointee.member) }
-            for (number, member) in list.enumerated() {
-                guard !list[..<number].contains(where: { $0.id == member.id || $0.name == member.name }) else {
-                    throw .inconsistent("member \(member.name) (\(member.id)) occurs twice in the configuration")
-                }
+            if let member = Configuration.duplicate(among: list) {
+                throw .inconsistent("member \(member.name) (\(member.id)) occurs twice in the configuration")
             }
             return PlacedConfiguration(index: Index(index), configuration: Configuration(members: list))
         }
