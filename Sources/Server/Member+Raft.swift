@@ -38,7 +38,8 @@ extension Member {
             let key = VoteCall(candidate: message.from, isPreVote: request.preVote)
             // A candidate waits for its newest question of either kind.
             voteCalls.updateValue(call, forKey: key)?.fail(Status(.aborted, "a newer request took its place"))
-            forgetWhenCancelled(call)
+            // A stranger may name any number of members: none of these tables keeps a call that has ended.
+            call.onCancel = { [unowned self] in if voteCalls[key] === call { voteCalls[key] = nil } }
             input.turn.messages.append(message)
         }
         server.register(reading: Wire.Path.raftTimeoutNow, maxMessageBytes: Self.maxPeerMessageBytes) {
@@ -54,7 +55,7 @@ extension Member {
             let message = try codec.decodeReadIndex(span)
             guard accepts(Header(message), call), case .readIndex(let request) = message.body else { return }
             readIndexCalls[message.from] = (request.requestID, call)
-            forgetWhenCancelled(call)
+            call.onCancel = { [unowned self, peer = message.from] in if readIndexCalls[peer]?.call === call { readIndexCalls[peer] = nil } }
             input.turn.messages.append(message)
         }
         server.register(reading: Wire.Path.raftPropose, maxMessageBytes: Self.maxPeerMessageBytes) {
@@ -108,6 +109,8 @@ extension Member {
     private func acceptLeaderStream(_ call: ServerCall) {
         var sender: MemberID?
         call.onMessage = { [unowned self] span in
+            // A call that fails here is not cancelled.
+            defer { if call.isClosed, let sender, leaderStreams[sender] === call { leaderStreams[sender] = nil } }
             do throws(Wire.DecodeFailure) {
                 let message = try codec.decodeAppendEntries(span)
                 guard accepts(Header(message), call) else { return }
@@ -115,7 +118,10 @@ extension Member {
                     return call.fail(Status(.invalidArgument, "this stream is member \(sender)'s, not member \(message.from)'s"))
                 }
                 // A newcomer does not know its leader as a member yet.
-                if sender == nil { call.preferConnection() }
+                if sender == nil {
+                    call.preferConnection()
+                    forgetAtEnd(call, of: message.from)
+                }
                 sender = message.from
                 leaderStreams[message.from] = call
                 input.turn.messages.append(message)
@@ -127,25 +133,21 @@ extension Member {
             guard let leader = node.replica.leader, leaderStreams[leader] === call else { return }
             if faults?.link(to: name(of: leader))?.dropsFrom != true { input.turn.partFrom = leader }
         }
-        forgetWhenCancelled(call)
-        call.onHalfClose = { [unowned self] in
-            forget(call)
-            call.finish()
+        call.onHalfClose = { call.finish() }
+    }
+
+    private func forgetAtEnd(_ stream: ServerCall, of sender: MemberID) {
+        stream.onCancel = { [unowned self] in forget(stream, of: sender) }
+        stream.onHalfClose = { [unowned self] in
+            forget(stream, of: sender)
+            stream.finish()
         }
     }
 
-    /// Whoever names any number of members as its own must not have us keep a call for each.
-    private func forgetWhenCancelled(_ call: ServerCall) {
-        call.onCancel = { [unowned self] in forget(call) }
-    }
-
-    private func forget(_ call: ServerCall) {
-        for (peer, stream) in leaderStreams where stream === call {
-            leaderStreams[peer] = nil
-            input.turn.hungUp.append(peer)
-        }
-        for (key, waiting) in voteCalls where waiting === call { voteCalls[key] = nil }
-        for (peer, waiting) in readIndexCalls where waiting.call === call { readIndexCalls[peer] = nil }
+    private func forget(_ stream: ServerCall, of sender: MemberID) {
+        guard leaderStreams[sender] === stream else { return }
+        leaderStreams[sender] = nil
+        input.turn.hungUp.append(sender)
     }
 
     // MARK: Snapshots

@@ -79,7 +79,12 @@ extension Member {
         OneCall.make(
             on: loop, to: address, by: options, MethodPath(Wire.Path.clusterAddServer), codec.encode(change), timeout: .seconds(60)
         ) { [self] result in
-            let response = result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeChangeResponse(span) }
+            var response = result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeChangeResponse(span) }
+            // The answer says "sign in", which a member cannot do.
+            if result.status.code == .unauthenticated, options.credentials == nil {
+                let advice = "the cluster has users, so an administrator must run: swiftwater add-server \(change.name) \(change.address)"
+                response = .failure(CallFailure(advice, isUndone: true))
+            }
             input.heard.append(.enrolled(response.map { Enrolment.Reply($0) }))
         }
     }

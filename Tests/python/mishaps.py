@@ -236,6 +236,16 @@ def check_a_removed_member_that_is_restarted_with_its_usual_join_stays_out(binar
             raise AssertionError("n2 has let itself in again")
 
 
+def check_a_newcomer_without_tls_is_told_how_to_enter_a_cluster_with_users(binaries):
+    with world(binaries) as members:
+        members.start(1)
+        members.answers(1, "set", "key", "value")
+        for line in ("user add root:secret", "user grant-role root root", "auth enable"):
+            subprocess.run([ETCDCTL, "--endpoints", f"127.0.0.1:{members.ports[0]}", *line.split()], capture_output=True, check=True)
+        members.start(2, "--join", f"127.0.0.1:{members.ports[0]}")
+        members.says(2, f"swiftwater add-server n2 127.0.0.1:{members.ports[1]}")
+
+
 def check_etcdctl_takes_its_watch_and_its_writes_from_a_removed_member_to_another(binaries):
     with world(binaries) as members, contextlib.ExitStack() as stack:
         members.start(1)
