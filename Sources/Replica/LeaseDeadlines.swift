@@ -74,7 +74,11 @@ struct LeaseDeadlines: Sendable {
         guard shards[place].deadlines.removeValue(forKey: id) != nil else { return }
         let count = shards[place].deadlines.count
         guard shards[place].queue.count > 2 * count + 16 else { return }
-        let queue = shards[place].queue.unordered.filter { shards[place].deadlines[$0.id] != nil }
+        // A lease that was revoked and granted again stands there many times. Keeping those would make every removal rebuild the queue.
+        var kept = Set<UInt64>()
+        let queue = shards[place].queue.unordered.compactMap { due in
+            shards[place].deadlines[due.id].flatMap { kept.insert(due.id).inserted ? Due(at: $0, id: due.id) : nil }
+        }
         shards[place].queue = Heap(queue)
     }
 
