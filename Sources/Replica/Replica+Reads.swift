@@ -69,11 +69,11 @@ extension Replica {
         }
     }
 
-    /// Answers reads once their index is applied. Fails them after `leaderWait`, or at once when the disk has no room for that index.
+    /// Answers reads once their index is applied. Fails them after `leaderWait`, or at once when the disk hangs or has no room.
     mutating func answerConfirmedReads(into effects: inout ReplicaEffects) {
         while let round = confirmed.first {
             let isApplied = round.index <= keyspace.appliedIndex
-            guard isApplied || round.expiry <= now || isDiskFull && round.index > raft.lastIndex else { return }
+            guard isApplied || round.expiry <= now || lagsByHungDisk || isDiskFull && round.index > raft.lastIndex else { return }
             confirmed.removeFirst()
             for waiting in round.requests {
                 if !isApplied {

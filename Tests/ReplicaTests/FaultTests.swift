@@ -50,6 +50,21 @@ struct FaultTests {
         #expect(followers.allSatisfy { $0.replica!.replica.isFollowing })
     }
 
+    @Test("a follower whose disk hangs refuses reads at once, so that their clients ask another member")
+    func readsAtHungFollower() {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        cluster.run(for: .milliseconds(200))
+        let follower = cluster[leader.number % 3 + 1]
+        follower.isDiskHung = true
+        for _ in 0..<3 {
+            cluster.write(.set(key: "a", value: .data("1")), at: leader.number)
+            cluster.run(for: .seconds(1))
+        }
+        let read = cluster.read(.get(key: "a"), at: follower.number)
+        #expect(cluster.answer(to: read, at: follower.number, within: .milliseconds(200))?.failure == .behind)
+    }
+
     @Test("a follower far from its leader answers reads, though it repeats its request before the answer comes", arguments: [30, 150])
     func farFollower(millisecondsOneWay: UInt64) {
         let cluster = VirtualCluster(3)
