@@ -56,6 +56,27 @@ public struct FrozenKeyspace: Sendable {
 }
 
 extension FrozenKeyspace {
+    /// Only what `scan` needs. The tables of sessions, users and history are copied whole at their next change while a version holds them.
+    public func narrowed(to scan: KeyScan) -> FrozenKeyspace {
+        var narrow = KeyspaceContents()
+        (narrow.map, narrow.revision, narrow.featureLevel) = (contents.map, contents.revision, contents.featureLevel)
+        if scan.revision != 0 { narrow.history = contents.history }
+        return FrozenKeyspace(contents: narrow)
+    }
+
+    /// What a narrowed version keeps alive after the next write, beyond `Keyspace.bytesWritten`: a path through the map, and the
+    /// history's table.
+    public var ownBytes: Int { 16 << 10 + contents.history.pieces.count * MemoryLayout<History.Piece>.stride }
+
+    /// Memory of the page's entries that were copied out of the history. An entry without its value still holds the whole copy.
+    public func copiedBytes(of page: KeyPage, for query: RangeQuery) -> Int {
+        guard query.revision != 0, query.revision < revision else { return 0 }
+        return page.entries.reduce(0) { bytes, entry in
+            guard contents.map.record(for: entry.key)?.modified != entry.modified else { return bytes }
+            return bytes + 64 + min(query.content == .values ? entry.key.count + entry.value.size : .max, PastChange.mostCopied)
+        }
+    }
+
     /// For the last holder: lets go of this version a slice at a time. Otherwise the memory that only it kept is
     /// given back at one go, which for a million keys that have all changed since takes some 100 ms.
     public consuming func dismantled() -> FrozenRemains {

@@ -205,7 +205,8 @@ extension History {
         pieces[piece].chunk.setNext(position, at: offset)
         let previous = pieces[piece].chunk.change(at: offset)
         change.head.depth = previous.head.depth &+ 1
-        change.anchor = previous.head.depth == 0 ? change.previous : previous.anchor
+        change.anchor = previous.head.depth % 16 == 0 ? change.previous : previous.anchor
+        if change.head.depth % 16 == 0, let near = self.change(at: change.anchor), near.head.depth != 0 { change.anchor = near.anchor }
     }
 }
 

@@ -91,8 +91,10 @@ public struct KeyScan: Sendable {
     /// The next keys alone.
     mutating func nextKeys(in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, _ budget: inout Int) -> [Bytes] {
         var keys: [Bytes] = []
+        let isPast = revision != 0
         next(in: contents, maxKeys: maxKeys, maxBytes: maxBytes, &budget) { record in
-            keys.append(record.key)
+            // A key of the past would keep the copy of its value.
+            keys.append(isPast ? record.key.compacted() : record.key)
             return record.key.count
         }
         return keys

@@ -162,6 +162,7 @@ extension KeyspaceContents {
     fileprivate mutating func apply(
         _ command: Command, of entry: Entry, awaited: UInt64, wantsResult: Bool
     ) -> Outcome {
+        if entry.sessionID != 0 { work += sessions.work(ofFinding: entry.sequence, in: entry.sessionID) }
         guard !isMirror else { return refuse(entry) }
         let tellsHistory = entry.version >= Command.conditionalVersion
         guard entry.sessionID != 0 else { return apply(command, tellsHistory: tellsHistory, wantsResult: wantsResult) }
@@ -209,6 +210,7 @@ extension KeyspaceContents {
                 work += result.work
                 return Outcome(revision: revision, result: wantsResult ? .single(result) : .none)
             } catch {
+                work += error.work
                 return Outcome(revision: revision, result: .failed(error))
             }
         }

@@ -33,6 +33,19 @@ extension KeyspaceContents {
         }
     }
 
+    /// How many deleted keys the operation's scans of the past may walk over. Compacted ones count towards no budget (`KeyScan.next`).
+    func tombstones(seenBy operation: Operation) -> Int {
+        let keys: KeyRange
+        switch operation {
+        case .transact(let inner): return inner.sum(tombstones)
+        case .past(_, .keys(let prefix, _, _)): keys = .prefix(prefix)
+        case .range(let query) where query.revision > 0: keys = query.keys
+        default: return 0
+        }
+        let (start, end) = keys.bounds
+        return history.deleted.count(from: start, before: end)
+    }
+
     private func size(of keys: KeyRange, limit: UInt64 = 0) -> Int {
         guard case .span(let start, let end) = keys else { return 0 }
         return 1 + min(map.count(from: start, before: end), limit == 0 ? .max : Int(clamping: limit))

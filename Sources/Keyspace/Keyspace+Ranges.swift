@@ -51,15 +51,16 @@ extension KeyspaceContents {
         return Change(key: key, previous: old, lease: lease)
     }
 
+    /// `surcharge`: for the keys of `changes`.
     mutating func delete(
-        _ keys: KeyRange, wantsBefore: Bool, at number: Int, _ changes: inout [Change]
+        _ keys: KeyRange, wantsBefore: Bool, at number: Int, surcharge: Int = 0, _ changes: inout [Change]
     ) throws(OperationFailure) -> OperationResult {
         let (start, end) = keys.bounds
         guard changes.count + map.count(from: start, before: end) <= KeyRange.mostDeleted else {
             throw OperationFailure(operation: number, reason: .looksTooMuch)
         }
         var found: [Record] = []
-        var left = changes.reduce(Condition.costCeiling) { $0 - featureLevel.surcharge(ofKey: $1.key.count) }
+        var left = Condition.costCeiling - surcharge
         map.forEach(in: keys) { record in
             found.append(record)
             left -= record.withKey { featureLevel.surcharge(ofKey: $0.count) }

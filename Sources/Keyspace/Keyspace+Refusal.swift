@@ -34,6 +34,11 @@ extension Keyspace {
                     "the transaction may list up to \(listed) keys; at most \(limits.listedKeys) are allowed: give each 'keys' a smaller "
                         + "limit (without one it is \(Outcome.keysCeiling)), or list them outside of the transaction")
             }
+            let tombstones = contents.history.deleted.count
+            guard tombstones == 0 || contents.tombstones(seenBy: .transact(transaction)) <= max(tombstones, limits.passedTombstones) else {
+                return Failure(
+                    .resourceExhausted, "the transaction's reads of the past would pass too many deleted keys: read them one by one")
+            }
             if transaction.appends { sizes = [:] }
             return refusal(for: transaction, limits, &sizes)
         case .single(let operation):

@@ -19,6 +19,8 @@ private struct Course {
     private var resultSize = 0
     /// What is left of `Condition.costCeiling`.
     private var budget = Condition.costCeiling
+    /// The surcharge for the first `count` of `changes`.
+    private var charged = (count: 0, sum: 0)
 
     init(tellsHistory: Bool, wantsResults: Bool) {
         self.tellsHistory = tellsHistory
@@ -59,6 +61,12 @@ private struct Course {
         return result
     }
 
+    /// For the long keys that were changed so far. Looks at each change once.
+    mutating func surcharge(at level: FeatureLevel) -> Int {
+        charged = (changes.count, changes[charged.count...].reduce(charged.sum) { $0 + level.surcharge(ofKey: $1.key.count) })
+        return charged.sum
+    }
+
     mutating func nextFound() -> OperationResult { found.removeFirst() }
 }
 
@@ -68,6 +76,7 @@ extension KeyspaceContents {
     mutating func apply(_ transaction: Transaction, tellsHistory: Bool, wantsResult: Bool) -> Outcome {
         var course = Course(tellsHistory: tellsHistory, wantsResults: wantsResult)
         defer { work += course.work }
+        if history.hasWaste { work += tombstones(seenBy: .transact(transaction)) }
         do throws(OperationFailure) {
             try look(transaction, at: nil, &course)
             if let failure = course.rangeFailure { throw failure }
@@ -75,6 +84,8 @@ extension KeyspaceContents {
             if !course.changes.isEmpty { finish(course.changes) }
             return Outcome(revision: revision, result: wantsResult ? .transaction(results, succeeded: succeeded) : .none)
         } catch {
+            work += error.work
+            bytesWritten += course.changes.count * Self.nodeBytes
             for change in course.changes.reversed() {
                 if let previous = change.previous {
                     let undone = map.update(change.key) { _ in previous }
@@ -133,6 +144,10 @@ extension KeyspaceContents {
                 result = try course.read(at: place ?? number) { (budget) throws(OperationFailure) in
                     try read(query, at: place ?? number, &budget)
                 }
+            } else if case .deleteRange(let keys, let wantsBefore) = operation {
+                let surcharge = course.surcharge(at: featureLevel)
+                result = try delete(keys, wantsBefore: wantsBefore, at: place ?? number, surcharge: surcharge, &course.changes)
+                try course.add(result, at: place ?? number)
             } else {
                 result = try apply(operation, at: place ?? number, tellsHistory: course.tellsHistory, &course.changes)
                 try course.add(result, at: place ?? number)

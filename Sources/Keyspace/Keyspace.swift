@@ -56,6 +56,9 @@ public struct Keyspace: ~Copyable {
         }
     }
 
+    /// What `answer(to:in:)` costs, in the unit of `work`; 0 for a short answer.
+    public func work(ofAnswerTo sequence: UInt64, in session: UInt64) -> Int { contents.sessions.work(ofFinding: sequence, in: session) }
+
     /// This version of the keyspace, in O(1): the tree is shared, and each node of it copied when the keyspace next
     /// changes it. Holding one for long costs the memory of what was changed since.
     public func frozen() -> FrozenKeyspace { FrozenKeyspace(contents: contents) }

@@ -31,11 +31,13 @@ struct KeyspaceContents: Sendable {
             spent += copy.work - work
             return outcome
         case .single(let operation):
+            if history.hasWaste { spent += tombstones(seenBy: operation) }
             do throws(OperationFailure) {
                 let result = try read(operation, looked: &spent)
                 spent += result.work
                 return Outcome(revision: revision, result: .single(result))
             } catch {
+                spent += error.work
                 return Outcome(revision: revision, result: .failed(error))
             }
         }

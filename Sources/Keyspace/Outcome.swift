@@ -33,6 +33,15 @@ public struct Outcome: Hashable, Sendable {
     /// The most keys that one `keys` operation may give back, for the same reason; `KeyScan` has no such ceiling.
     public static let keysCeiling = 10_000
 
+    /// What it counts towards `resultCeiling`.
+    public var size: Int {
+        switch result {
+        case .transaction(let results, _): results.reduce(0) { $0 + $1.size }
+        case .single(let result): result.size
+        case .none, .session, .compacted, .lease, .failed: 0
+        }
+    }
+
     /// Whether it may be large.
     public var hasValues: Bool {
         switch result {
@@ -76,6 +85,16 @@ extension OperationResult {
         case .range(let page): 10 + page.entries.count + page.size / 512
         // Removing a key changes the map and the history.
         case .rangeDeleted(let page): 10 + Int(page.count) * 50
+        }
+    }
+}
+
+extension OperationFailure {
+    /// In the unit of `Keyspace.work`. These failures may come after a long scan, which leaves no result to count.
+    var work: Int {
+        switch reason {
+        case .resultTooLarge, .looksTooMuch: Condition.costCeiling
+        default: 0
         }
     }
 }

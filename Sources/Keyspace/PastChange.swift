@@ -26,7 +26,7 @@ struct PastChange: BitwiseCopyable {
         let revision: UInt64
         let keyLength: UInt32
         var flags: Flags
-        /// How many changes of the key stand between this one and `anchor`.
+        /// Counts the changes of the key, modulo 256.
         var depth: UInt8 = 0
     }
 
@@ -34,7 +34,7 @@ struct PastChange: BitwiseCopyable {
     /// Positions of other changes of the key; 0: there is none. The next one is set when it is made, all else stays as it was written.
     var next: UInt64 = 0
     var previous: UInt64 = 0
-    /// Up to 256 changes before this one.
+    /// The last earlier change whose depth is a multiple of 16; from such a change, the last one of depth 0.
     var anchor: UInt64 = 0
     /// The revision since which the key had been as it was; 0: it had never existed.
     var since: UInt64 = 0

@@ -99,6 +99,14 @@ struct SessionTable: Sendable, Equatable {
         }
     }
 
+    /// The answer to a request as it is kept, without decoding it; nil when the request is new or its session unknown.
+    func remembered(_ sequence: UInt64, in id: UInt64) -> Session.Answer? {
+        place(of: id).flatMap { sequence > places[$0].floor ? places[$0].answer(to: sequence) : .forgotten }
+    }
+
+    /// What `finding` costs to decode that answer, in the unit of `Keyspace.work`. A repeat of 25 bytes may bring back megabytes.
+    func work(ofFinding sequence: UInt64, in id: UInt64) -> Int { (remembered(sequence, in: id)?.size ?? 0) / 1_024 * 64 }
+
     /// Right after `use` said it was new.
     mutating func remember(_ outcome: Outcome, for sequence: UInt64, at place: Int) {
         change(place) { $0.remember(Session.Answer(outcome), for: sequence) }

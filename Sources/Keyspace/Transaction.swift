@@ -40,7 +40,7 @@ public struct Transaction: Hashable, Sendable {
     var appends: Bool { steps.contains(where: \.appends) }
 
     /// Comparisons and operations of both branches, those of transactions within it included.
-    var stepCount: Int {
+    public var stepCount: Int {
         conditions.count
             + steps.reduce(0) { count, operation in
                 if case .transact(let inner) = operation { count + 1 + inner.stepCount } else { count + 1 }

@@ -21,6 +21,8 @@ struct Batch {
     let from: MemberID
     var waiting: Int
     var results: [ForwardResult] = []
+    /// Of the values among `results`.
+    var bytes = 0
 }
 
 // A follower passes its clients' writes on to the leader, which answers them when they are applied.
@@ -153,6 +155,9 @@ extension Node {
         // A repeated request id has brought the answer to another request, which the batch has no room for.
         if !write.mayReturnValues, case .success(let outcome) = result, outcome.hasValues { result = .failure(.otherRequest) }
         let isDone = batches.update(write.batch) { batch in
+            if write.mayReturnValues, case .success(let outcome) = result { batch.bytes += outcome.size }
+            // No follower asks for so much in one call (`popCall`), but a stranger may.
+            if write.mayReturnValues, batch.bytes > 2 * Outcome.resultCeiling { result = .failure(.answersTooLarge) }
             batch.results.append(ForwardResult(id: write.id, result: result))
             batch.waiting -= 1
             return batch.waiting == 0
@@ -168,5 +173,6 @@ extension Forward {
 
 extension Failure {
     static let answerUnreadable = inDoubt("the leader answered the write unreadably")
+    static let answersTooLarge = inDoubt("the answers to the writes of one call are too large")
     static let leaderSilent = inDoubt("the connection to the leader broke after the write was sent")
 }

@@ -9,7 +9,7 @@ public struct FairLine<Element: Identifiable & Sendable>: Sendable where Element
 
     public init() {}
 
-    var count: Int { clients.count }
+    public var count: Int { clients.count }
     var isEmpty: Bool { clients.isEmpty }
 
     public mutating func append(_ element: Element, of client: String) {

@@ -15,19 +15,23 @@ extension Replica {
         var index: Index
     }
 
-    /// What a request was answered the first time; nil when it is no repeat, as far as this member has applied the log.
-    func firstAnswer(to body: Request.Body) -> Outcome? {
+    /// What a request was answered the first time; nil when it is no repeat, as far as this member has applied the log. A turn decodes
+    /// only a few long answers: the other repeats stay in doubt, and their clients ask again.
+    mutating func firstAnswer(to body: Request.Body) -> Answer.Result? {
         guard case .propose(let proposal, _) = body, proposal.kind == .command, proposal.sessionID != 0, proposal.sequence > 0,
             refusal(of: proposal) == nil
         else { return nil }
-        return keyspace.answer(to: proposal.sequence, in: proposal.sessionID)
+        let work = keyspace.work(ofAnswerTo: proposal.sequence, in: proposal.sessionID)
+        guard work == 0 || readWork < limits.workPerTurn else { return .failed(.inDoubt("the member is too busy to repeat a long answer")) }
+        readWork += work
+        return keyspace.answer(to: proposal.sequence, in: proposal.sessionID).map(Answer.Result.outcome)
     }
 
     /// Refuses a write that this leader cannot take, unless it was taken before.
     mutating func refuse(_ write: HeldRequest, _ failure: Failure, into effects: inout ReplicaEffects) {
         let (id, size) = (write.request.id, write.request.body.size)
         if let first = firstAnswer(to: write.request.body) {
-            answer(id, size: size, .outcome(first), into: &effects)
+            answer(id, size: size, first, into: &effects)
         } else if write.request.body.isInSession, keyspace.appliedIndex < raft.lastIndex {
             refusals.append(HeldRefusal(request: write, failure: failure, index: raft.lastIndex))
         } else {
@@ -44,7 +48,7 @@ extension Replica {
             refusals.removeFirst()
             let (id, size) = (first.request.request.id, first.request.request.body.size)
             if let answer = firstAnswer(to: first.request.request.body) {
-                self.answer(id, size: size, .outcome(answer), into: &effects)
+                self.answer(id, size: size, answer, into: &effects)
             } else if raft.role == .leader {
                 let isCertain = first.index <= keyspace.appliedIndex
                 answer(id, size: size, .failed(isCertain ? first.failure : .inDoubt(first.failure.message)), into: &effects)

@@ -10,7 +10,7 @@ extension Replica {
     mutating func take(_ request: Request, into effects: inout ReplicaEffects) {
         let size = request.body.size
         guard requestCount < limits.maxRequests, requestBytes + size <= limits.maxRequestBytes else {
-            let result = firstAnswer(to: request.body).map(Answer.Result.outcome) ?? .failed(.tooManyWaiting)
+            let result = firstAnswer(to: request.body) ?? .failed(.tooManyWaiting)
             effects.answers.append(Answer(id: request.id, result: result))
             return
         }

@@ -11,6 +11,9 @@ final class CallQueue {
         var work: (() -> Void)?
     }
 
+    /// One more is refused. Their connections may all close in one turn, and each call then takes up to 15 µs.
+    private static let mostWaiting = 10_000
+
     private var freePlaces: Int
     private var line = FairLine<Waiting>()
 
@@ -18,6 +21,7 @@ final class CallQueue {
 
     /// Calls one of the two. `work` must lead to a `leave`, in a later turn.
     func enter(_ call: ServerCall, dropped: @escaping () -> Void = {}, work: @escaping () -> Void) {
+        if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: .tooManyWaiting)) }
         guard !call.isClosed else { return dropped() }
         call.countRequest()
         let (waiting, onCancel, client) = (Waiting(), call.onCancel, call.visit?.peer ?? call.peerAddress)

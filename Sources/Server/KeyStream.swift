@@ -53,7 +53,9 @@ final class KeyStream: @unchecked Sendable {
                 member.loop.letGo(of: keyspace)
                 return call.fail(refusal)
             }
-            self.keyspace = keyspace
+            let narrow = keyspace.narrowed(to: scan)
+            self.keyspace = narrow
+            call.countUnsent(narrow.ownBytes)
             written = member.node.replica.bytesWritten
             member.listings[ObjectIdentifier(self)] = self
             call.onCancel = { self.member.assumeIsolated { self.release($0) } }
@@ -116,10 +118,11 @@ final class KeyStream: @unchecked Sendable {
 
     /// Ends it when its client reads too slowly for what it costs.
     func endIfCostly(_ member: isolated Member) {
-        guard member.node.replica.bytesWritten - written > Self.maxBytesKept else { return }
+        // Among many versions each change may copy a whole leaf, which has four times the bytes that a change counts.
+        let limit = member.listings.count > 16 ? Self.maxBytesKept / 4 : Self.maxBytesKept
+        guard member.node.replica.bytesWritten - written > limit else { return }
         release(member)
-        call.fail(
-            Status(.resourceExhausted, "\(Self.maxBytesKept >> 20) MiB were written since this listing began: go on behind the last key"))
+        call.fail(Status(.resourceExhausted, "\(limit >> 20) MiB were written since this listing began: go on behind the last key"))
     }
 
     /// A reader may have been so slow that every key has changed since: then this is the last holder of them all.

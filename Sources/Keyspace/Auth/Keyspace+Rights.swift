@@ -27,7 +27,7 @@ extension Keyspace {
             guard contents.sessions.owner(of: session) == contents.auth.userID(of: caller) else {
                 return contents.failure(.sessionExpired(session: session))
             }
-            if kind == .command, answer(to: sequence, in: session) != nil { return nil }
+            if kind == .command, contents.sessions.remembered(sequence, in: session) != nil { return nil }
         }
         let refusal = contents.refusal(to: caller) { kind.allRights(data, version: version, $0) }
         return refusal.map { contents.failure(.auth($0)) }

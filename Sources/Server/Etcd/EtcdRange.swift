@@ -7,11 +7,14 @@ import Wire
 final class FoundRange: @unchecked Sendable {
     let page: KeyPage
     let size: Int
+    /// Memory that the page holds beside the store's.
+    let heldBytes: Int
     /// How many of its entries were handed out.
     private var taken = 0
 
-    init(page: KeyPage) {
+    init(page: KeyPage, copiedBytes: Int = 0) {
         self.page = page
+        heldBytes = page.entries.capacity * MemoryLayout<KeyEntry>.stride + copiedBytes
         size = Wire.Codec().sizeInEtcdRange(page.entries)
     }
 
@@ -22,7 +25,8 @@ final class FoundRange: @unchecked Sendable {
 
     static func search(_ keyspace: FrozenKeyspace, _ query: RangeQuery) -> Result<FoundRange, OperationFailure> {
         do throws(OperationFailure) {
-            let found = FoundRange(page: try keyspace.find(query))
+            let page = try keyspace.find(query)
+            let found = FoundRange(page: page, copiedBytes: keyspace.copiedBytes(of: page, for: query))
             // gRPC counts a message's bytes in 32 bits.
             guard found.size < Int(UInt32.max) - 1_000 else { throw OperationFailure(operation: 0, reason: .resultTooLarge) }
             return .success(found)
@@ -47,10 +51,8 @@ final class FoundRange: @unchecked Sendable {
     }
 }
 
-/// The answer to a large Range, made as its client reads it: what it holds is the store's, and no copy.
+/// The answer to a large Range, made as its client reads it.
 struct EtcdRangeMessage: MessageSource {
-    /// What it holds for each key beside the store.
-    static let entryBytes = MemoryLayout<KeyEntry>.stride
     private static let pieceBytes = 64 << 10
 
     let count: Int
@@ -87,7 +89,7 @@ final class EtcdRangeStream {
 
     static func begin(_ call: ServerCall, _ found: FoundRange, _ header: Wire.Etcd.Header, _ codec: Wire.Codec) {
         let stream = EtcdRangeStream(call, found, header, codec)
-        call.countUnsent(found.page.entries.capacity * EtcdRangeMessage.entryBytes)
+        call.countUnsent(found.heldBytes)
         // The call holds the stream, as long as it is open.
         call.onWritable = { stream.goOn() }
         stream.goOn()

@@ -102,7 +102,7 @@ extension Member {
             case .success((.success(let found), let header)):
                 unreadRanges.append(UnreadRange(call, size: found.size, written: node.replica.bytesWritten))
                 if asStream { return EtcdRangeStream.begin(call, found, header, codec) }
-                call.reply(EtcdRangeMessage(found, header, codec), holding: found.page.entries.capacity * EtcdRangeMessage.entryBytes)
+                call.reply(EtcdRangeMessage(found, header, codec), holding: found.heldBytes)
             }
         }
     }

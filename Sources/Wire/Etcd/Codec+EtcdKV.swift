@@ -67,8 +67,10 @@ extension Wire.Codec {
         try Nesting.checkEtcd(span)
         return try unpack(etcdserverpb__txn_request__unpack, "TxnRequest", span) { request throws(Wire.DecodeFailure) in
             let transaction = try request.transaction(atMost: Wire.Etcd.maxOperations)
+            var pairs = mostOverlapPairs
             for branch in [transaction.operations, transaction.otherwise] where branch.count > 1 || branch.first?.isTransaction == true {
-                _ = try checkOverlaps(branch)
+                guard transaction.stepCount <= Wire.maxOperations else { throw .etcd(.tooManyOperations) }
+                _ = try checkOverlaps(branch, &pairs)
             }
             if !transaction.isReadOnly { try checkSize(span) }
             return Wire.Etcd.TransactionRequest(transaction: transaction, isSerializable: request.isSerializable)
@@ -85,18 +87,25 @@ extension Wire.Codec {
     }
 }
 
+/// How many pairs of a put and a delete one request may have compared. Only nested transactions reach it: others have 8,192 at most.
+private let mostOverlapPairs = 250_000
+
 /// What one branch of a transaction puts and deletes. A key may be put once, and not be deleted too; only of two transactions that stand
 /// in it may the later one delete what the earlier one puts. To the last key on (`range_end` zero) etcd sees no overlap.
-private func checkOverlaps(_ operations: [Operation]) throws(Wire.DecodeFailure) -> (puts: Set<Bytes>, deletes: [KeyRange]) {
+private func checkOverlaps(
+    _ operations: [Operation], _ pairs: inout Int
+) throws(Wire.DecodeFailure) -> (puts: Set<Bytes>, deletes: [KeyRange]) {
     var puts: Set<Bytes> = []
     var deletes = operations.compactMap { if case .deleteRange(let keys, _) = $0 { keys } else { nil } }
     func add(_ key: Bytes, besides others: Set<Bytes> = []) throws(Wire.DecodeFailure) {
+        pairs -= deletes.count
+        guard pairs >= 0 else { throw .etcd(.tooManyOperations) }
         let isDeleted = deletes.contains { $0.contains(key) && !$0.isOpen }
         guard !isDeleted, puts.insert(key).inserted || others.contains(key) else { throw .etcd(.duplicateKey) }
     }
     for case .transact(let inner) in operations {
-        let first = try checkOverlaps(inner.operations)
-        let second = try checkOverlaps(inner.otherwise)
+        let first = try checkOverlaps(inner.operations, &pairs)
+        let second = try checkOverlaps(inner.otherwise, &pairs)
         for key in first.puts { try add(key) }
         // Only one of the two branches is done.
         for key in second.puts { try add(key, besides: first.puts) }

@@ -1,0 +1,254 @@
+#!/usr/bin/env python3
+"""Requests that are cheap to send and costly to answer. Costs are processor time, turns and memory, so a busy machine does not matter.
+
+    hostile_requests.py .build/release
+"""
+
+import asyncio
+import contextlib
+import socket
+import struct
+import sys
+
+import grpc
+
+from bench_vs_etcd import field, parse
+from cluster import Cluster, generate_stubs
+from etcd_hostile import framed, peak_mib, turns, wait_for_headers
+from etcd_stores import wait_until_ready
+from expect import equal, eventually, true
+from hostile import call, until_closed
+from hostile_headers import loop_seconds
+from http2 import DATA, END_HEADERS, HEADERS, PING, PREFACE, SETTINGS, Channel, frame, request_headers
+from runner import Runner, checks_of
+
+STUBS = generate_stubs()
+from swiftwater.v1 import cluster_pb2, kv_pb2 as pb, lease_pb2, raft_pb2  # noqa: E402
+
+
+def ask(cluster, method, *messages):
+    """The answers to calls of one of our methods. Two thousand leave together."""
+    return ask_each(cluster, [(method, message) for message in messages])
+
+
+def ask_each(cluster, calls):
+    async def run():
+        channel = await Channel.open(cluster.endpoints[0])
+        with contextlib.closing(channel.transport):
+            return [answer for first in range(0, len(calls), 2_000) for answer in await channel.call(
+                [(request_headers(f"/swiftwater.v1.{method}".encode()), message.SerializeToString()) for method, message in calls[first:first + 2_000]])]
+    return asyncio.run(run())
+
+
+def ask_large(cluster, path, message):
+    """The answer to one call, or its error."""
+    with grpc.insecure_channel(cluster.endpoints[0], [("grpc.max_receive_message_length", -1)]) as channel:
+        done = channel.unary_unary(path).future(message, timeout=20)
+        return done.details() if done.exception() else done.result()
+
+
+def put(key, value=b"v", **more):
+    return pb.SetRequest(key=key, value={"data": value}, **more)
+
+
+def transact(cluster, operations, **more):
+    return ask_large(cluster, "/swiftwater.v1.KV/Transact", pb.TransactRequest(operations=operations, **more).SerializeToString())
+
+
+def fill(cluster, count, value=b"v"):
+    """Returns the revision."""
+    for first in range(0, count, 5_000):
+        answer = transact(cluster, [{"set": put(b"k%05d" % number, value)} for number in range(first, min(count, first + 5_000))])
+    return pb.TransactResponse.FromString(answer).revision
+
+
+def open_sessions(cluster, count):
+    """Returns the id of the last."""
+    return cluster_pb2.OpenSessionResponse.FromString(ask(cluster, "Cluster/OpenSession", *[cluster_pb2.OpenSessionRequest()] * count)[-1]).session_id
+
+
+def status_of(cluster):
+    return cluster_pb2.StatusResponse.FromString(ask(cluster, "Cluster/Status", cluster_pb2.StatusRequest())[0])
+
+
+def reading_nothing(cluster):
+    connection = socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20)
+    connection.sendall(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0)))
+    return connection
+
+
+@contextlib.contextmanager
+def costing_less_than(seconds, cluster):
+    before = loop_seconds(cluster)
+    yield
+    true((cost := loop_seconds(cluster) - before) < seconds, f"{cost:.2f} s")
+
+
+@contextlib.contextmanager
+def taking_more_turns_than(count, cluster):
+    before = turns(cluster)["+Inf"]
+    yield
+    true((spread := turns(cluster)["+Inf"] - before) > count, f"{spread} turns")
+
+
+def check_nested_transactions_compare_a_bounded_number_of_puts_and_deletes(cluster):
+    def nested(count):
+        """So many transactions of 40 deletes, then as many of 40 puts, eight in each transaction above them."""
+        leaves = [b"".join(field(2, field(kind, field(1, b"%d/%d/%d" % (kind, leaf, number)))) for number in range(40))
+                  for kind in (3, 2) for leaf in range(count)]
+        within = lambda parts: b"".join(field(2, field(4, part)) for part in parts)  # noqa: E731
+        return within(within(leaves[first:first + 8]) for first in range(0, len(leaves), 8))
+    equal(parse(ask_large(cluster, "/etcdserverpb.KV/Txn", nested(10)))[2], 1)
+    with costing_less_than(0.5, cluster):
+        for count in (120, 300):
+            equal(ask_large(cluster, "/etcdserverpb.KV/Txn", nested(count)), "etcdserver: too many operations in txn request")
+
+
+def check_a_deletion_of_a_range_does_not_look_at_all_changes_before_it(cluster):
+    with costing_less_than(0.5, cluster):
+        sets = [{"set": put(b"k%05d" % number)} for number in range(5_000)]
+        for _ in range(3):
+            equal(len(pb.TransactResponse.FromString(transact(cluster, sets + [{"delete_range": {"key": b"z"}}] * 5_000)).results), 10_000)
+
+
+def check_commands_that_fail_after_a_long_scan_are_spread_over_turns(cluster):
+    fill(cluster, 10_001)
+    session = open_sessions(cluster, 1)
+    failing = [pb.TransactRequest(operations=[{"keys": {}}, {"set": put(b"a")}], request_id={"session_id": session, "sequence": number})
+               for number in range(1, 201)]
+    with taking_more_turns_than(150, cluster):
+        equal({code for code, _ in ask(cluster, "KV/Transact", *failing)}, {grpc.StatusCode.RESOURCE_EXHAUSTED})
+
+
+def check_a_transaction_passes_a_bounded_number_of_deleted_keys(cluster):
+    """A compaction just before it would take them out of its budget."""
+    fill(cluster, 10_000)
+    revision = pb.TransactResponse.FromString(transact(cluster, [{"delete_range": {"prefix": b"k"}}])).revision
+    transact(cluster, [{"set": put(b"a")}])
+    scan = {"keys": {"prefix": b"k", "limit": 1, "at_revision": revision}}
+    equal(len(pb.TransactResponse.FromString(transact(cluster, [scan] * 5)).results), 5)
+    true("too many deleted keys" in (said := transact(cluster, [scan] * 60)), said)
+
+
+def check_keys_of_the_past_are_found_in_few_steps(cluster):
+    """Each key has 255 changes behind it. Reading it before the second one costs little more than before the last one."""
+    revisions = [fill(cluster, 500) for _ in range(255)]
+
+    def cost(revision):
+        before = loop_seconds(cluster)
+        true(isinstance(transact(cluster, [{"keys": {"prefix": b"k", "limit": 500, "at_revision": revision}}] * 60), bytes), "it is answered")
+        return loop_seconds(cluster) - before
+    early, late = (min(cost(revision) for _ in range(3)) for revision in (revisions[1], revisions[-2]))
+    true(early < 20 * late, f"{early:.3f} s against {late:.3f} s")
+
+
+def remember_a_long_answer(cluster):
+    """Returns its request id."""
+    fill(cluster, 10_000)
+    request_id = {"session_id": open_sessions(cluster, 1), "sequence": 1}
+    true(len(transact(cluster, [{"keys": {"prefix": b"k", "limit": 10_000}}] * 10 + [{"set": put(b"a")}], request_id=request_id)) > 500_000, "it is long")
+    return request_id
+
+
+def check_repeats_of_a_request_with_a_long_answer_are_spread_over_turns(cluster):
+    repeat = put(b"a", request_id=remember_a_long_answer(cluster))
+    with taking_more_turns_than(40, cluster):
+        ask(cluster, "KV/Set", *[repeat] * 100)
+
+
+def check_a_turn_decodes_few_long_answers_for_refused_repeats_and_calls_none_not_applied(cluster):
+    ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"full", bytes(3 << 19)).SerializeToString())
+    repeat = pb.AppendRequest(key=b"full", suffix=b"x", request_id=remember_a_long_answer(cluster))
+    with costing_less_than(1, cluster):
+        answers = ask(cluster, "KV/Append", *[repeat] * 1_000)
+    equal({code for code, _ in answers}, {grpc.StatusCode.UNKNOWN, grpc.StatusCode.FAILED_PRECONDITION})
+
+
+def check_unread_listings_keep_no_copy_of_the_sessions(cluster):
+    fill(cluster, 1_000, bytes(500))
+    session = open_sessions(cluster, 20_000)
+    before = peak_mib(cluster)
+    with contextlib.ExitStack() as stack:
+        for number in range(1, 101):
+            connection = stack.enter_context(reading_nothing(cluster))
+            connection.sendall(call(1, b"/swiftwater.v1.KV/Range", field(1, b"k")))
+            wait_for_headers(connection, 1)
+            ask(cluster, "KV/Set", put(b"a", request_id={"session_id": session, "sequence": number}))
+    true((grown := peak_mib(cluster) - before) < 100, f"{grown} MiB")
+
+
+def check_unread_ranges_of_the_past_pay_for_their_copies(cluster):
+    """Sixty answers of 30,000 old values exceed the limit for unread answers, also when they name the keys alone."""
+    revision = fill(cluster, 30_000, bytes(500))
+    fill(cluster, 30_000)
+    with contextlib.ExitStack() as stack:
+        for _ in range(60):
+            stack.enter_context(reading_nothing(cluster)).sendall(
+                call(1, b"/etcdserverpb.KV/Range", field(1, b"k") + field(2, b"l") + field(4, revision) + field(8, 1)))
+        eventually(lambda: "bytes of answers wait for clients" in cluster.logs(), "some are dropped", 30)
+
+
+def check_the_answer_to_a_strangers_proposals_is_bounded(cluster):
+    """Each proposal reads 15 MB."""
+    ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"large", bytes(1_500_000)).SerializeToString())
+    transact(cluster, [{"get": {"key": b"large"}}] * 10 + [{"delete": {"key": b"none"}}])
+    status = status_of(cluster)
+    header = {"cluster": status.cluster_id, "from": 77, "to": status.member_id, "term": status.term}
+    fetch = raft_pb2.FetchRequest(**header).SerializeToString() + field(7, field(1, status.last_log_index) + field(2, status.term)) + field(8, status.last_log_index)
+    entry = raft_pb2.Entry.FromString(parse(ask_large(cluster, "/swiftwater.v1.Raft/Fetch", fetch))[3])
+    proposals = raft_pb2.ProposeRequest(**header, proposals=[{"proposal_id": 1, "version": entry.version, "command": entry.data}] * 30)
+    true(len(ask_large(cluster, "/swiftwater.v1.Raft/Propose", proposals.SerializeToString())) > 15_000_000, "the first is answered")
+    true(peak_mib(cluster) < 300, f"{peak_mib(cluster)} MiB")
+
+
+def check_a_lease_that_was_granted_again_and_again_makes_no_revoke_costly(cluster):
+    """All these ids fall into one table of deadlines."""
+    grant = lambda number: ("Lease/Grant", lease_pb2.LeaseGrantRequest(id=number << 20, ttl_ms=3_600_000))  # noqa: E731
+    revoke = lambda number: ("Lease/Revoke", lease_pb2.LeaseRevokeRequest(id=number << 20))  # noqa: E731
+    others = range(2, 8_000)
+    ask_each(cluster, [grant(number) for number in others] + [grant(1), revoke(1)] * 8_000 + [grant(1)])
+    with costing_less_than(0.5, cluster):
+        ask_each(cluster, [revoke(number) for number in others])
+
+
+def check_the_end_of_a_peers_stream_does_not_look_at_all_others(cluster):
+    status = status_of(cluster)
+    head = request_headers(b"/swiftwater.v1.Raft/AppendEntries")
+    connections = [reading_nothing(cluster) for _ in range(3)]
+    for number, connection in enumerate(connections):
+        for stream in range(1, 8_000, 2):
+            message = raft_pb2.AppendEntriesRequest(**{"cluster": status.cluster_id, "from": number << 16 | stream, "to": status.member_id})
+            connection.sendall(frame(HEADERS, END_HEADERS, stream, head) + frame(DATA, 0, stream, framed(message.SerializeToString())))
+        connection.sendall(frame(PING, 0, 0, b"all read"))
+        with connection.makefile("rb") as frames:
+            while frames.read(int.from_bytes(frames.read(9)[:3])) != b"all read":
+                true(cluster.processes[0].poll() is None, "the member runs")
+    with costing_less_than(0.4, cluster):
+        for connection in connections:
+            with connection:
+                connection.shutdown(socket.SHUT_WR)
+                until_closed(connection)
+        status_of(cluster)
+
+
+def check_a_greeting_with_names_of_combining_marks_costs_little(cluster):
+    """The names are equal as text but for their ends, and differ as bytes."""
+    marks = lambda number: "".join("\u0301\u0323" if number >> bit & 1 else "\u0323\u0301" for bit in range(250))  # noqa: E731
+    hello = raft_pb2.HelloRequest(configuration={"members": [{"id": number, "name": f"a{marks(number)}{number}"} for number in range(1, 120)]})
+    with costing_less_than(0.3, cluster):
+        true(isinstance(ask_large(cluster, "/swiftwater.v1.Raft/Hello", hello.SerializeToString()), bytes), "it is answered")
+
+
+def main():
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    runner = Runner()
+    for title, check in checks_of(sys.modules[__name__]):
+        with Cluster(sys.argv[1], members=1) as cluster:
+            wait_until_ready(cluster.endpoints[0])
+            runner.check(title, check, cluster)
+    return runner.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
