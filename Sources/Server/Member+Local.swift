@@ -23,13 +23,14 @@ extension Member {
     public func submitted(_ body: LocalRequest, within patience: Interval, sendBy: Instant = .never) async -> Answer {
         guard !isStopping else { return Answer(id: RequestID(0), result: .failed(.stopping)) }
         let deadline = min(loop.now + patience, sendBy)
-        localRequests += 1
-        defer { localRequests -= 1 }
+        var key: ObjectIdentifier?
+        defer { if let key { localRequests[key] = nil } }
         return await withCheckedContinuation { continuation in
             Visit.current?.note(body)
-            let id = ask(
-                body, deadline: deadline, as: Visit.current?.caller ?? .anonymous,
-                for: .local(LocalCall(loop, continuation, patience: patience)))
+            let call = LocalCall(loop, continuation, patience: patience)
+            key = ObjectIdentifier(call)
+            localRequests[ObjectIdentifier(call)] = call
+            let id = ask(body, deadline: deadline, as: Visit.current?.caller ?? .anonymous, for: .local(call))
             tracer?.traceparents[id] = Visit.current?.trace?.traceparent
         }
     }

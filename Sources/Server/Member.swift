@@ -124,7 +124,7 @@ public actor Member {
     private var turns: TurnEnd?
     var isStopping = false
     /// Requests of tasks in this process, such as the gateway's, that wait for their answers.
-    var localRequests = 0
+    var localRequests: [ObjectIdentifier: LocalCall] = [:]
     var onFailure: (@Sendable (ReplicaFailure) -> Void)?
 
     init(_ started: consuming StartedMember, options: MemberOptions, log: Logger) {
@@ -324,7 +324,9 @@ public actor Member {
         let deadline = loop.now + .seconds(2)
         await handOver(until: deadline)
         // The server below waits only for calls of gRPC.
-        while localRequests > 0, loop.now < deadline { await pause(.milliseconds(5)) }
+        // The gateway closes at the deadline, and needs time to send the last answers.
+        while !localRequests.isEmpty, loop.now + .milliseconds(300) < deadline { await pause(.milliseconds(5)) }
+        for call in localRequests.values { call.answer(Answer(id: RequestID(0), result: .failed(.inDoubt("this member stops")))) }
         endStreams(.stopping)
         await withCheckedContinuation { continuation in
             server.shutdown(grace: .seconds(2)) { continuation.resume() }

@@ -93,6 +93,8 @@ actor Life {
             end(0)
         }
         timer.start(after: Self.patience)
+        // That timer cannot fire while the loop waits for the thread of a hung disk. SIGALRM then ends the process.
+        alarm(5)
         guard let member else { end(0) }
         Task { await stop(member) }
     }

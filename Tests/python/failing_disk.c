@@ -1,7 +1,7 @@
 // Preloaded into a member by full_disks.py: makes one system call on its data directory fail.
 //
 // Each call is named "CALL FILE", with the digits left out of FILE, and appended to the file DISK_CALLS. The DISK_FAIL_NTH call
-// named DISK_FAIL fails with the errno DISK_FAIL_WITH.
+// named DISK_FAIL fails with the errno DISK_FAIL_WITH; with 0 it never returns.
 #define _GNU_SOURCE
 #include <ctype.h>
 #include <dlfcn.h>
@@ -25,6 +25,7 @@ static int fails(const char *call, const char *file) {
     dprintf(calls, "%s\n", name);
     close(calls);
     if (is_hit) errno = atoi(getenv("DISK_FAIL_WITH"));
+    while (is_hit && errno == 0) sleep(1000);
     return is_hit;
 }
 

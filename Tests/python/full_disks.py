@@ -13,6 +13,7 @@ import os
 import pathlib
 import random
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -181,6 +182,12 @@ def check_a_repair_needs_no_room_for_a_second_copy_while_a_quorum_runs(options):
         store.verify(member, seconds=30)
 
 
+def start_with(store, member, library, name, nth, code):
+    settings = {"LD_PRELOAD": library, "DISK_CALLS": store.scratch / "calls", "DISK_FAIL": name, "DISK_FAIL_NTH": nth, "DISK_FAIL_WITH": code}
+    with unittest.mock.patch.dict(os.environ, {key: str(value) for key, value in settings.items()}):
+        store.start(member)
+
+
 def live_with(store, library, name="", nth=0, code=0):
     """n3 starts behind the others, installs a snapshot, rotates its log and takes snapshots. Gives how often it made each call."""
     member, calls = store["n3"], store.scratch / "calls"
@@ -189,9 +196,7 @@ def live_with(store, library, name="", nth=0, code=0):
         store.write("k", 20, size=100_000)
     # A leader keeps its log for a member that has just gone. The other one has cut its own.
     store.transfer(store["n2" if store.wait_for_leader().name == "n1" else "n1"])
-    settings = {"LD_PRELOAD": library, "DISK_CALLS": calls, "DISK_FAIL": name, "DISK_FAIL_NTH": nth, "DISK_FAIL_WITH": code}
-    with unittest.mock.patch.dict(os.environ, {key: str(value) for key, value in settings.items()}):
-        store.start(member)
+    start_with(store, member, library, name, nth, code)
     for _ in range(5):
         wanted = store.wait_for_leader().status().commit_index
         wait_for("n3 is in step, or has ended", lambda: not member.runs or member.status().applied_index >= wanted, pause=0.01)
@@ -201,10 +206,29 @@ def live_with(store, library, name="", nth=0, code=0):
     return collections.Counter(calls.read_text().splitlines())
 
 
+def failing_disk(store):
+    """Builds the library, and returns its path."""
+    library = store.scratch / "failing_disk.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("failing_disk.c")], check=True)
+    return library
+
+
+def check_sigterm_ends_a_member_whose_disk_hangs(options):
+    with Store(options.binaries, 3) as store:
+        member, calls, hanging = store["n3"], store.scratch / "calls", "pwrite segment-.log"
+        store.start()
+        store.transfer(store["n1"])
+        member.stop()
+        calls.write_text("")
+        start_with(store, member, failing_disk(store), hanging, 20, 0)
+        wait_for("the disk hangs", lambda: store.write("k", 1) or calls.read_text().splitlines().count(hanging) >= 20, pause=0.01)
+        member.process.terminate()
+        equal(member.process.wait(10), -signal.SIGALRM)
+
+
 def check_the_next_start_is_clean_whichever_system_call_fails(options):
     with Store(options.binaries, 3, "--snapshot-after", "1MiB") as store:
-        library, member = store.scratch / "failing_disk.so", store["n3"]
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("failing_disk.c")], check=True)
+        library, member = failing_disk(store), store["n3"]
         store.start()
         store.transfer(store["n1"])
         equal(store.run("--endpoints", store.endpoints(), "history", "--bytes", "1MiB").returncode, 0)

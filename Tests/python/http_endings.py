@@ -129,6 +129,19 @@ def check_a_stop_answers_each_write_that_it_applies(cluster, _members):
             equal(applied ^ {item for item, status in statuses.items() if status == 204}, set())
 
 
+def check_a_stop_answers_requests_that_wait_for_a_leader(cluster, _members):
+    with HTTPCluster(cluster.binaries) as other:
+        member = checks_http.Member(other.http[0])
+        checks_http.wait_until_ready([member])
+        for process in other.processes[1:]:
+            process.kill()
+        with connect(member) as connection:
+            connection.sendall(request("GET", "/keys/a"))
+            eventually(lambda: member.get("/v1/cluster/status").json()["requests_in_flight"] > 0, "the request waits")
+            other.processes[0].terminate()
+            equal(connection.recv(100)[:12], b"HTTP/1.1 503")
+
+
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit("usage: http_endings.py DIRECTORY-OF-THE-PROGRAMS")
