@@ -108,9 +108,16 @@ struct Origin: Sendable {
 
 /// Where this cluster's pages are served, as far as a member knows.
 struct KnownAddresses: Sendable {
-    private(set) var addresses: [Authority]
+    private var addresses: [Authority] = []
+    /// Hosts that were named without a port. Their ports 80 and 443 may belong to another program.
+    private var aliases: [String] = []
 
-    init(_ addresses: [String]) { self.addresses = addresses.compactMap(Authority.init) }
+    init(_ names: [String]) {
+        for name in names {
+            guard let address = Authority(name) else { continue }
+            if address.port != nil || name.hasSuffix(":80") { addresses.append(address) } else { aliases.append(address.host) }
+        }
+    }
 
     /// What the member announces, and what the others have announced to it.
     mutating func add(_ report: MemberReport) {
@@ -120,7 +127,7 @@ struct KnownAddresses: Sendable {
 
     /// Whether a request for this host is one for a member. The port is not looked at: it may have been forwarded.
     func isName(_ authority: Authority) -> Bool {
-        authority.isAddress || authority.isLoopback || addresses.contains { $0.host == authority.host }
+        authority.isAddress || authority.isLoopback || aliases.contains(authority.host) || addresses.contains { $0.host == authority.host }
     }
 
     /// Whether a page from `origin` may ask the gateway that it knows as `host`: it was served there itself, or by another member.
@@ -129,7 +136,7 @@ struct KnownAddresses: Sendable {
         guard let page = origin.authority else { return false }
         return page == host
             || addresses.contains { address in
-                guard address.port == page.port else { return false }
+                guard address.port == page.port ?? (origin.text.hasPrefix("https://") ? 443 : nil) else { return false }
                 // An address on the loopback is announced as such, and reached from elsewhere by the machine's own.
                 return address.host == page.host || address.isLoopback && (page.host == "localhost" || page.host == host.host)
             }

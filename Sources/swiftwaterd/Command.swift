@@ -69,7 +69,7 @@ struct Command: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Further names by which browsers reach it over HTTP, through a proxy or an alias: others are refused.",
+            "Further names by which browsers reach it over HTTP: others are refused. Add the port for a proxy that rewrites Host.",
             valueName: "host[:port],…"))
     var httpNames: String?
 

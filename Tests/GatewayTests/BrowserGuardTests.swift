@@ -37,4 +37,13 @@ struct BrowserGuardTests {
             #expect(try !trusts(origin, "127.0.0.1:8403"), "\(origin)")
         }
     }
+
+    @Test("Pages at ports 80 and 443 of a name may speak only when the name was given with that port")
+    func defaultPorts() throws {
+        let origins = ["http://kv.example", "https://kv.example"]
+        for (name, trusted) in [("kv.example", []), ("kv.example:80", [origins[0]]), ("kv.example:443", [origins[1]])] {
+            let member = try host("kv.example:7401")
+            #expect(origins.filter { KnownAddresses([name]).trusts(Origin($0), at: member) } == trusted, "\(name)")
+        }
+    }
 }

@@ -363,6 +363,8 @@ def check_pages_from_elsewhere_are_refused(member):
         equal((origin, answer.status_code), (origin, 403))
         true("access-control-allow-origin" not in answer.headers, "and not told otherwise")
         equal(member.raw("OPTIONS", "/v1/kv/set", b"", [f"Origin: {origin}"]).status_code, 403)
+        probe = member.raw("GET", "/readyz", b"", [f"Origin: {origin}"])
+        equal((probe.status_code, probe.headers.get("access-control-allow-origin")), (200, None))
     # A member with a port for HTTP alone serves the page at its main one, too.
     others = {entry[field] for entry in member.get("/v1/cluster/status").json()["members"] for field in ("http_address", "address")}
     equal(len(others), 4)
