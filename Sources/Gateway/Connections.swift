@@ -89,6 +89,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     /// The hash of the client's host.
     fileprivate let host: Int
     private var context: ChannelHandlerContext?
+    let unparsed: UnparsedBytes
     /// Answers nothing but probes.
     fileprivate var isSpare = false
     /// When the client was last heard.
@@ -117,7 +118,11 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     /// Whether this handler has answered in Hummingbird's place; what either side still says is dropped.
     private var isRefused = false
 
-    init(_ connections: Connections, from host: Substring) { (self.connections, self.host) = (connections, host.hashValue) }
+    init(_ connections: Connections, from host: Substring) {
+        (self.connections, self.host) = (connections, host.hashValue)
+        // More than a head may have, so that a long one still gets its refusal.
+        unparsed = UnparsedBytes(limit: 2 * connections.limits.headerBytes)
+    }
 
     fileprivate var waitsForClient: Bool { unanswered == 0 || arrivingSince != nil }
     fileprivate var waitsForNews: Bool { isAnswering && unsent == 0 }
@@ -165,6 +170,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        unparsed.count = 0
         guard !isRefused else { return }
         heardAt = .now()
         var data = data

@@ -9,6 +9,8 @@ import Server
 struct HTTPThread: Sendable {
     private let loop: any EventLoop
     private let connections: NIOLoopBoundBox<Connections>
+    /// Fulfilled when the connection of the latest request over HTTP/2 is open.
+    private let lastOpened: NIOLoopBoundBox<EventLoopFuture<Void>>
     private let responder: Responder
     private let limits: GatewayLimits
     private let log: Logger
@@ -23,6 +25,7 @@ struct HTTPThread: Sendable {
         self.loop = loop
         let connections = NIOLoopBoundBox.makeBoxSendingValue(Connections(limits), eventLoop: loop)
         self.connections = connections
+        lastOpened = .makeBoxSendingValue(loop.makeSucceededVoidFuture(), eventLoop: loop)
         watch = loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in
             connections.value.endStalled(unsentBytes: responder.traffic.unsentBytes)
         }
@@ -44,19 +47,33 @@ struct HTTPThread: Sendable {
                 try await writer.write(response: response.head, body: response.body)
             }, configuration: configuration)
         let bootstrap = ClientBootstrap(group: loop).channelOption(.allowRemoteHalfClosure, value: true)
+        let opened = loop.makePromise(of: Void.self)
+        defer { opened.succeed() }
         do {
             // Asked on the network thread: behind its backlog, many clients are gone.
-            guard try await !loop.submit({ visitor.isGone }).get() else { return _ = close(visitor.socket) }
+            let isGone = loop.flatSubmit { turn(of: visitor, until: opened.futureResult).map { visitor.isGone } }
+            guard try await !isGone.get() else { return _ = close(visitor.socket) }
             let connection = try await bootstrap.withConnectedSocket(visitor.socket) { channel in
                 http.setup(channel: channel, logger: log).flatMapThrowing { connection in
                     try HTTP10Closer.add(to: channel)
+                    let pipeline = channel.pipeline.syncOperations
+                    try pipeline.addHandler(pipeline.handler(type: Connection.self).unparsed, position: .first)
                     return connection
                 }
             }
+            opened.succeed()
             await http.handle(value: connection, logger: log)
         } catch {
             log.warning("a client's connection over HTTP could not be served: \(error)")
         }
+    }
+
+    /// Connections for requests over HTTP/2 are opened one at a time. A client can send hundreds in one packet, and a probe would wait for
+    /// all of them.
+    private func turn(of visitor: HTTPVisitor, until opened: EventLoopFuture<Void>) -> EventLoopFuture<Void> {
+        guard visitor.isOverHTTP2 else { return loop.makeSucceededVoidFuture() }
+        defer { lastOpened.value = opened }
+        return lastOpened.value
     }
 
     /// Ends connections as soon as nothing on them is being answered.

@@ -14,6 +14,8 @@ struct Reply: Sendable {
     var isApplied = false
     /// The body was not encoded, because its client seems to have gone.
     var isSkipped = false
+    /// It has no body, as too many results wait to be encoded. `Responder` sends a refusal in its place.
+    var lacksRoom = false
     /// For the audit trail: the name of a status code of gRPC's, where the reply was made from one.
     var outcome: String?
     /// Instead of a body.
@@ -44,6 +46,12 @@ struct Reply: Sendable {
 
     /// A 200 that may take long to encode; see `WorkThreads.run`.
     static func json(weight: Int, _ value: @autoclosure () -> some Encodable) async -> Reply {
+        guard let room = WorkThreads.room(for: weight) else {
+            var refused = Reply(200)
+            refused.lacksRoom = true
+            return refused
+        }
+        defer { withExtendedLifetime(room) {} }
         if let reply = await WorkThreads.run(weight: weight, { json(200, value()) }) { return reply }
         var skipped = Reply(200)
         skipped.isSkipped = true

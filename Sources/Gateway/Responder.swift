@@ -27,19 +27,19 @@ struct Responder {
         var origin = Origin(request)
         var incoming = IncomingBody(request, channel, limits)
         var reply: Reply
-        // A probe asks by whatever name it knows, and learns nothing else.
-        if !Routes.probes.contains(asked.path),
-            let refusal = await browsers.refusal(of: request, isSecure: asked.isSecure, member: served.member)
-        {
+        // A probe asks by whatever name it knows. A foreign page may send one too, but must not read the answer.
+        let isProbe = Routes.probes.contains(asked.path)
+        let refusal = isProbe && origin == nil ? nil : await browsers.refusal(of: request, isSecure: asked.isSecure, member: served.member)
+        if refusal != nil { origin = nil }
+        if let refusal, !isProbe {
             reply = refusal
-            origin = nil
         } else if asked.method == "OPTIONS", origin != nil {
             // A browser asks, without certificate or cookie, before it lets a page of another member's speak to us (Fetch, 3.2.5).
             reply = Reply(204)
         } else {
             reply = await guarded(&asked, of: visitor, &incoming, declared: request.headers[.contentLength].flatMap { Int($0) })
         }
-        if !asked.isHead { makeRoom(for: &reply, to: asked.client.host, on: channel) }
+        if !asked.isHead || reply.lacksRoom { makeRoom(for: &reply, to: asked.client.host, on: channel) }
         // Who was not told that the body may come will not send it: what comes next on this connection, nobody could tell.
         if incoming.isAwaited { reply.headers.append(("Connection", "close")) }
         traffic.count(reply.status)
@@ -56,8 +56,8 @@ struct Responder {
 
     /// Long answers are counted until they are sent.
     private func makeRoom(for reply: inout Reply, to host: Substring, on channel: any Channel) {
-        guard reply.body.count >= limits.longAnswerBytes else { return }
-        if let room = traffic.room(for: reply.body.count, to: host) {
+        guard reply.body.count >= limits.longAnswerBytes || reply.lacksRoom else { return }
+        if !reply.lacksRoom, let room = traffic.room(for: reply.body.count, to: host) {
             channel.triggerUserOutboundEvent(room, promise: nil)
         } else {
             reply = .refusal(reply.isApplied ? .appliedButUnread : .unread)

@@ -3,6 +3,7 @@ import EventLoop
 import FoundationEssentials
 import Keyspace
 import NIOPosix
+import Server
 import Synchronization
 
 /// Threads on which requests are read and answers written. JSON of some megabytes takes seconds of a processor, and Swift's own
@@ -30,6 +31,8 @@ final class WorkThreads: Sendable {
     private static let medium = WorkThreads.inBackground()
     private static let long = WorkThreads.inBackground()
     private static let longest = WorkThreads.inBackground()
+
+    private static let waiting = Shares()
 
     private let pool: NIOThreadPool
     private let jobs = Mutex(RoundRobin<Lane, (job: UnownedJob, executor: Executor)>())
@@ -61,6 +64,11 @@ final class WorkThreads: Sendable {
         return try await $current.withValue(executor) {
             try await withTaskExecutorPreference(executor) { threads !== short && executor.isAbandoned ? nil : try await body() }
         }
+    }
+
+    /// Counts a result until it is encoded: it may be the last holder of its values. Nil when too much waits. Short ones always have room.
+    static func room(for weight: Int) -> Shares.Place? {
+        waiting.take(weight, of: weight < 32 << 10 ? [:] : ["all": 384 << 20, "host \(current?.client.host ?? "")": 256 << 20])
     }
 
     /// Parses a body on the threads that suit it. Only the parsing runs there: each step of a request would wait for a long job again.

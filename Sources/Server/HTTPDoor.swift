@@ -12,6 +12,8 @@ public struct HTTPVisitor: Sendable {
     public var certificate: Certificate?
     /// It speaks TLS and shows no certificate.
     public var isStranger: Bool
+    /// The socket carries one request that came over HTTP/2.
+    public var isOverHTTP2 = false
     /// Counts the client until both the loop and the gateway have released it. A client that resets its requests is gone from the loop at
     /// once, while its sockets still wait for the gateway's thread (CVE-2023-44487).
     fileprivate let place: Shares.Place
@@ -141,7 +143,10 @@ final class HTTPDoor: @unchecked Sendable {
             return call.finish()
         }
         exchange.onEnd = { withExtendedLifetime(place) {} }
-        serve(HTTPVisitor(socket: exchange.socket, peer: peer, certificate: call.certificate, isStranger: call.isStranger, place: place))
+        serve(
+            HTTPVisitor(
+                socket: exchange.socket, peer: peer, certificate: call.certificate, isStranger: call.isStranger, isOverHTTP2: true,
+                place: place))
     }
 
     /// Lets nobody in any more.

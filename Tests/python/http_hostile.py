@@ -3,6 +3,7 @@
 
 import base64
 import collections
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -19,6 +20,7 @@ import urllib.parse
 import checks_http
 from checks_http_quorum import leader_of
 from expect import equal, eventually, true
+from http2 import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW, frame, literal
 from http_api import HTTPCluster, ready_cluster
 from http_raw import ask_and_end, connect, has_ended, list_answer, metric, request, wait_until_idle
 from runner import Runner
@@ -422,6 +424,47 @@ def check_requests_of_clients_that_have_reset_are_not_answered(cluster, members)
     wait_until_idle(members[2])
     answered = metric(members[2], 'swiftwater_http_requests_total{code="2xx"}') - before
     true(answered < 50, f"{answered:.0f} requests were answered")
+
+
+def check_endless_spaces_in_a_head_end_the_connection(_cluster, members):
+    for start in (b"GET /livez ", b"GET /livez HTTP/1.1\r\nHost: localhost\r\na:"):
+        with connect(members[0]) as connection, contextlib.suppress(ConnectionError):
+            connection.settimeout(10)
+            connection.sendall(start + b" " * 2 * MIB)
+            while connection.recv(1 << 16):
+                pass
+
+
+def check_results_that_wait_for_their_thread_are_bounded(cluster, _members):
+    """Each has the weight of 13 MB. The last ones are refused while the first is being encoded."""
+    with HTTPCluster(cluster.binaries, members=1) as alone, contextlib.ExitStack() as stack:
+        member = checks_http.Member(alone.http[0])
+        checks_http.wait_until_ready([member])
+        equal(member.v1("kv/set", {"key": "list", "value": {"list": [""] * 750_000}}).status_code, 200)
+        connections = [stack.enter_context(connect(member)) for _ in range(30)]
+        for connection in connections:
+            connection.sendall(request("GET", "/keys/list"))
+        equal(select.select(connections, [], [], 60)[0][0].recv(12), b"HTTP/1.1 429")
+        alone.processes[0].kill()
+
+
+def check_a_flood_of_requests_over_http2_keeps_no_probe_out(_cluster, members):
+    """Each request gets a connection to the gateway. They once took all its places, and the probe's connection was closed for the next."""
+    head = b"".join(literal(*field) for field in [(b":method", b"GET"), (b":scheme", b"http"), (b":path", b"/livez"), (b":authority", b"localhost")])
+
+    def flood():
+        with connect(members[0]) as connection:
+            connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + frame(WINDOW, 0, 0, struct.pack(">I", 1 << 30)))
+            for first in range(1, 100_000, 1_000):
+                connection.sendall(b"".join(frame(HEADERS, END_HEADERS | END_STREAM, stream, head) for stream in range(first, first + 1_000, 2)))
+                connection.recv(1 << 20)
+
+    with concurrent.futures.ThreadPoolExecutor(6) as threads:
+        floods = [threads.submit(flood) for _ in range(6)]
+        while not all(each.done() for each in floods):
+            probe(members[0], ["/livez"])
+    for each in floods:
+        each.result()
 
 
 def check_probes_are_answered_while_all_connections_are_busy(cluster, members):
