@@ -222,10 +222,12 @@ def check_a_member_whose_disk_hangs_sends_watchers_of_etcd_away_and_ends_at_sigt
         calls.write_text("")
         start_with(store, member, failing_disk(store), hanging, 20, 0)
         wait_for("the disk hangs", lambda: store.write("k", 1) or calls.read_text().splitlines().count(hanging) >= 20, pause=0.01)
-        store.write("k", 1)
+        wait_for("it lags", lambda: store.write("k", 1) or http(member, "/readyz")[0] == 503, pause=0.1)
         with grpc.insecure_channel(member.endpoint) as channel:
             # A create_request for the key "a".
             watch = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([b"\n\x03\n\x01a"]), timeout=30)
+            with contextlib.suppress(grpc.RpcError):
+                list(watch)
             equal(watch.details(), "there is no connection available")
         member.process.terminate()
         equal(member.process.wait(10), -signal.SIGALRM)
