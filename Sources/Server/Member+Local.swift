@@ -21,11 +21,12 @@ extension Member {
 
     /// The same, with what a local read tells beside its answer. The request waits for a leader until `sendBy` at most.
     public func submitted(_ body: LocalRequest, within patience: Interval, sendBy: Instant = .never) async -> Answer {
-        guard !isStopping else { return Answer(id: RequestID(0), result: .failed(.stopping)) }
         let deadline = min(loop.now + patience, sendBy)
         var key: ObjectIdentifier?
         defer { if let key { localRequests[key] = nil } }
         return await withCheckedContinuation { continuation in
+            // Not before the `await`: a stop may begin there, and would not wait for this request.
+            guard !isStopping else { return continuation.resume(returning: Answer(id: RequestID(0), result: .failed(.stopping))) }
             Visit.current?.note(body)
             let call = LocalCall(loop, continuation, patience: patience)
             key = ObjectIdentifier(call)

@@ -321,11 +321,11 @@ public actor Member {
         meters.timer?.close()
         credentialWatch?.close()
         setHealth(.notServing)
-        let deadline = loop.now + .seconds(2)
+        // The gateway closes after two seconds, and needs time to send the last answers.
+        let deadline = loop.now + .milliseconds(1_700)
         await handOver(until: deadline)
         // The server below waits only for calls of gRPC.
-        // The gateway closes at the deadline, and needs time to send the last answers.
-        while !localRequests.isEmpty, loop.now + .milliseconds(300) < deadline { await pause(.milliseconds(5)) }
+        while !localRequests.isEmpty, loop.now < deadline { await pause(.milliseconds(5)) }
         for call in localRequests.values { call.answer(Answer(id: RequestID(0), result: .failed(.inDoubt("this member stops")))) }
         endStreams(.stopping)
         await withCheckedContinuation { continuation in
