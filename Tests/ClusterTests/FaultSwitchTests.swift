@@ -1,6 +1,7 @@
 import Base
 import Foundation
 import GRPC
+import Glibc
 import Testing
 import Wire
 
@@ -201,7 +202,9 @@ extension ClusterTests {
                 let leader = try await cluster.waitForLeader()
                 let follower = cluster.names.first { $0 != leader }!
                 let term = await cluster.newestTerm()
-                try await cluster[leader].killNow()
+                // A killed leader would close its connections, and the followers would campaign without an order.
+                cluster[leader].signal(SIGSTOP)
+                defer { cluster[leader].signal(SIGKILL) }
                 let start = monotonicNanoseconds()
                 try await cluster.client(follower).expireElectionTimer()
                 let log = cluster.log(of: follower)
