@@ -162,8 +162,10 @@ extension KeyspaceContents {
     fileprivate mutating func apply(
         _ command: Command, of entry: Entry, awaited: UInt64, wantsResult: Bool
     ) -> Outcome {
-        if entry.sessionID != 0 { work += sessions.work(ofFinding: entry.sequence, in: entry.sessionID) }
-        guard !isMirror else { return refuse(entry) }
+        guard !isMirror else {
+            work += sessions.work(ofFinding: entry.sequence, in: entry.sessionID)
+            return refuse(entry)
+        }
         let tellsHistory = entry.version >= Command.conditionalVersion
         guard entry.sessionID != 0 else { return apply(command, tellsHistory: tellsHistory, wantsResult: wantsResult) }
         let outcome: Outcome
@@ -173,6 +175,7 @@ extension KeyspaceContents {
             outcome = apply(command, tellsHistory: tellsHistory, wantsResult: true)
             sessions.remember(outcome, for: entry.sequence, at: place)
         case .answered(let first):
+            work += sessions.work(ofFinding: entry.sequence, in: entry.sessionID)
             outcome = first
         case .failed(let reason):
             outcome = Outcome(revision: revision, result: .failed(OperationFailure(operation: 0, reason: reason)))
