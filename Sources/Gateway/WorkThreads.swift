@@ -32,7 +32,10 @@ final class WorkThreads: Sendable {
     private static let long = WorkThreads.inBackground()
     private static let longest = WorkThreads.inBackground()
 
+    /// The weight of the results that wait to be encoded, and its limits. A result beyond them gets 429.
     private static let waiting = Shares()
+    private static let mostWaiting = (all: 384 << 20, ofHost: 256 << 20)
+    private static let shortWeight = 32 << 10
 
     private let pool: NIOThreadPool
     private let jobs = Mutex(RoundRobin<Lane, (job: UnownedJob, executor: Executor)>())
@@ -54,7 +57,7 @@ final class WorkThreads: Sendable {
     static func run<Made: Sendable>(weight: Int, for client: Client? = nil, _ body: () async throws -> Made) async rethrows -> Made? {
         let threads =
             switch weight {
-            case ..<(32 << 10): short
+            case ..<shortWeight: short
             case ..<(256 << 10): medium
             case ..<(2 << 20): long
             default: longest
@@ -68,7 +71,8 @@ final class WorkThreads: Sendable {
 
     /// Counts a result until it is encoded: it may be the last holder of its values. Nil when too much waits. Short ones always have room.
     static func room(for weight: Int) -> Shares.Place? {
-        waiting.take(weight, of: weight < 32 << 10 ? [:] : ["all": 384 << 20, "host \(current?.client.host ?? "")": 256 << 20])
+        guard weight >= shortWeight else { return waiting.take(0, of: [:]) }
+        return waiting.take(weight, of: ["all": mostWaiting.all, "host \(current?.client.host ?? "")": mostWaiting.ofHost])
     }
 
     /// Parses a body on the threads that suit it. Only the parsing runs there: each step of a request would wait for a long job again.
