@@ -51,7 +51,7 @@ extension KeyspaceContents {
         return Change(key: key, previous: old, lease: lease)
     }
 
-    /// `surcharge`: for the keys of `changes`.
+    /// `surcharge`: the cost of the long keys in `changes` (`FeatureLevel.surcharge`).
     mutating func delete(
         _ keys: KeyRange, wantsBefore: Bool, at number: Int, surcharge: Int = 0, _ changes: inout [Change]
     ) throws(OperationFailure) -> OperationResult {

@@ -11,7 +11,7 @@ public struct Limits: Sendable {
     public var operations = 10_000
     /// The most keys that all `keys` operations of a transaction may list together: some 10 ms of every member's time.
     public var listedKeys: UInt64 = 100_000
-    /// The most deleted keys that a transaction's scans of the past may walk over together, unless each is passed once only.
+    /// The most deleted keys that a transaction's scans of the past may walk over together. One pass over all of them is always allowed.
     public var passedTombstones = 500_000
 
     public init() {}

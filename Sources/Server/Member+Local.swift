@@ -25,7 +25,7 @@ extension Member {
         var key: ObjectIdentifier?
         defer { if let key { localRequests[key] = nil } }
         return await withCheckedContinuation { continuation in
-            // Not before the `await`: a stop may begin there, and would not wait for this request.
+            // Checked after the `await`: a stop may begin there, and would miss this request.
             guard !isStopping else { return continuation.resume(returning: Answer(id: RequestID(0), result: .failed(.stopping))) }
             Visit.current?.note(body)
             let call = LocalCall(loop, continuation, patience: patience)

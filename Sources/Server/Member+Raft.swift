@@ -109,7 +109,7 @@ extension Member {
     private func acceptLeaderStream(_ call: ServerCall) {
         var sender: MemberID?
         call.onMessage = { [unowned self] span in
-            // A call that fails here is not cancelled.
+            // `onCancel` does not run for a call that this handler fails.
             defer { if call.isClosed, let sender, leaderStreams[sender] === call { leaderStreams[sender] = nil } }
             do throws(Wire.DecodeFailure) {
                 let message = try codec.decodeAppendEntries(span)
