@@ -9,6 +9,9 @@ extension Loop {
     /// Whether a connection that has no place in `readBudget` must be parked.
     var isCrowded: Bool { !parked.isEmpty || readBudget.count >= Self.mostPolledInVain }
 
+    /// By how much to divide what one read may cost. It grows with the connections that wait, so that a round through all of them stays short.
+    public var crowding: Int { max(1, (readBudget.count + parked.count + postponed.count) / 32) }
+
     /// Between two turns: when all that had a place are read, the connections that were parked first get one.
     func unpark() {
         guard !parked.isEmpty, readBudget.count == 0 else { return }

@@ -59,6 +59,8 @@ class HTTP2Session {
     private let flushList: FlushList
     final unowned(unsafe) var carrier: (any SessionCarrier)?
     final fileprivate(set) var isDirty = false
+    /// `Loop.crowding`, as of the input that is being fed.
+    final var crowding = 1
 
     /// Why this connection must be closed at once, for the log.
     final private(set) var failure: String?

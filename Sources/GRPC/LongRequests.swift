@@ -15,6 +15,8 @@ final class LongRequests {
 
     /// Bytes of messages that one piece of a connection's input may hand to handlers at once.
     static let bytesAtOnce = 128 << 10
+    /// What is left of that on a crowded loop (`Loop.crowding`).
+    static let leastBytesAtOnce = 8 << 10
     /// A compressed message counts so many times its bytes, before and after decompression. Empty blocks take 0.5 µs a byte.
     static let costOfCompressedByte = 512
     static let costOfDecompressedByte = 8

@@ -93,7 +93,7 @@ final class ServerSession: HTTP2Session {
     }
 
     override func receive(_ bytes: UnsafeRawBufferPointer) -> Bool {
-        bytesAtOnce = LongRequests.bytesAtOnce
+        bytesAtOnce = max(LongRequests.bytesAtOnce / crowding, LongRequests.leastBytesAtOnce)
         scanner.pass(bytes) { _ = super.receive($0) }
         // Huffman codes unpack to less than twice their size.
         set(&headerBlockBytes, to: 2 * scanner.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))

@@ -31,7 +31,7 @@ final class SessionLink: SessionCarrier {
 
     /// Bytes that are fed between two looks at the clock.
     private var pieceBytes: Int { LongRequests.pieceBytes(isCompressed: session.compresses) }
-    /// How long one read may take.
+    /// How long one read may take while few others wait.
     private static let timePerRead = Interval.milliseconds(2)
     /// A client that does not read its answers is not read from either, from so many bytes of answers on.
     static let pauseReadingAbove = 4 << 20
@@ -110,11 +110,12 @@ final class SessionLink: SessionCarrier {
     private func feed(_ bytes: UnsafeRawBufferPointer) -> Int {
         willReceive?()
         defer { didReceive?() }
+        session.crowding = tcp.loop.crowding
         guard bytes.count > pieceBytes, !tcp.isReadFirst || session.compresses else {
             _ = session.receive(bytes)
             return bytes.count
         }
-        let end = tcp.loop.now + Self.timePerRead
+        let end = tcp.loop.now + Interval(nanoseconds: Self.timePerRead.nanoseconds / numericCast(session.crowding))
         var taken = 0
         repeat {
             let piece = bytes[taken..<min(taken + pieceBytes, bytes.count)]
