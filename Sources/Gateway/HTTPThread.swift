@@ -37,7 +37,7 @@ struct HTTPThread: Sendable {
     func serve(_ visitor: HTTPVisitor) async {
         defer { withExtendedLifetime(visitor) {} }
         let configuration = HTTP1Channel.Configuration(
-            additionalChannelHandlers: [Connection(connections.value, from: visitor.host)],
+            additionalChannelHandlers: [Connection(connections.value, from: visitor.host), Pipelining()],
             idleTimeout: .seconds(limits.idleSeconds),
             httpDecoderConfiguration: .init(
                 maxHeaderFieldSize: limits.headerBytes, maxHeaderListSize: limits.headerBytes, maxHeaderFieldCount: 100))

@@ -43,6 +43,22 @@ def probe(member, paths=("/livez", "/readyz", "/metrics")):
             true(connection.recv(1 << 16).startswith(b"HTTP/1.1 200"), f"{path} is answered")
 
 
+def check_clients_with_many_requests_in_a_row_take_turns_with_a_new_one(cluster, members):
+    place = leader_of(members)
+    append = lambda text: request("POST", "/v1/kv/append", json.dumps({"key": "turns", "suffix": text}).encode())  # noqa: E731
+    with contextlib.ExitStack() as stack:
+        busy = [stack.enter_context(connect(members[place])) for _ in range(100)]
+        for connection in busy:
+            connection.sendall(request("GET", "/livez"))
+            connection.recv(1 << 10)
+        for connection in busy:
+            connection.sendall(request("GET", "/livez") * 130 + append("a"))
+        stack.enter_context(connect(members[place])).sendall(append("b"))
+        value = lambda: members[place].v1("kv/get", {"key": "turns"}).json().get("value", {}).get("data", "")  # noqa: E731
+        eventually(lambda: len(value()) == 101, "all is appended", 60)
+        true(value().index("b") < 50, f"the new client came after {value().index('b')} others")
+
+
 def check_a_transaction_that_lists_the_store_over_and_over_stalls_nobody(cluster, members):
     leader = members[leader_of(members)]
     term = leader.get("/v1/cluster/status").json()["term"]
