@@ -40,4 +40,7 @@ public struct ForwardResult: Sendable, Equatable {
         self.id = id
         self.result = result
     }
+
+    /// See `Outcome.size`.
+    public var size: Int { if case .success(let outcome) = result { outcome.size } else { 0 } }
 }

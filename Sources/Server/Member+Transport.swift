@@ -124,7 +124,12 @@ extension Member {
         // The header names nobody: the answer goes back the way the request came.
         let reply = { [unowned self] in call.reply(codec.encode(results, header(to: 0))) }
         // What was read lies in the store still: it is encoded when the follower has taken what came before.
-        if !send(.proposeResponse, to: id, { if call.hasRoom { reply() } else { call.whenRoom(reply) } }) { answerInVain(call) }
+        let replyWhenRoom = {
+            if call.hasRoom { return reply() }
+            call.countUnsent(results.reduce(0) { $0 + $1.size })
+            call.whenRoom(reply)
+        }
+        if !send(.proposeResponse, to: id, replyWhenRoom) { answerInVain(call) }
     }
 
     // MARK: Snapshots
