@@ -66,7 +66,8 @@ extension FrozenKeyspace {
 
     /// What a narrowed version keeps alive after the next write, beyond `Keyspace.bytesWritten`: a path through the map, and the
     /// history's table.
-    public var ownBytes: Int { 16 << 10 + contents.history.pieces.count * MemoryLayout<History.Piece>.stride }
+    public var ownBytes: Int { Self.pathBytes + contents.history.pieces.count * MemoryLayout<History.Piece>.stride }
+    private static let pathBytes = 16 << 10
 
     /// Memory of the page's entries that were copied out of the history. An entry without its value still holds the whole copy.
     public func copiedBytes(of page: KeyPage, for query: RangeQuery) -> Int {

@@ -16,6 +16,8 @@ final class KeyStream: @unchecked Sendable {
     static let sliceBytes = 128 << 10
     /// A moment of the keyspace keeps alive what was overwritten since. A stream ends when that may be so many bytes.
     static let maxBytesKept = 512 << 20
+    /// Beyond so many at a time, each may keep only a quarter of that.
+    private static let manyListings = 16
 
     enum Content {
         /// As Keys answers.
@@ -119,7 +121,7 @@ final class KeyStream: @unchecked Sendable {
     /// Ends it when its client reads too slowly for what it costs.
     func endIfCostly(_ member: isolated Member) {
         // Among many versions each change may copy a whole leaf, which has four times the bytes that a change counts.
-        let limit = member.listings.count > 16 ? Self.maxBytesKept / 4 : Self.maxBytesKept
+        let limit = member.listings.count > Self.manyListings ? Self.maxBytesKept / 4 : Self.maxBytesKept
         guard member.node.replica.bytesWritten - written > limit else { return }
         release(member)
         call.fail(Status(.resourceExhausted, "\(limit >> 20) MiB were written since this listing began: go on behind the last key"))
