@@ -97,24 +97,45 @@ extension KeyspaceContents {
     /// tombstone, and what it was at a revision that is not compacted, nil when it did not exist.
     func forEach(after key: Bytes?, at revision: UInt64, _ visit: (_ now: Record, _ then: Record?) -> Bool) {
         guard revision < self.revision else { return map.forEach(after: key) { visit($0, $0) } }
-        var after = key
-        var isDone = false
         // Keys that are deleted by now stand between the others.
-        func visitDeleted(before end: Bytes?) {
-            history.deleted.forEach(after: after) { tombstone in
-                if let end, tombstone.key >= end { return false }
-                after = tombstone.key
-                isDone = !visit(tombstone, record(at: revision, tombstone))
-                return !isDone
+        var deleted = Cursor(history.deleted, after: key)
+        func visitDeleted(before end: Record?) -> Bool {
+            while let tombstone = deleted.next(before: end) {
+                guard visit(tombstone, record(at: revision, tombstone)) else { return false }
             }
+            return true
         }
+        var goesOn = true
         map.forEach(after: key) { now in
-            visitDeleted(before: now.key)
-            guard !isDone else { return false }
-            after = now.key
-            isDone = !visit(now, record(at: revision, now))
-            return !isDone
+            goesOn = visitDeleted(before: now) && visit(now, record(at: revision, now))
+            return goesOn
         }
-        if !isDone { visitDeleted(before: nil) }
+        if goesOn { _ = visitDeleted(before: nil) }
+    }
+}
+
+/// Walks a map beside another. It takes records in batches: a search for each one would compare long keys many times.
+private struct Cursor {
+    private static let batchSize = 32
+
+    private let map: OrderedMap
+    private var after: Bytes?
+    private var ahead: ArraySlice<Record> = []
+    private var isAtEnd = false
+
+    init(_ map: OrderedMap, after key: Bytes?) { (self.map, after) = (map, key) }
+
+    /// The next record, if its key stands before that of `end` (nil: the end of all keys).
+    mutating func next(before end: Record?) -> Record? {
+        if ahead.isEmpty, !isAtEnd {
+            var batch: [Record] = []
+            map.forEach(after: after) {
+                batch.append($0)
+                return batch.count < Self.batchSize
+            }
+            (ahead, after, isAtEnd) = (batch[...], batch.last?.key, batch.count < Self.batchSize)
+        }
+        guard let first = ahead.first, end.map({ first.key < $0.key }) ?? true else { return nil }
+        return ahead.removeFirst()
     }
 }

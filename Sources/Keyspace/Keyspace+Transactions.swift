@@ -76,7 +76,7 @@ extension KeyspaceContents {
     mutating func apply(_ transaction: Transaction, tellsHistory: Bool, wantsResult: Bool) -> Outcome {
         var course = Course(tellsHistory: tellsHistory, wantsResults: wantsResult)
         defer { work += course.work }
-        if history.hasWaste { work += tombstones(seenBy: .transact(transaction)) }
+        if history.hasWaste { passTombstones(seenBy: transaction) }
         do throws(OperationFailure) {
             try look(transaction, at: nil, &course)
             if let failure = course.rangeFailure { throw failure }
@@ -97,6 +97,17 @@ extension KeyspaceContents {
             }
             return Outcome(revision: revision, result: .failed(error))
         }
+    }
+
+    /// About 0.15 s of work.
+    private static let mostTombstonesPassed = 500_000
+
+    /// Counts the deleted keys that the transaction may walk over. If it would walk over very many again and again, the compacted ones go first.
+    private mutating func passTombstones(seenBy transaction: Transaction) {
+        let seen = tombstones(seenBy: .transact(transaction))
+        work += seen
+        guard seen > max(history.deleted.count, Self.mostTombstonesPassed) else { return }
+        while history.hasWaste { history.sweep() }
     }
 
     /// All comparisons come before the first change, those of transactions that stand in this one, too: as in etcd. So do reads of

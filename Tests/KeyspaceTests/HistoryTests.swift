@@ -114,6 +114,30 @@ import Testing
         store.expectPast()
     }
 
+    @Test("Keys of the past come in order, however the deleted ones stand between the others", arguments: [1, 2, 31, 32, 33, 100])
+    func interleaved(run: Int) throws {
+        var store = try Remembering(seed: 1)
+        let keys = (1_000..<1_256).map { Bytes("k\($0)".utf8) }
+        try store.run(.transaction(keys.map { .set(key: $0, value: .data("v")) }))
+        try store.run(.transaction(keys.indices.filter { $0 / run % 2 == 0 }.map { .delete(key: keys[$0]) }))
+        store.expectPast()
+    }
+
+    @Test("A transaction that would pass the same compacted tombstones again and again frees them first", arguments: [10, 90])
+    func passesTombstones(scans: Int) throws {
+        var store = try Remembering(seed: 1)
+        let keys = (0..<6_000).map { Bytes("k\($0)".utf8) }
+        try store.run(.transaction(keys.map { .set(key: $0, value: .data("v")) }))
+        try store.run(.transaction(keys.map { .delete(key: $0) }))
+        let revision = store.space.revision
+        store.space.contents.history.compact(to: revision)
+        try store.run(.single(.set(key: "a", value: .data("v"))))
+        let scan = Operation.past(revision, .keys(prefix: "k", startAfter: "", limit: 1))
+        try store.run(.transaction(Array(repeating: scan, count: scans) + [.delete(key: "a")]))
+        let left = store.space.contents.history.deleted.count
+        #expect(left == (scans == 90 ? 1 : 6_001))
+    }
+
     @Test("What is younger than a second stays, however much it is: watchers are about to hear of it")
     func young() throws {
         var store = try Remembering(seed: 1, HistoryLimits(bytes: 20_000))
