@@ -1,4 +1,5 @@
 import GRPC
+import Keyspace
 import Replica
 
 /// Lets a few costly calls run at a time. Connections take turns, so a client that asks for much mostly waits for itself, and nothing
@@ -7,8 +8,11 @@ import Replica
 /// Confined to the member's loop.
 final class CallQueue {
     private final class Waiting: Identifiable, @unchecked Sendable {
+        let takesPlace: Bool
         /// Nil once the call has ended: it holds the request.
         var work: (() -> Void)?
+
+        init(takesPlace: Bool) { self.takesPlace = takesPlace }
     }
 
     /// One more is refused. Their connections may all close in one turn, and each call then takes up to 15 µs.
@@ -19,22 +23,36 @@ final class CallQueue {
 
     init(places: Int) { freePlaces = places }
 
-    /// Calls one of the two. `work` must lead to a `leave`, in a later turn.
-    func enter(_ call: ServerCall, dropped: @escaping () -> Void = {}, work: @escaping () -> Void) {
-        if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: .tooManyWaiting)) }
+    /// Whether an earlier call of the same connection waits here.
+    func holdsCall(before call: ServerCall) -> Bool { !line.isEmpty && line.hasElements(of: call.client) }
+
+    /// Calls `dropped` or `work`. If the call takes a place, `work` must lead to a `leave`, in a later turn. If not, it only keeps its order.
+    func enter(
+        _ call: ServerCall, takesPlace: Bool = true, refusal: Failure = .tooManyWaiting, dropped: @escaping () -> Void = {},
+        work: @escaping () -> Void
+    ) {
+        if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
         guard !call.isClosed else { return dropped() }
         call.countRequest()
-        let (waiting, onCancel, client) = (Waiting(), call.onCancel, call.visit?.peer ?? call.peerAddress)
+        let (waiting, onCancel) = (Waiting(takesPlace: takesPlace), call.onCancel)
         waiting.work = {
             call.onCancel = onCancel
             work()
         }
         call.onCancel = { [self] in
-            waiting.work = nil
-            _ = line.remove(waiting.id)
+            remove(waiting)
             dropped()
             onCancel?()
         }
+        line.append(waiting, of: call.client)
+        admit()
+    }
+
+    /// The same for the gateway, which bounds its requests itself.
+    func enter(_ call: LocalCall, of client: String, work: @escaping () -> Void) {
+        let waiting = Waiting(takesPlace: true)
+        waiting.work = work
+        call.onAnswer = { [self] in remove(waiting) }
         line.append(waiting, of: client)
         admit()
     }
@@ -44,10 +62,19 @@ final class CallQueue {
         admit()
     }
 
+    private func remove(_ waiting: Waiting) {
+        waiting.work = nil
+        _ = line.remove(waiting.id)
+    }
+
     private func admit() {
-        while freePlaces > 0, let work = line.popFirst()?.work.take() {
-            freePlaces -= 1
+        while freePlaces > 0, let next = line.popFirst(), let work = next.work.take() {
+            if next.takesPlace { freePlaces -= 1 }
             work()
         }
     }
+}
+
+extension ServerCall {
+    fileprivate var client: String { visit?.peer ?? peerAddress }
 }

@@ -10,6 +10,7 @@ import Replica
 final class LocalCall {
     private var continuation: CheckedContinuation<Answer, Never>?
     private var timer: EventLoop.Timer?
+    var onAnswer: (() -> Void)?
 
     init(_ loop: Loop, _ continuation: CheckedContinuation<Answer, Never>, patience: Interval) {
         self.continuation = continuation
@@ -21,6 +22,7 @@ final class LocalCall {
     func answer(_ answer: Answer) {
         timer?.close()
         timer = nil
+        onAnswer.take()?()
         continuation?.resume(returning: answer)
         continuation = nil
     }

@@ -21,11 +21,17 @@ extension Member {
         }
     }
 
-    /// Writes of a session never wait here: later ones would overtake them, and move the session's window past them.
-    func ask(_ body: Request.Body, writing command: Command, by call: ServerCall, for waiter: PendingCalls.Waiter) {
-        guard case .propose(let proposal, _) = body, proposal.sessionID == 0, node.replica.looks(atMoreThan: Self.costlyWrite, command)
-        else { return ask(body, by: call, for: waiter) }
-        costlyWrites.enter(call, work: { [self] in ask(body, by: call, for: .queued(costlyWrites, waiter)) })
+    func isCostly(write command: Command) -> Bool { node.replica.looks(atMoreThan: Self.costlyWrite, command) }
+
+    /// A cheap write of a session waits behind the costly ones of its connection. Otherwise it would move the session's window past them.
+    func ask(write body: Request.Body, isCostly: Bool, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+        guard isCostly || costlyWrites.holdsCall(before: call) && body.isOfSession else { return ask(body, by: call, for: waiter) }
+        var refusal = Failure.tooManyWaiting
+        // It may repeat a write that was applied.
+        if body.isOfSession { refusal.notApplied = false }
+        costlyWrites.enter(
+            call, takesPlace: isCostly, refusal: refusal,
+            work: { [self] in ask(body, by: call, for: isCostly ? .queued(costlyWrites, waiter) : waiter) })
     }
 
     /// Goes on when a local read is fresh enough. So no call holds a place while it waits for a leader.
@@ -81,6 +87,10 @@ extension Member {
             }
         }
     }
+}
+
+extension Request.Body {
+    fileprivate var isOfSession: Bool { if case .propose(let proposal, _) = self { proposal.sessionID != 0 } else { false } }
 }
 
 extension Failure {

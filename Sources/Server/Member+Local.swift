@@ -3,7 +3,7 @@ public import Base
 public import Consensus
 import EventLoop
 import GRPC
-import Keyspace
+public import Keyspace
 import Node
 public import Replica
 public import Wire
@@ -20,7 +20,10 @@ extension Member {
     }
 
     /// The same, with what a local read tells beside its answer. The request waits for a leader until `sendBy` at most.
-    public func submitted(_ body: LocalRequest, within patience: Interval, sendBy: Instant = .never) async -> Answer {
+    /// `command`: of a write that may be costly.
+    public func submitted(
+        _ body: LocalRequest, writing command: Command? = nil, within patience: Interval, sendBy: Instant = .never
+    ) async -> Answer {
         let deadline = min(loop.now + patience, sendBy)
         var key: ObjectIdentifier?
         defer { if let key { localRequests[key] = nil } }
@@ -31,8 +34,13 @@ extension Member {
             let call = LocalCall(loop, continuation, patience: patience)
             key = ObjectIdentifier(call)
             localRequests[ObjectIdentifier(call)] = call
-            let id = ask(body, deadline: deadline, as: Visit.current?.caller ?? .anonymous, for: .local(call))
-            tracer?.traceparents[id] = Visit.current?.trace?.traceparent
+            let visit = Visit.current
+            func go(for waiter: PendingCalls.Waiter) {
+                let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
+                tracer?.traceparents[id] = visit?.trace?.traceparent
+            }
+            guard let command, isCostly(write: command) else { return go(for: .local(call)) }
+            costlyWrites.enter(call, of: visit?.peer ?? "") { [self] in go(for: .queued(costlyWrites, .local(call))) }
         }
     }
 

@@ -58,7 +58,7 @@ struct PendingCalls {
     func isGivenUpWrite(_ request: Request) -> Bool {
         guard case .propose = request.body else { return false }
         switch waiters[request.id.rawValue] {
-        case .unary(let call), .etcdWrite(let call): return call.isClosed
+        case .unary(let call), .etcdWrite(let call), .queued(_, .unary(let call)), .queued(_, .etcdWrite(let call)): return call.isClosed
         default: return false
         }
     }

@@ -6,6 +6,7 @@
 
 import asyncio
 import contextlib
+import signal
 import socket
 import struct
 import sys
@@ -89,6 +90,43 @@ def taking_more_turns_than(count, cluster):
     before = turns(cluster)["+Inf"]
     yield
     true((spread := turns(cluster)["+Inf"] - before) > count, f"{spread} turns")
+
+
+def sent_together(cluster, *batches):
+    """Sends each batch of (path, message) on a connection of its own while the member is stopped. Returns the connections."""
+    connections = [reading_nothing(cluster) for _ in batches]
+    status_of(cluster)
+    cluster.processes[0].send_signal(signal.SIGSTOP)
+    try:
+        for connection, batch in zip(connections, batches):
+            connection.sendall(b"".join(call(2 * number + 1, *each) for number, each in enumerate(batch)))
+    finally:
+        cluster.processes[0].send_signal(signal.SIGCONT)
+    return connections
+
+
+def value_of_length(length, cluster, key):
+    value = lambda: pb.GetResponse.FromString(ask(cluster, "KV/Get", pb.GetRequest(key=key))[0]).value.data  # noqa: E731
+    eventually(lambda: len(value()) == length, "all is appended", 60)
+    return value()
+
+
+def check_costly_writes_of_a_session_keep_their_order_and_let_other_clients_pass(cluster):
+    fill(cluster, 5_000)
+    session = open_sessions(cluster, 1)
+
+    def write(number):
+        append, id = {"key": b"order", "suffix": bytes([number])}, {"session_id": session, "sequence": number}
+        if number % 2:
+            return b"/swiftwater.v1.KV/Append", pb.AppendRequest(**append, request_id=id).SerializeToString()
+        return b"/swiftwater.v1.KV/Transact", pb.TransactRequest(operations=[{"keys": {}}, {"append": append}], request_id=id).SerializeToString()
+    other = b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=b"\0").SerializeToString()
+    with contextlib.ExitStack() as stack:
+        for connection in sent_together(cluster, [write(number) for number in range(1, 61)], [other]):
+            stack.enter_context(connection)
+        order = value_of_length(61, cluster, b"order")
+    equal(order.replace(b"\0", b""), bytes(range(1, 61)))
+    true(order.index(0) < 50, f"the other client's write came after {order.index(0)}")
 
 
 def check_nested_transactions_compare_a_bounded_number_of_puts_and_deletes(cluster):

@@ -10,7 +10,7 @@ import Wire
 extension Member {
     func registerEtcdKV() {
         server.register(etcd: "/etcdserverpb.KV/Put", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            write(try codec.decodeEtcdPut(message), for: call)
+            ask(.write(try codec.decodeEtcdPut(message), session: 0, sequence: 0), by: call, for: .etcdWrite(call))
         }
         server.register(etcd: "/etcdserverpb.KV/Range", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let request = try codec.decodeEtcdRange(message)
@@ -30,7 +30,7 @@ extension Member {
             if command.isReadOnly {
                 read(command, request.isSerializable ? .local : .linearizable, for: call)
             } else {
-                ask(.write(command.encode(), session: 0, sequence: 0), writing: command, by: call, for: .etcdWrite(call))
+                write(command, for: call)
             }
         }
         server.register(etcd: "/etcdserverpb.KV/Compact", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
@@ -41,8 +41,8 @@ extension Member {
         }
     }
 
-    private func write(_ command: Bytes, for call: ServerCall) {
-        ask(.write(command, session: 0, sequence: 0), by: call, for: .etcdWrite(call))
+    private func write(_ command: Command, for call: ServerCall) {
+        ask(write: .write(command.encode(), session: 0, sequence: 0), isCostly: isCostly(write: command), by: call, for: .etcdWrite(call))
     }
 
     private func read(_ command: Command, _ freshness: Freshness, for call: ServerCall) {

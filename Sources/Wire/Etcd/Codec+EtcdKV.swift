@@ -55,11 +55,11 @@ extension Wire.Codec {
     }
 
     /// As it goes into the log.
-    public func decodeEtcdDeleteRange(_ span: RawSpan) throws(Wire.DecodeFailure) -> Bytes {
+    public func decodeEtcdDeleteRange(_ span: RawSpan) throws(Wire.DecodeFailure) -> Command {
         try unpack(etcdserverpb__delete_range_request__unpack, "DeleteRangeRequest", span) { request throws(Wire.DecodeFailure) in
             let operation = try request.operation
             try checkSize(span)
-            return Command.single(operation).encode()
+            return .single(operation)
         }
     }
 
