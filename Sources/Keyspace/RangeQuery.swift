@@ -108,10 +108,13 @@ extension KeyspaceContents {
                 if query.content != .count, query.takes(record) { page.entries.append(KeyEntry(record)) }
             }
         } else {
-            page.count = UInt64(count(query.keys, at: revision, &budget))
+            guard let count = count(query.keys, at: revision, &budget) else {
+                throw OperationFailure(operation: number, reason: .looksTooMuch)
+            }
+            page.count = UInt64(count)
             if query.content != .count {
                 guard budget > 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
-                page.entries = try collect(query, among: Int(page.count), at: revision, maxBytes: maxBytes, number: number, &budget)
+                page.entries = try collect(query, among: count, at: revision, maxBytes: maxBytes, number: number, &budget)
             }
         }
         if featureLevel >= .successions { budget -= page.costOfSorting(query) }
@@ -147,8 +150,8 @@ extension KeyspaceContents {
     }
 
     /// How many keys of a range there are, or were at a revision (0: now). What came and went since then is told by the changes, each of
-    /// which counts.
-    func count(_ keys: KeyRange, at revision: UInt64, _ budget: inout Int) -> Int {
+    /// which counts. Nil when the budget does not last.
+    func count(_ keys: KeyRange, at revision: UInt64, _ budget: inout Int) -> Int? {
         let (start, end) = keys.bounds
         var count = map.count(from: start, before: end)
         guard revision > 0 else { return count }
@@ -159,7 +162,7 @@ extension KeyspaceContents {
             if wasThere == change.flags.contains(.deletes), keys.contains(key) { count += wasThere ? 1 : -1 }
             return budget >= 0
         }
-        return count
+        return budget >= 0 ? count : nil
     }
 }
 

@@ -248,4 +248,14 @@ import Testing
         #expect(Self.page(space, RangeQuery(.prefix("k"), limit: 10)).count == 5_000)
         #expect(try space.frozen().find(RangeQuery(.prefix("k"))).entries.count == 5_000)
     }
+
+    @Test("a count of the past that ends between the creation of keys and their deletion is left to a frozen keyspace")
+    func countCutShort() throws {
+        var space = try Self.store([("a", "")])
+        let query = RangeQuery(.prefix("k"), at: space.revision)
+        for number in 0..<5_000 { try space.run(.set(key: Bytes(utf8: "k\(number)"), value: .data(""))) }
+        try space.run(.deleteRange(.prefix("k")))
+        #expect(space.read(.single(.range(query))).result == .failed(OperationFailure(operation: 0, reason: .looksTooMuch)))
+        #expect(try space.frozen().find(query) == KeyPage())
+    }
 }
