@@ -118,8 +118,8 @@ import Testing
     func interleaved(run: Int) throws {
         var store = try Remembering(seed: 1)
         let keys = (1_000..<1_256).map { Bytes("k\($0)".utf8) }
-        try store.run(.transaction(keys.map { .set(key: $0, value: .data("v")) }))
-        try store.run(.transaction(keys.indices.filter { $0 / run % 2 == 0 }.map { .delete(key: keys[$0]) }))
+        try store.run(.transaction(Transaction(keys.map { .set(key: $0, value: .data("v")) })))
+        try store.run(.transaction(Transaction(keys.indices.filter { $0 / run % 2 == 0 }.map { .delete(key: keys[$0]) })))
         store.expectPast()
     }
 
@@ -127,13 +127,17 @@ import Testing
     func passesTombstones(scans: Int) throws {
         var store = try Remembering(seed: 1)
         let keys = (0..<6_000).map { Bytes("k\($0)".utf8) }
-        try store.run(.transaction(keys.map { .set(key: $0, value: .data("v")) }))
-        try store.run(.transaction(keys.map { .delete(key: $0) }))
+        try store.run(.transaction(Transaction(keys.map { .set(key: $0, value: .data("v")) })))
+        try store.run(.transaction(Transaction(keys.map { .delete(key: $0) })))
         let revision = store.space.revision
         store.space.contents.history.compact(to: revision)
         try store.run(.single(.set(key: "a", value: .data("v"))))
         let scan = Operation.past(revision, .keys(prefix: "k", startAfter: "", limit: 1))
-        try store.run(.transaction(Array(repeating: scan, count: scans) + [.delete(key: "a")]))
+        let command = Command.transaction(Transaction(Array(repeating: scan, count: scans) + [.delete(key: "a")]))
+        let entry = Entry(
+            term: 1, index: store.space.appliedIndex.next, kind: .command, timeMs: 0, version: Command.conditionalVersion,
+            data: Command.fold(command.encode(), awaited: 0))
+        _ = try store.space.apply(entry, wantsResult: true)
         let left = store.space.contents.history.deleted.count
         #expect(left == (scans == 90 ? 1 : 6_001))
     }
