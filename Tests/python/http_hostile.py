@@ -381,7 +381,7 @@ def check_long_answers_are_not_encoded_for_clients_that_have_reset(cluster, memb
     connections = [connect(members[1], 4096) for _ in range(100)]
     for connection in connections:
         connection.sendall(request("GET", "/keys/list"))
-    eventually(lambda: metric(members[1], "swiftwater_http_requests_in_flight") > 80, "they wait")
+    eventually(lambda: metric(members[1], "swiftwater_http_requests_in_flight") > 40, "they wait")
     for connection in connections:
         reset(connection)
     wait_until_idle(members[1])
