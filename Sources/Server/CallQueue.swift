@@ -23,13 +23,15 @@ final class CallQueue {
 
     init(places: Int) { freePlaces = places }
 
-    /// Whether an earlier call of the same connection waits here.
-    func holdsCall(before call: ServerCall) -> Bool { !line.isEmpty && line.hasElements(of: call.client) }
+    var isEmpty: Bool { line.isEmpty }
+
+    func holdsCall(of client: String) -> Bool { line.hasElements(of: client) }
 
     /// Calls `dropped` or `work`. If the call takes a place, `work` must lead to a `leave`, in a later turn. If not, it only keeps its order.
+    /// `client`: whose turn the call takes, if not its connection's.
     func enter(
-        _ call: ServerCall, takesPlace: Bool = true, refusal: Failure = .tooManyWaiting, dropped: @escaping () -> Void = {},
-        work: @escaping () -> Void
+        _ call: ServerCall, of client: String? = nil, takesPlace: Bool = true, refusal: Failure = .tooManyWaiting,
+        dropped: @escaping () -> Void = {}, work: @escaping () -> Void
     ) {
         if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
         guard !call.isClosed else { return dropped() }
@@ -44,13 +46,13 @@ final class CallQueue {
             dropped()
             onCancel?()
         }
-        line.append(waiting, of: call.client)
+        line.append(waiting, of: client ?? call.visit?.peer ?? call.peerAddress)
         admit()
     }
 
     /// The same for the gateway, which bounds its requests itself.
-    func enter(_ call: LocalCall, of client: String, work: @escaping () -> Void) {
-        let waiting = Waiting(takesPlace: true)
+    func enter(_ call: LocalCall, of client: String, takesPlace: Bool, work: @escaping () -> Void) {
+        let waiting = Waiting(takesPlace: takesPlace)
         waiting.work = work
         call.onAnswer = { [self] in remove(waiting) }
         line.append(waiting, of: client)
@@ -73,8 +75,4 @@ final class CallQueue {
             work()
         }
     }
-}
-
-extension ServerCall {
-    fileprivate var client: String { visit?.peer ?? peerAddress }
 }

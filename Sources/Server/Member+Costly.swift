@@ -23,15 +23,23 @@ extension Member {
 
     func isCostly(write command: Command) -> Bool { node.replica.looks(atMoreThan: Self.costlyWrite, command) }
 
-    /// A cheap write of a session waits behind the costly ones of its connection. Otherwise it would move the session's window past them.
+    /// A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
+    func waitsForSession(_ body: Request.Body) -> Bool { !costlyWrites.isEmpty && body.session.map(costlyWrites.holdsCall) == true }
+
     func ask(write body: Request.Body, isCostly: Bool, by call: ServerCall, for waiter: PendingCalls.Waiter) {
-        guard isCostly || costlyWrites.holdsCall(before: call) && body.isOfSession else { return ask(body, by: call, for: waiter) }
+        guard isCostly || waitsForSession(body) else { return ask(body, by: call, for: waiter) }
         var refusal = Failure.tooManyWaiting
         // It may repeat a write that was applied.
-        if body.isOfSession { refusal.notApplied = false }
+        if body.session != nil { refusal.notApplied = false }
+        let (arrival, waiter) = (loop.now, isCostly ? .queued(costlyWrites, waiter) : waiter)
         costlyWrites.enter(
-            call, takesPlace: isCostly, refusal: refusal,
-            work: { [self] in ask(body, by: call, for: isCostly ? .queued(costlyWrites, waiter) : waiter) })
+            call, of: body.session, takesPlace: isCostly, refusal: refusal,
+            work: { [self] in ask(body, by: call, sendBy: endOfLeaderWait(arrival: arrival), for: waiter) })
+    }
+
+    /// Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused eight at a time.
+    func endOfLeaderWait(arrival: Instant) -> Instant {
+        leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
     }
 
     /// Goes on when a local read is fresh enough. So no call holds a place while it waits for a leader.
@@ -90,7 +98,10 @@ extension Member {
 }
 
 extension Request.Body {
-    fileprivate var isOfSession: Bool { if case .propose(let proposal, _) = self { proposal.sessionID != 0 } else { false } }
+    /// The name under which a write of a session waits in a `CallQueue`.
+    var session: String? {
+        if case .propose(let proposal, _) = self, proposal.sessionID != 0 { "session \(proposal.sessionID)" } else { nil }
+    }
 }
 
 extension Failure {

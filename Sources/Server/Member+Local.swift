@@ -35,12 +35,16 @@ extension Member {
             key = ObjectIdentifier(call)
             localRequests[ObjectIdentifier(call)] = call
             let visit = Visit.current
-            func go(for waiter: PendingCalls.Waiter) {
+            func go(by deadline: Instant, for waiter: PendingCalls.Waiter) {
                 let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
                 tracer?.traceparents[id] = visit?.trace?.traceparent
             }
-            guard let command, isCostly(write: command) else { return go(for: .local(call)) }
-            costlyWrites.enter(call, of: visit?.peer ?? "") { [self] in go(for: .queued(costlyWrites, .local(call))) }
+            let isCostly = command.map(isCostly(write:)) ?? false
+            guard isCostly || waitsForSession(body) else { return go(by: deadline, for: .local(call)) }
+            let arrival = loop.now
+            costlyWrites.enter(call, of: body.session ?? visit?.peer ?? "", takesPlace: isCostly) { [self] in
+                go(by: min(deadline, endOfLeaderWait(arrival: arrival)), for: isCostly ? .queued(costlyWrites, .local(call)) : .local(call))
+            }
         }
     }
 

@@ -107,6 +107,8 @@ public actor Member {
     let faults: Faults?
     /// Who led after the last turn.
     private var lastLeader: MemberID?
+    /// Since when no leader is known.
+    private(set) var leaderlessSince: Instant?
     var counters = MemberReport.Counters()
     /// How long clients have waited, all together.
     var waiting = WaitingTime()
@@ -223,6 +225,7 @@ public actor Member {
             lastLeader = node.replica.leader
             if lastLeader != nil { counters.leaderChanges += 1 }
         }
+        leaderlessSince = lastLeader == nil ? leaderlessSince ?? loop.now : nil
         if lastLeader == nil, node.replica.isRemoved { endStreams(.removed) }
         for order in effects.orders { obey(order) }
         // Peers work on the next batch while the clients of the last one get their answers.
@@ -253,11 +256,11 @@ public actor Member {
     }
 
     /// Hands a client's request to the next turn.
-    func ask(_ body: Request.Body, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+    func ask(_ body: Request.Body, by call: ServerCall, sendBy: Instant = .never, for waiter: PendingCalls.Waiter) {
         call.visit?.note(body)
         // The replica counts the bytes of writes.
         if case .read = body { call.countRequest() }
-        let id = ask(body, deadline: call.deadline, as: call.caller, for: waiter)
+        let id = ask(body, deadline: min(call.deadline ?? .never, sendBy), as: call.caller, for: waiter)
         if let tracer { tracer.traceparents[id] = tracer.context(of: call)?.traceparent }
     }
 

@@ -92,6 +92,9 @@ def taking_more_turns_than(count, cluster):
     true((spread := turns(cluster)["+Inf"] - before) > count, f"{spread} turns")
 
 
+ALL_KEYS_EXIST = {"prefix": b"k", "relation": "GREATER", "version": 0}
+
+
 def sent_together(cluster, *batches):
     """Sends each batch of (path, message) on a connection of its own while the member is stopped. Returns the connections."""
     connections = [reading_nothing(cluster) for _ in batches]
@@ -127,6 +130,33 @@ def check_costly_writes_of_a_session_keep_their_order_and_let_other_clients_pass
         order = value_of_length(61, cluster, b"order")
     equal(order.replace(b"\0", b""), bytes(range(1, 61)))
     true(order.index(0) < 50, f"the other client's write came after {order.index(0)}")
+
+
+def check_a_session_does_not_overtake_its_costly_writes_by_another_connection(cluster):
+    fill(cluster, 10_000)
+    session = open_sessions(cluster, 1)
+    append = {"key": b"order", "suffix": b"costly,"}
+    costly = [pb.TransactRequest(compare=[ALL_KEYS_EXIST] * 5, operations=[{"append": append}], request_id={"session_id": session, "sequence": number})
+              for number in range(1, 101)]
+    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", each.SerializeToString()) for each in costly])[0]:
+        eventually(lambda: pb.GetResponse.FromString(ask(cluster, "KV/Get", pb.GetRequest(key=b"order"))[0]).value.data, "the first is applied", 60)
+        ask(cluster, "KV/Append", pb.AppendRequest(key=b"order", suffix=b"cheap", request_id={"session_id": session, "sequence": 101}))
+        equal(value_of_length(705, cluster, b"order"), b"costly," * 100 + b"cheap")
+
+
+def check_without_a_leader_costly_writes_are_refused_together(_):
+    with Cluster(sys.argv[1]) as cluster:
+        for endpoint in cluster.endpoints:
+            wait_until_ready(endpoint)
+        fill(cluster, 5_000)
+        ask(cluster, "KV/Get", pb.GetRequest(key=b"k"))
+        for process in cluster.processes[1:]:
+            process.kill()
+        eventually(lambda: not status_of(cluster).leader, "no leader is known")
+        costly = pb.TransactRequest(compare=[ALL_KEYS_EXIST], operations=[{"delete": {"key": b"a"}}]).SerializeToString()
+        with grpc.insecure_channel(cluster.endpoints[0]) as channel:
+            calls = [channel.unary_unary("/swiftwater.v1.KV/Transact").future(costly, timeout=8) for _ in range(40)]
+            equal({each.code() for each in calls}, {grpc.StatusCode.UNAVAILABLE})
 
 
 def check_nested_transactions_compare_a_bounded_number_of_puts_and_deletes(cluster):

@@ -152,8 +152,8 @@ struct  Swiftwater__V1__StringList
  *   first write's answer, and is not applied.
  * - FAILED_PRECONDITION, NOT_FOUND and OUT_OF_RANGE use the sequence up: a repeat gets the same answer, whatever is stored by then.
  *   INVALID_ARGUMENT and RESOURCE_EXHAUSTED do not, except for a transaction whose results are over their limit.
- * - A session remembers at most its newest 256 sequences: have fewer writes under way. An older one is not applied, and gets
- *   FAILED_PRECONDITION even if it was applied before.
+ * - A session remembers at most its newest 256 sequences: stay less than 256 ahead of the oldest unanswered write. An older one
+ *   is not applied, and gets FAILED_PRECONDITION even if it was applied before.
  * - A session ends after 30 minutes without a write, or sooner when 65,536 others were used since. Its writes then get
  *   FAILED_PRECONDITION with the trailer `swiftwater-session-expired: 1`: this attempt was not applied, an earlier one may have
  *   been. Open another session.
