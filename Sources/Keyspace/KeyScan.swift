@@ -31,8 +31,8 @@ public struct KeyScan: Sendable {
 
     /// Shows the next records; `take` says how many bytes of the answer one fills.
     ///
-    /// `budget`: how many keys of the past it may look at. Those that it has looked at are taken off, except for tombstones that are
-    /// compacted: how many of these there are is not the same in every member.
+    /// `budget`: how many keys of the past it may look at. Those that it has looked at are taken off. Compacted tombstones must have no
+    /// effect, not even when the budget is used up: one member has swept them and another has not.
     mutating func next(
         in contents: KeyspaceContents, maxKeys: Int, maxBytes: Int, _ budget: inout Int, _ take: (Record) -> Int
     ) {
@@ -64,11 +64,12 @@ public struct KeyScan: Sendable {
         } else {
             contents.forEach(from: start, after: after, at: revision) { now, then in
                 guard now.isBefore(end) else { return false }
+                guard now.version > 0 || now.modified > contents.history.compacted else { return true }
                 guard budget > 0 else {
                     ended = false
                     return false
                 }
-                if now.version > 0 || now.modified > contents.history.compacted { budget -= 1 }
+                budget -= 1
                 if let then { return add(then) }
                 last = now.key
                 return true

@@ -95,6 +95,22 @@ import Testing
         #expect(Self.reason(try Self.transact(&store, many)) == .looksTooMuch)
     }
 
+    @Test("a transaction that uses up its budget does not depend on whether compacted tombstones are swept", arguments: [false, true])
+    func sweeping(isSwept: Bool) throws {
+        var store = try Store(seed: 1)
+        try store.run(.single(.set(key: "t", value: .data("v"))))
+        try store.run(.single(.delete(key: "t")))
+        let revision = store.space.revision
+        store.space.contents.history.compact(to: revision)
+        try store.run(.single(.set(key: "a", value: .data("v"))))
+        if isSwept { store.space.sweep() }
+        let tombstones = store.space.contents.history.deleted.count
+        #expect(tombstones == (isSwept ? 0 : 1))
+        let scan = Operation.past(revision, .keys(prefix: "t", startAfter: "", limit: 0))
+        let scans = Array(repeating: scan, count: Condition.costCeiling / Condition.pastCost)
+        #expect(Self.reason(try Self.transact(&store, Transaction(scans + [.delete(key: "a")]))) == nil)
+    }
+
     @Test("a scan of the past goes on in slices, also where none of the keys existed")
     func slices() throws {
         var store = try Store(seed: 2)
