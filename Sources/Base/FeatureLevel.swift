@@ -29,8 +29,10 @@ public struct FeatureLevel: Number {
     public static let users: FeatureLevel = 10
     /// Snapshots keep their log's `Succession`. Sorting and long keys count towards what one transaction may cost.
     public static let successions: FeatureLevel = 11
+    /// The last second of the past has a ceiling. A transaction may move a key's own lease to another key.
+    public static let boundedPast: FeatureLevel = 12
     /// What this program can.
-    public static let newest = successions
+    public static let newest = boundedPast
 }
 
 extension Entry {

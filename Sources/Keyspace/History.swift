@@ -26,6 +26,9 @@ struct History: Sendable {
     private(set) var isOn = false
     /// False below `FeatureLevel.ranges`: what is kept, and so how long, is the same in members of two versions.
     private(set) var shortensCreations = false
+    /// How far the last second may exceed the limit. Short requests can make any number of versions that share one long value, and a
+    /// snapshot writes each of them out.
+    private var mostExcess = Int.max
     private(set) var limits = HistoryLimits()
     /// The earliest revision that can be read; changes after it are known.
     private(set) var compacted: UInt64 = 0 { didSet { knowsCompacted = false } }
@@ -52,9 +55,7 @@ struct History: Sendable {
 
     /// From the head of a snapshot; its pieces follow.
     init(_ past: SnapshotHead.Past, _ level: FeatureLevel) {
-        isOn = true
-        shortensCreations = level >= .ranges
-        compacted = past.compacted
+        raise(to: max(level, .history), at: past.compacted)
         limits = past.limits
         firstNumber = past.number
     }
@@ -67,6 +68,7 @@ struct History: Sendable {
         if !isOn { compacted = revision }
         isOn = true
         shortensCreations = level >= .ranges
+        if level >= .boundedPast { mostExcess = 512 << 20 }
     }
 }
 
@@ -212,12 +214,13 @@ extension History {
 
 // The end of the past.
 extension History {
-    /// Lets go of what is too old, or too much: called with each entry. What is younger than a second stays however much it is, for
+    /// Lets go of what is too old, or too much: called with each entry. What is younger than a second may exceed the limit, for
     /// watchers who are about to hear of it.
     mutating func age(to timeMs: UInt64) {
         while first < pieces.count {
             let age = max(timeMs, pieces[first].timeMs) - pieces[first].timeMs
-            guard age > limits.ageMs || cost > limits.bytes && age > 1_000 && first < pieces.count - 1 else { return }
+            let excess = cost - Int(clamping: limits.bytes)
+            guard age > limits.ageMs || excess > (age > 1_000 ? 0 : mostExcess) && first < pieces.count - 1 else { return }
             dropFirst()
         }
     }

@@ -68,7 +68,7 @@ extension KeyspaceContents {
     /// The entry has changed keys: a revision more, and what they were before goes into the history, each key once.
     mutating func finish(_ changes: [Change]) {
         revision += 1
-        for change in changes where change.lease != change.previous?.lease ?? 0 { moveToLease(change) }
+        moveToLeases(changes)
         guard history.isOn else { return }
         for change in changes { map.remember(change, isOnly: changes.count == 1, revision: revision, timeMs: timeMs, in: &history) }
     }

@@ -82,11 +82,18 @@ extension KeyspaceContents {
         for id in ended { leases.remove(id) }
     }
 
-    /// A key has left a lease, or come to one, or both.
-    mutating func moveToLease(_ change: Change) {
-        if let old = change.previous?.lease, old != 0 { leases.detach(change.key, from: old) }
-        guard change.lease != 0 else { return }
-        if let ttlMs = change.ttlMs { leases.set(change.lease, LeaseTable.Terms(ttlMs: ttlMs, isOwn: true)) }
-        leases.attach(change.key, to: change.lease)
+    /// Tells the leases which keys have left them and which have come. A key's own lease may lose its key and get another in one entry.
+    mutating func moveToLeases(_ changes: [Change]) {
+        var left: [UInt64] = []
+        for change in changes where change.lease != change.previous?.lease ?? 0 {
+            if let old = change.previous?.lease, old != 0 {
+                leases.drop(change.key, of: old)
+                if featureLevel >= .boundedPast { left.append(old) } else { leases.removeIfUnused(old) }
+            }
+            guard change.lease != 0 else { continue }
+            if let ttlMs = change.ttlMs { leases.set(change.lease, LeaseTable.Terms(ttlMs: ttlMs, isOwn: true)) }
+            leases.attach(change.key, to: change.lease)
+        }
+        for id in left { leases.removeIfUnused(id) }
     }
 }

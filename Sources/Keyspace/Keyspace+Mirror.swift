@@ -63,7 +63,7 @@ extension KeyspaceContents {
 
     /// What was before the past begins.
     fileprivate mutating func load(_ change: KeyChange) {
-        if let change = put(change), change.lease != change.previous?.lease ?? 0 { moveToLease(change) }
+        if let change = put(change) { moveToLeases([change]) }
     }
 }
 

@@ -63,11 +63,16 @@ struct LeaseTable: Sendable {
         attached.update(place) { _ in Record(Holding(cell: place, keyLength: place.count, modified: 0), .new(0)) }
     }
 
-    /// Forgets a key of a lease that is about to end.
+    /// Forgets a key of a lease. The lease stays.
     mutating func drop(_ key: Bytes, of id: UInt64) { attached.remove(Self.key(id, key)) }
 
     mutating func detach(_ key: Bytes, from id: UInt64) {
         drop(key, of: id)
+        removeIfUnused(id)
+    }
+
+    /// Ends a key's own lease when no key is attached to it.
+    mutating func removeIfUnused(_ id: UInt64) {
         guard terms(of: id)?.isOwn == true, keys(of: id, most: 1).isEmpty else { return }
         remove(id)
     }

@@ -170,10 +170,8 @@ public struct SnapshotDecoder: ~Copyable {
         let key = record.key
         if let lastKey, key <= lastKey { throw .tooLong(at: at) }
         guard record.created <= record.modified, record.modified <= revision, record.version > 0 else { throw .tooLong(at: at) }
-        if record.lease != 0 {
-            guard leases.terms(of: record.lease) != nil else { throw .tooLong(at: at) }
-            if builds { leases.attach(key, to: record.lease) }
-        }
+        // The lease may be missing: below `FeatureLevel.boundedPast`, a transaction that moved a key's own lease ended it.
+        if builds, record.lease != 0 { leases.attach(key, to: record.lease) }
         keyCount += 1
         lastKey = key
         if builds { builder.append(record) }

@@ -142,7 +142,7 @@ import Testing
         #expect(left == (scans == 90 ? 1 : 6_001))
     }
 
-    @Test("What is younger than a second stays, however much it is: watchers are about to hear of it")
+    @Test("What is younger than a second stays beyond the limit: watchers are about to hear of it")
     func young() throws {
         var store = try Remembering(seed: 1, HistoryLimits(bytes: 20_000))
         for _ in 0..<500 { try store.runAny(timeMs: 5_000) }

@@ -190,6 +190,23 @@ extension Keyspace {
     }
 
     @Test(
+        "a transaction moves a key's own lease to another key, and the snapshot can be read",
+        arguments: [.successions, FeatureLevel.newest])
+    func renames(level: FeatureLevel) throws {
+        var space = try Keyspace.newest()
+        space.contents.featureLevel = level
+        _ = try space.set("a", .own(ttlMs: 5_000))
+        let lease = try #require(space.frozen().allEntries.first).lease
+        let rename = Transaction([.delete(key: "a"), .setLeased(key: "b", value: .data("v"), lease: .granted(id: lease))])
+        _ = space.contents.apply(rename, tellsHistory: true, wantsResult: false)
+        let restored = try Restored(joined(space.frozen().chunks())).contents
+        #expect(restored.leases.keys(of: lease, most: .max) == ["b"])
+        #expect(restored.leases.isAlive(lease) == (level == .newest))
+        try space.run(.delete(key: "b"))
+        #expect(space.leaseCount == 0)
+    }
+
+    @Test(
         "what keys say of their leases is what leases say of their keys; digests and snapshots agree",
         arguments: 1...10 as ClosedRange<UInt64>)
     func agree(seed: UInt64) throws {

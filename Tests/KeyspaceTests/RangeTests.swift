@@ -249,6 +249,14 @@ import Testing
         #expect(try space.frozen().find(RangeQuery(.prefix("k"))).entries.count == 5_000)
     }
 
+    @Test("puts that keep a long value fill the last second of the past only up to a ceiling")
+    func keptValues() throws {
+        var space = try Self.store([("a", Bytes(repeatElement(0, count: 1 << 20)))])
+        for _ in 0..<1_000 { try space.run(.put(KeyPut("a", nil))) }
+        let mebibytes = space.pastBytes >> 20
+        #expect((256 + 512...256 + 514).contains(mebibytes))
+    }
+
     @Test("a count of the past that ends between the creation of keys and their deletion is left to a frozen keyspace")
     func countCutShort() throws {
         var space = try Self.store([("a", "")])
