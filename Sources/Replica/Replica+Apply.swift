@@ -38,6 +38,12 @@ extension Replica {
         }
     }
 
+    /// A new leader may have cut the log short of `replayEnd`.
+    mutating func noteEndOfReplay() {
+        guard let end = replayEnd, isFollowing, keyspace.appliedIndex >= max(min(end, raft.lastIndex), raft.commitIndex) else { return }
+        replayEnd = nil
+    }
+
     /// Of all entries so far, in the unit of `Keyspace.work`. A small entry may write a large value anew.
     var effort: Int { keyspace.work + keyspace.bytesWritten / 256 }
 

@@ -88,6 +88,8 @@ public struct Replica: ~Copyable {
     var isLoadingToApply = false
     /// Whether the last turn left its committed entries to this one.
     var hasPostponedApply = false
+    /// The last entry of the log at the start. Nil once it is applied, with all that was committed meanwhile.
+    var replayEnd: Index?
 
     var watchers: Watchers
     var watchRights = WatchRights()
@@ -197,6 +199,7 @@ public struct Replica: ~Copyable {
         raft: consuming Raft, firstIndex: Index, storage: consuming Storage, limits: ReplicaLimits = ReplicaLimits(),
         now: Instant
     ) {
+        replayEnd = raft.lastIndex
         self.raft = raft
         self.firstIndex = firstIndex
         self.storage = storage
@@ -256,6 +259,7 @@ public struct Replica: ~Copyable {
         advanceRaft(into: &effects)
         if raft.brokenLaw != nil { return }
         applyCommitted(isWriting: issued != issuedBefore, into: &effects)
+        noteEndOfReplay()
         watchLeases()
         keyspace.sweep()
         watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)
@@ -364,6 +368,7 @@ public struct Replica: ~Copyable {
     /// The others have committed entries for which this disk has no room.
     public var isLeftBehind: Bool { isDiskFull && raft.lastIndex < max(commitWhenRefused, unfitSnapshot) }
     public var isStalled: Bool { raft.isStalled }
+    public var isReplaying: Bool { replayEnd != nil }
     public var lagsByHungDisk: Bool { raft.isStalled && raft.isDiskHung }
     /// Whether this member learns of changes: it knows a leader, and takes its entries.
     var isFollowing: Bool { raft.leader != nil && !isLeftBehind && !isStalled }
