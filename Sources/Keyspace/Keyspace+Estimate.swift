@@ -1,14 +1,14 @@
 import Base
 
 extension Keyspace {
-    /// Whether a command would look at more than so many keys in the store as it is. An estimate, in O(log n) for each range.
-    public borrowing func looks(atMoreThan keys: Int, _ command: Command) -> Bool {
-        var left = keys
+    /// How many keys a command would look at in the store as it is, counted up to `most`. An estimate, in O(log n) for each range.
+    public borrowing func keys(seenBy command: Command, most: Int) -> Int {
+        var left = most
         switch command {
         case .single(let operation): contents.estimate(operation, &left)
         case .transaction(let transaction): contents.estimate(transaction, &left)
         }
-        return left < 0
+        return most - max(left, 0)
     }
 }
 

@@ -102,7 +102,7 @@ extension Replica {
         }
     }
 
-    public func looks(atMoreThan keys: Int, _ command: Command) -> Bool { keyspace.looks(atMoreThan: keys, command) }
+    public func keys(seenBy command: Command, most: Int) -> Int { keyspace.keys(seenBy: command, most: most) }
 
     /// What a local read tells beside its answer. A message that came in this turn is heard after it.
     var age: LocalAge { LocalAge(appliedIndex: keyspace.appliedIndex, leaderHeard: leaderHeard) }

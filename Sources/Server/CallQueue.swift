@@ -8,16 +8,17 @@ import Replica
 /// Confined to the member's loop.
 final class CallQueue {
     private final class Waiting: Identifiable, @unchecked Sendable {
-        let takesPlace: Bool
+        let places: Int
         /// Nil once the call has ended: it holds the request.
         var work: (() -> Void)?
 
-        init(takesPlace: Bool) { self.takesPlace = takesPlace }
+        init(places: Int) { self.places = places }
     }
 
     /// One more is refused. Their connections may all close in one turn, and each call then takes up to 15 µs.
     private static let mostWaiting = 10_000
 
+    /// Below zero when the last call took more than were left.
     private var freePlaces: Int
     private var line = FairLine<Waiting>()
 
@@ -27,16 +28,16 @@ final class CallQueue {
 
     func holdsCall(of client: String) -> Bool { line.hasElements(of: client) }
 
-    /// Calls `dropped` or `work`. If the call takes a place, `work` must lead to a `leave`, in a later turn. If not, it only keeps its order.
+    /// Calls `dropped` or `work`. `work` must lead to a `leave`, in a later turn. A call without places only keeps its order.
     /// `client`: whose turn the call takes, if not its connection's.
     func enter(
-        _ call: ServerCall, of client: String? = nil, takesPlace: Bool = true, refusal: Failure = .tooManyWaiting,
+        _ call: ServerCall, of client: String? = nil, places: Int = 1, refusal: Failure = .tooManyWaiting,
         dropped: @escaping () -> Void = {}, work: @escaping () -> Void
     ) {
         if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
         guard !call.isClosed else { return dropped() }
         call.countRequest()
-        let (waiting, onCancel) = (Waiting(takesPlace: takesPlace), call.onCancel)
+        let (waiting, onCancel) = (Waiting(places: places), call.onCancel)
         waiting.work = {
             call.onCancel = onCancel
             work()
@@ -51,16 +52,16 @@ final class CallQueue {
     }
 
     /// The same for the gateway, which bounds its requests itself.
-    func enter(_ call: LocalCall, of client: String, takesPlace: Bool, work: @escaping () -> Void) {
-        let waiting = Waiting(takesPlace: takesPlace)
+    func enter(_ call: LocalCall, of client: String, places: Int, work: @escaping () -> Void) {
+        let waiting = Waiting(places: places)
         waiting.work = work
         call.onAnswer = { [self] in remove(waiting) }
         line.append(waiting, of: client)
         admit()
     }
 
-    func leave() {
-        freePlaces += 1
+    func leave(places: Int = 1) {
+        freePlaces += places
         admit()
     }
 
@@ -71,7 +72,7 @@ final class CallQueue {
 
     private func admit() {
         while freePlaces > 0, let next = line.popFirst(), let work = next.work.take() {
-            if next.takesPlace { freePlaces -= 1 }
+            freePlaces -= next.places
             work()
         }
     }

@@ -9,35 +9,41 @@ import Wire
 
 // A few bytes can ask for a tenth of a second of work. Such calls wait in a `CallQueue` before the replica sees them.
 extension Member {
-    /// From so many keys on a read is costly, and a write. A write keeps its place until it is committed, which small ones must not feel.
+    /// From so many keys on a read is costly.
     private static let costlyRead = 200
-    private static let costlyWrite = 4_000
+    /// A write takes a place for every so many keys, and keeps them until it is committed. So a slow disk holds back only the costliest.
+    private static let keysPerPlace = 4_000
+    static let mostPlacesOfWrite = 25
 
     func ask(reading command: Command, _ freshness: Freshness, by call: ServerCall, for waiter: PendingCalls.Waiter) {
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
-        guard node.replica.looks(atMoreThan: Self.costlyRead, command) else { return ask(.read(command, freshness), by: call, for: waiter) }
+        let isCostly = node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead
+        guard isCostly else { return ask(.read(command, freshness), by: call, for: waiter) }
         becomeFresh(freshness, for: call, orTell: waiter) { [self] in
             costlyReads.enter(call, work: { [self] in ask(.read(command, .local), by: call, for: .queued(costlyReads, waiter)) })
         }
     }
 
-    func isCostly(write command: Command) -> Bool { node.replica.looks(atMoreThan: Self.costlyWrite, command) }
+    /// 0 for a cheap write.
+    func places(ofWrite command: Command) -> Int {
+        node.replica.keys(seenBy: command, most: Self.mostPlacesOfWrite * Self.keysPerPlace) / Self.keysPerPlace
+    }
 
     /// A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
     func waitsForSession(_ body: Request.Body) -> Bool { !costlyWrites.isEmpty && body.session.map(costlyWrites.holdsCall) == true }
 
-    func ask(write body: Request.Body, isCostly: Bool, by call: ServerCall, for waiter: PendingCalls.Waiter) {
-        guard isCostly || waitsForSession(body) else { return ask(body, by: call, for: waiter) }
+    func ask(write body: Request.Body, places: Int, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+        guard places > 0 || waitsForSession(body) else { return ask(body, by: call, for: waiter) }
         var refusal = Failure.tooManyWaiting
         // It may repeat a write that was applied.
         if body.session != nil { refusal.notApplied = false }
-        let (arrival, waiter) = (loop.now, isCostly ? .queued(costlyWrites, waiter) : waiter)
+        let (arrival, waiter) = (loop.now, PendingCalls.Waiter.queued(costlyWrites, waiter, places: places))
         costlyWrites.enter(
-            call, of: body.session, takesPlace: isCostly, refusal: refusal,
+            call, of: body.session, places: places, refusal: refusal,
             work: { [self] in ask(body, by: call, sendBy: endOfLeaderWait(arrival: arrival), for: waiter) })
     }
 
-    /// Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused eight at a time.
+    /// Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused a few at a time.
     func endOfLeaderWait(arrival: Instant) -> Instant {
         leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
     }

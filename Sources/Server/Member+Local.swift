@@ -39,11 +39,11 @@ extension Member {
                 let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
                 tracer?.traceparents[id] = visit?.trace?.traceparent
             }
-            let isCostly = command.map(isCostly(write:)) ?? false
-            guard isCostly || waitsForSession(body) else { return go(by: deadline, for: .local(call)) }
+            let places = command.map(places(ofWrite:)) ?? 0
+            guard places > 0 || waitsForSession(body) else { return go(by: deadline, for: .local(call)) }
             let arrival = loop.now
-            costlyWrites.enter(call, of: body.session ?? visit?.peer ?? "", takesPlace: isCostly) { [self] in
-                go(by: min(deadline, endOfLeaderWait(arrival: arrival)), for: isCostly ? .queued(costlyWrites, .local(call)) : .local(call))
+            costlyWrites.enter(call, of: body.session ?? visit?.peer ?? "", places: places) { [self] in
+                go(by: min(deadline, endOfLeaderWait(arrival: arrival)), for: .queued(costlyWrites, .local(call), places: places))
             }
         }
     }

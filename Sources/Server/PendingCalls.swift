@@ -29,7 +29,7 @@ struct PendingCalls {
         /// A call of etcd's services, which knows how to go on.
         case then((Answer.Result) -> Void)
         /// It holds a place in the queue.
-        indirect case queued(CallQueue, Waiter)
+        indirect case queued(CallQueue, Waiter, places: Int = 1)
         /// Nobody: the member asked on its own account.
         case none
 
@@ -58,7 +58,8 @@ struct PendingCalls {
     func isGivenUpWrite(_ request: Request) -> Bool {
         guard case .propose = request.body else { return false }
         switch waiters[request.id.rawValue] {
-        case .unary(let call), .etcdWrite(let call), .queued(_, .unary(let call)), .queued(_, .etcdWrite(let call)): return call.isClosed
+        case .unary(let call), .etcdWrite(let call), .queued(_, .unary(let call), _), .queued(_, .etcdWrite(let call), _):
+            return call.isClosed
         default: return false
         }
     }

@@ -92,7 +92,9 @@ def taking_more_turns_than(count, cluster):
     true((spread := turns(cluster)["+Inf"] - before) > count, f"{spread} turns")
 
 
-ALL_KEYS_EXIST = {"prefix": b"k", "relation": "GREATER", "version": 0}
+def costly(*operations, times=19, **fields):
+    """A transaction that compares all keys of `fill` so many times."""
+    return pb.TransactRequest(compare=[{"prefix": b"k", "relation": "GREATER", "version": 0}] * times, operations=operations, **fields)
 
 
 def sent_together(cluster, *batches):
@@ -122,7 +124,7 @@ def check_costly_writes_of_a_session_keep_their_order_and_let_other_clients_pass
         append, id = {"key": b"order", "suffix": bytes([number])}, {"session_id": session, "sequence": number}
         if number % 2:
             return b"/swiftwater.v1.KV/Append", pb.AppendRequest(**append, request_id=id).SerializeToString()
-        return b"/swiftwater.v1.KV/Transact", pb.TransactRequest(operations=[{"keys": {}}, {"append": append}], request_id=id).SerializeToString()
+        return b"/swiftwater.v1.KV/Transact", costly({"append": append}, request_id=id).SerializeToString()
     other = b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=b"\0").SerializeToString()
     with contextlib.ExitStack() as stack:
         for connection in sent_together(cluster, [write(number) for number in range(1, 61)], [other]):
@@ -133,15 +135,22 @@ def check_costly_writes_of_a_session_keep_their_order_and_let_other_clients_pass
 
 
 def check_a_session_does_not_overtake_its_costly_writes_by_another_connection(cluster):
-    fill(cluster, 10_000)
+    fill(cluster, 5_000)
     session = open_sessions(cluster, 1)
-    append = {"key": b"order", "suffix": b"costly,"}
-    costly = [pb.TransactRequest(compare=[ALL_KEYS_EXIST] * 5, operations=[{"append": append}], request_id={"session_id": session, "sequence": number})
-              for number in range(1, 101)]
-    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", each.SerializeToString()) for each in costly])[0]:
+    writes = [costly({"append": {"key": b"order", "suffix": b"c"}}, request_id={"session_id": session, "sequence": number}) for number in range(1, 101)]
+    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", each.SerializeToString()) for each in writes])[0]:
         eventually(lambda: pb.GetResponse.FromString(ask(cluster, "KV/Get", pb.GetRequest(key=b"order"))[0]).value.data, "the first is applied", 60)
-        ask(cluster, "KV/Append", pb.AppendRequest(key=b"order", suffix=b"cheap", request_id={"session_id": session, "sequence": 101}))
-        equal(value_of_length(705, cluster, b"order"), b"costly," * 100 + b"cheap")
+        ask(cluster, "KV/Append", pb.AppendRequest(key=b"order", suffix=b"!", request_id={"session_id": session, "sequence": 101}))
+        equal(value_of_length(101, cluster, b"order"), b"c" * 100 + b"!")
+
+
+def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
+    """So a slow disk does not limit them to a few a second."""
+    fill(cluster, 5_000)
+    write = lambda request: (b"/swiftwater.v1.KV/Transact", request.SerializeToString())  # noqa: E731
+    writes = [write(costly({"append": {"key": b"order", "suffix": b"c"}}, times=1))] * 90
+    with sent_together(cluster, writes + [write(costly({"append": {"key": b"order", "suffix": b"!"}}, times=0))])[0]:
+        equal(value_of_length(91, cluster, b"order"), b"c" * 90 + b"!")
 
 
 def check_without_a_leader_costly_writes_are_refused_together(_):
@@ -153,10 +162,23 @@ def check_without_a_leader_costly_writes_are_refused_together(_):
         for process in cluster.processes[1:]:
             process.kill()
         eventually(lambda: not status_of(cluster).leader, "no leader is known")
-        costly = pb.TransactRequest(compare=[ALL_KEYS_EXIST], operations=[{"delete": {"key": b"a"}}]).SerializeToString()
+        write = costly({"delete": {"key": b"a"}}).SerializeToString()
         with grpc.insecure_channel(cluster.endpoints[0]) as channel:
-            calls = [channel.unary_unary("/swiftwater.v1.KV/Transact").future(costly, timeout=8) for _ in range(40)]
+            calls = [channel.unary_unary("/swiftwater.v1.KV/Transact").future(write, timeout=8) for _ in range(40)]
             equal({each.code() for each in calls}, {grpc.StatusCode.UNAVAILABLE})
+
+
+def check_a_member_is_not_healthy_before_it_has_applied_its_log(cluster):
+    fill(cluster, 5_000)
+    ask(cluster, "KV/Transact", *[costly({"delete": {"key": b"a"}})] * 200)
+    applied = status_of(cluster).applied_index
+    cluster.processes[0].kill()
+    cluster.processes[0].wait()
+    cluster.restart(0)
+    with grpc.insecure_channel(cluster.endpoints[0], [("grpc.initial_reconnect_backoff_ms", 100)]) as channel:
+        health = channel.unary_unary("/grpc.health.v1.Health/Check")
+        eventually(lambda: health(b"", timeout=20, wait_for_ready=True) == field(1, 1), "it serves", 60)
+    true(status_of(cluster).applied_index >= applied, "the log is applied")
 
 
 def check_nested_transactions_compare_a_bounded_number_of_puts_and_deletes(cluster):
