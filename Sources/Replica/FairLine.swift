@@ -10,9 +10,7 @@ public struct FairLine<Element: Identifiable & Sendable>: Sendable where Element
     public init() {}
 
     public var count: Int { clients.count }
-    public var isEmpty: Bool { clients.isEmpty }
-
-    public func hasElements(of client: String) -> Bool { lines[client]?.isEmpty == false }
+    var isEmpty: Bool { clients.isEmpty }
 
     public mutating func append(_ element: Element, of client: String) {
         _ = remove(element.id)

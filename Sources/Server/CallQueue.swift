@@ -1,3 +1,4 @@
+import Base
 import GRPC
 import Keyspace
 import Replica
@@ -7,12 +8,19 @@ import Replica
 ///
 /// Confined to the member's loop.
 final class CallQueue {
+    /// A session as a caller names it. Whether it is that caller's is not checked yet.
+    struct Session: Hashable {
+        let id: UInt64
+        let caller: Caller
+    }
+
     private final class Waiting: Identifiable, @unchecked Sendable {
         let places: Int
+        let session: Session?
         /// Nil once the call has ended: it holds the request.
         var work: (() -> Void)?
 
-        init(places: Int) { self.places = places }
+        init(places: Int, session: Session?) { (self.places, self.session) = (places, session) }
     }
 
     /// One more is refused. Their connections may all close in one turn, and each call then takes up to 15 µs.
@@ -21,23 +29,22 @@ final class CallQueue {
     /// Below zero when the last call took more than were left.
     private var freePlaces: Int
     private var line = FairLine<Waiting>()
+    /// The calls of a session keep their order: all wait in the line of the connection that brought the first.
+    private var sessions: [Session: (client: String, waiting: Int)] = [:]
 
     init(places: Int) { freePlaces = places }
 
-    var isEmpty: Bool { line.isEmpty }
-
-    func holdsCall(of client: String) -> Bool { line.hasElements(of: client) }
+    func holdsCall(of session: Session?) -> Bool { !sessions.isEmpty && session.flatMap { sessions[$0] } != nil }
 
     /// Calls `dropped` or `work`. `work` must lead to a `leave`, in a later turn. A call without places only keeps its order.
-    /// `client`: whose turn the call takes, if not its connection's.
     func enter(
-        _ call: ServerCall, of client: String? = nil, places: Int = 1, refusal: Failure = .tooManyWaiting,
+        _ call: ServerCall, in session: Session? = nil, places: Int = 1, refusal: Failure = .tooManyWaiting,
         dropped: @escaping () -> Void = {}, work: @escaping () -> Void
     ) {
         if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
         guard !call.isClosed else { return dropped() }
         call.countRequest()
-        let (waiting, onCancel) = (Waiting(places: places), call.onCancel)
+        let (waiting, onCancel) = (Waiting(places: places, session: session), call.onCancel)
         waiting.work = {
             call.onCancel = onCancel
             work()
@@ -47,17 +54,15 @@ final class CallQueue {
             dropped()
             onCancel?()
         }
-        line.append(waiting, of: client ?? call.visit?.peer ?? call.peerAddress)
-        admit()
+        append(waiting, of: call.visit?.peer ?? call.peerAddress)
     }
 
     /// The same for the gateway, which bounds its requests itself.
-    func enter(_ call: LocalCall, of client: String, places: Int, work: @escaping () -> Void) {
-        let waiting = Waiting(places: places)
+    func enter(_ call: LocalCall, of client: String, in session: Session?, places: Int, work: @escaping () -> Void) {
+        let waiting = Waiting(places: places, session: session)
         waiting.work = work
         call.onAnswer = { [self] in remove(waiting) }
-        line.append(waiting, of: client)
-        admit()
+        append(waiting, of: client)
     }
 
     func leave(places: Int = 1) {
@@ -65,13 +70,25 @@ final class CallQueue {
         admit()
     }
 
+    private func append(_ waiting: Waiting, of client: String) {
+        if let session = waiting.session { sessions[session, default: (client, 0)].waiting += 1 }
+        line.append(waiting, of: waiting.session.flatMap { sessions[$0]?.client } ?? client)
+        admit()
+    }
+
     private func remove(_ waiting: Waiting) {
         waiting.work = nil
-        _ = line.remove(waiting.id)
+        if line.remove(waiting.id) != nil { forget(waiting) }
+    }
+
+    private func forget(_ waiting: Waiting) {
+        guard let session = waiting.session, let (client, count) = sessions[session] else { return }
+        sessions[session] = count == 1 ? nil : (client, count - 1)
     }
 
     private func admit() {
         while freePlaces > 0, let next = line.popFirst(), let work = next.work.take() {
+            forget(next)
             freePlaces -= next.places
             work()
         }

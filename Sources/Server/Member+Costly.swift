@@ -30,16 +30,15 @@ extension Member {
     }
 
     /// A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
-    func waitsForSession(_ body: Request.Body) -> Bool { !costlyWrites.isEmpty && body.session.map(costlyWrites.holdsCall) == true }
-
     func ask(write body: Request.Body, places: Int, by call: ServerCall, for waiter: PendingCalls.Waiter) {
-        guard places > 0 || waitsForSession(body) else { return ask(body, by: call, for: waiter) }
+        let session = body.sessionID.map { CallQueue.Session(id: $0, caller: call.caller) }
+        guard places > 0 || costlyWrites.holdsCall(of: session) else { return ask(body, by: call, for: waiter) }
         var refusal = Failure.tooManyWaiting
         // It may repeat a write that was applied.
-        if body.session != nil { refusal.notApplied = false }
+        if session != nil { refusal.notApplied = false }
         let (arrival, waiter) = (loop.now, PendingCalls.Waiter.queued(costlyWrites, waiter, places: places))
         costlyWrites.enter(
-            call, of: body.session, places: places, refusal: refusal,
+            call, in: session, places: places, refusal: refusal,
             work: { [self] in ask(body, by: call, sendBy: endOfLeaderWait(arrival: arrival), for: waiter) })
     }
 
@@ -104,10 +103,7 @@ extension Member {
 }
 
 extension Request.Body {
-    /// The name under which a write of a session waits in a `CallQueue`.
-    var session: String? {
-        if case .propose(let proposal, _) = self, proposal.sessionID != 0 { "session \(proposal.sessionID)" } else { nil }
-    }
+    var sessionID: UInt64? { if case .propose(let proposal, _) = self, proposal.sessionID != 0 { proposal.sessionID } else { nil } }
 }
 
 extension Failure {

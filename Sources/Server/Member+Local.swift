@@ -40,9 +40,10 @@ extension Member {
                 tracer?.traceparents[id] = visit?.trace?.traceparent
             }
             let places = command.map(places(ofWrite:)) ?? 0
-            guard places > 0 || waitsForSession(body) else { return go(by: deadline, for: .local(call)) }
+            let session = body.sessionID.map { CallQueue.Session(id: $0, caller: visit?.caller ?? .anonymous) }
+            guard places > 0 || costlyWrites.holdsCall(of: session) else { return go(by: deadline, for: .local(call)) }
             let arrival = loop.now
-            costlyWrites.enter(call, of: body.session ?? visit?.peer ?? "", places: places) { [self] in
+            costlyWrites.enter(call, of: visit?.peer ?? "", in: session, places: places) { [self] in
                 go(by: min(deadline, endOfLeaderWait(arrival: arrival)), for: .queued(costlyWrites, .local(call), places: places))
             }
         }

@@ -144,6 +144,20 @@ def check_a_session_does_not_overtake_its_costly_writes_by_another_connection(cl
         equal(value_of_length(101, cluster, b"order"), b"c" * 100 + b"!")
 
 
+def check_a_connection_gets_no_more_turns_for_having_many_sessions(cluster):
+    fill(cluster, 5_000)
+    last = open_sessions(cluster, 60)
+
+    def write(suffix, **fields):
+        return b"/swiftwater.v1.KV/Transact", costly({"append": {"key": b"order", "suffix": suffix}}, **fields).SerializeToString()
+    many = [write(b"c", request_id={"session_id": last - number, "sequence": 1}) for number in range(60)]
+    with contextlib.ExitStack() as stack:
+        for connection in sent_together(cluster, many, [write(b"o")] * 12 + [write(b"!")]):
+            stack.enter_context(connection)
+        place = value_of_length(73, cluster, b"order").index(b"!")
+    true(place < 60, f"the other client's write came after {place}")
+
+
 def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
     """So a slow disk does not limit them to a few a second."""
     fill(cluster, 5_000)
