@@ -112,6 +112,8 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
     private var room: Shares.Place?
     /// The connection closes after the answer to the newest request, and that answer says so.
     private var isOver = false
+    /// The member stops: the next answer is the last, whatever waits behind it.
+    private var isEnding = false
     /// What is to be done if the client goes away before it is answered, and whether it has gone: it says no more, as far as we can tell.
     private var departure: Departure?
     private var isGone = false
@@ -228,7 +230,8 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
         }
         switch unwrapOutboundIn(data) {
         case .head(var answer):
-            if isSpare || isOver && unanswered == 1, answer.status.kind != .informational { answer.headerFields[.connection] = "close" }
+            let closes = isSpare || isEnding || isOver && unanswered == 1
+            if closes, answer.status.kind != .informational { answer.headerFields[.connection] = "close" }
             isLast = answer.headerFields[.connection] == "close"
             isAnswering = answer.status.kind != .informational
             context.write(wrapOutboundOut(.head(answer)), promise: promise)
@@ -275,7 +278,7 @@ final class Connection: ChannelDuplexHandler, RemovableChannelHandler {
 
     /// Asks Hummingbird to close after the current answer. After `GatewayLimits.grace` the connection closes anyway.
     fileprivate func endWhenIdle() {
-        isOver = true
+        isEnding = true
         let grace = TimeAmount.nanoseconds(Int64(connections.limits.grace.nanoseconds))
         context?.eventLoop.assumeIsolated().scheduleTask(in: grace) { [self] in close() }
         context?.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())

@@ -136,10 +136,12 @@ def check_a_stop_answers_requests_that_wait_for_a_leader(cluster, _members):
         for process in other.processes[1:]:
             process.kill()
         with connect(member) as connection:
-            connection.sendall(request("GET", "/keys/a"))
+            connection.sendall(request("GET", "/keys/a") * 2)
             eventually(lambda: member.get("/v1/cluster/status").json()["requests_in_flight"] > 0, "the request waits")
             other.processes[0].terminate()
-            equal(connection.recv(100)[:12], b"HTTP/1.1 503")
+            answer = connection.recv(1 << 12)
+            equal(answer[:12], b"HTTP/1.1 503")
+            true(b"connection: close" in answer.lower(), "the client is told that its second request is not run")
 
 
 if __name__ == "__main__":
