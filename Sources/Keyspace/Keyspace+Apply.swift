@@ -91,7 +91,7 @@ extension Keyspace {
             contents.enter(entry)
             contents.featureLevel = max(contents.featureLevel, level)
             contents.sessions.raise(to: level, timeMs: contents.timeMs)
-            contents.raiseHistory(to: level)
+            contents.raiseHistory(to: contents.featureLevel)
             outcome = Outcome(revision: contents.revision, result: .none)
         case .compaction:
             let revision = try Self.read(entry) { entry throws(Command.Failure) in try Compaction.decode(entry.data) }
