@@ -142,6 +142,9 @@ extension Raft {
         if commitIndex >= following.leaderCommit || commitIndex > following.advanced.index { following.advanced = (commitIndex, now) }
     }
 
+    /// The highest index known to be committed. This member may not have that entry yet.
+    public var knownCommit: Index { max(commitIndex, following.leaderCommit) }
+
     /// Whether the leader has committed entries that this follower lacks, and none has come for `stallPatience`: its disk hangs, or it
     /// waits for a snapshot.
     public var isStalled: Bool {

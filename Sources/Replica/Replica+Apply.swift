@@ -40,7 +40,7 @@ extension Replica {
 
     /// A new leader may have cut the log short of `replayEnd`.
     mutating func noteEndOfReplay() {
-        guard let end = replayEnd, isFollowing, keyspace.appliedIndex >= max(min(end, raft.lastIndex), raft.commitIndex) else { return }
+        guard let end = replayEnd, isFollowing, keyspace.appliedIndex >= max(min(end, raft.lastIndex), raft.knownCommit) else { return }
         replayEnd = nil
     }
 
