@@ -26,8 +26,9 @@ struct History: Sendable {
     private(set) var isOn = false
     /// False below `FeatureLevel.ranges`: what is kept, and so how long, is the same in members of two versions.
     private(set) var shortensCreations = false
-    /// How far the last second may exceed the limit. Short requests can make any number of versions that share one long value, and a
-    /// snapshot writes each of them out.
+    /// How far the last second may exceed the limit, from `FeatureLevel.boundedPast` on. Short requests can make any number of
+    /// versions that share one long value, and a snapshot writes each of them out.
+    private static let mostExcessBytes = 512 << 20
     private var mostExcess = Int.max
     private(set) var limits = HistoryLimits()
     /// The earliest revision that can be read; changes after it are known.
@@ -68,7 +69,7 @@ struct History: Sendable {
         if !isOn { compacted = revision }
         isOn = true
         shortensCreations = level >= .ranges
-        if level >= .boundedPast { mostExcess = 512 << 20 }
+        if level >= .boundedPast { mostExcess = Self.mostExcessBytes }
     }
 }
 
