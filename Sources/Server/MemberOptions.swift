@@ -105,12 +105,13 @@ public struct MemberOptions: Sendable {
             }
         }
         let own = name ?? "n1"
-        guard let listed = initialCluster.first(where: { $0.name == own }) else {
-            throw .usage("--initial-cluster does not name this member, '\(own)'")
-        }
-        if let advertise, advertise != listed.address {
-            throw .usage("--advertise says \(advertise), but --initial-cluster has '\(own)' at \(listed.address)")
-        }
+        guard names.contains(own) else { throw .usage("--initial-cluster does not name this member, '\(own)'") }
+    }
+
+    /// For a member that has no cluster yet. Later it may move, and keep its old `--initial-cluster`.
+    func checkFirstAddress(of own: String) throws(StartFailure) {
+        guard let advertise, let listed = initialCluster.first(where: { $0.name == own }), advertise != listed.address else { return }
+        throw .usage("--advertise says \(advertise), but --initial-cluster has '\(own)' at \(listed.address)")
     }
 
     static func isName(_ name: String) -> Bool {

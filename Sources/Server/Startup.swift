@@ -47,6 +47,7 @@ public actor Startup {
             identity = try beginRepair(after: error, in: directory)
         }
         try options.checkCertificate(of: identity.name)
+        if identity.configuration.isEmpty { try options.checkFirstAddress(of: identity.name) }
         let server = GRPCServer(loop: loop, options: serverOptions())
         server.unknownMethod = Status(.unavailable, "this member is starting")
         server.whileNotReady { path in

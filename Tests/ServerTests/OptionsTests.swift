@@ -61,12 +61,6 @@ struct OptionsTests {
         #expect(
             exitCode(
                 options {
-                    $0.initialCluster = cluster("n1=h:1")
-                    $0.advertise = HostPort("h:2")
-                }) == 64)
-        #expect(
-            exitCode(
-                options {
                     $0.initialCluster = cluster("n1=h:1,n2=h:2")
                     $0.name = "n2"
                 }) == 0)

@@ -351,11 +351,14 @@ def check_two_members_whose_syncs_take_over_a_second_elect_a_leader_and_the_comm
 
 def check_a_member_that_moved_and_leads_tells_the_cluster_its_new_address(binaries):
     with world(binaries) as members:
-        members.start(1)
+        founders, address = members.founders(["127.0.0.1"]), f"127.0.0.1:{members.ports[2]}"
+        members.start(1, "--advertise", address, *founders)
+        if members.running[1].wait(10) != 64:
+            raise AssertionError("a new member took two addresses")
+        members.start(1, *founders)
         members.answers(1, "set", "key", "value")
         members.ports[0] = members.ports[2]
-        address = f"127.0.0.1:{members.ports[0]}"
-        members.start(1, "--advertise", address)
+        members.start(1, "--advertise", address, *founders)
         members.wait(lambda: address in members.answers(1, "members"), lambda: f"it is still at {members.answers(1, 'members')}")
 
 
