@@ -14,13 +14,18 @@ final class CallQueue {
         let caller: Caller
     }
 
+    /// A call without places only keeps its order within its session.
+    struct Ticket {
+        var places = 1
+        var session: Session?
+    }
+
     private final class Waiting: Identifiable, @unchecked Sendable {
-        let places: Int
-        let session: Session?
+        let ticket: Ticket
         /// Nil once the call has ended: it holds the request.
         var work: (() -> Void)?
 
-        init(places: Int, session: Session?) { (self.places, self.session) = (places, session) }
+        init(_ ticket: Ticket) { self.ticket = ticket }
     }
 
     /// One more is refused. Their connections may all close in one turn, and each call then takes up to 15 µs.
@@ -36,15 +41,15 @@ final class CallQueue {
 
     func holdsCall(of session: Session?) -> Bool { !sessions.isEmpty && session.flatMap { sessions[$0] } != nil }
 
-    /// Calls `dropped` or `work`. `work` must lead to a `leave`, in a later turn. A call without places only keeps its order.
+    /// Calls `dropped` or `work`. `work` must lead to a `leave`, in a later turn.
     func enter(
-        _ call: ServerCall, in session: Session? = nil, places: Int = 1, refusal: Failure = .tooManyWaiting,
+        _ call: ServerCall, with ticket: Ticket = Ticket(), refusal: Failure = .tooManyWaiting,
         dropped: @escaping () -> Void = {}, work: @escaping () -> Void
     ) {
         if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
         guard !call.isClosed else { return dropped() }
         call.countRequest()
-        let (waiting, onCancel) = (Waiting(places: places, session: session), call.onCancel)
+        let (waiting, onCancel) = (Waiting(ticket), call.onCancel)
         waiting.work = {
             call.onCancel = onCancel
             work()
@@ -58,8 +63,8 @@ final class CallQueue {
     }
 
     /// The same for the gateway, which bounds its requests itself.
-    func enter(_ call: LocalCall, of client: String, in session: Session?, places: Int, work: @escaping () -> Void) {
-        let waiting = Waiting(places: places, session: session)
+    func enter(_ call: LocalCall, of client: String, with ticket: Ticket = Ticket(), work: @escaping () -> Void) {
+        let waiting = Waiting(ticket)
         waiting.work = work
         call.onAnswer = { [self] in remove(waiting) }
         append(waiting, of: client)
@@ -71,8 +76,8 @@ final class CallQueue {
     }
 
     private func append(_ waiting: Waiting, of client: String) {
-        if let session = waiting.session { sessions[session, default: (client, 0)].waiting += 1 }
-        line.append(waiting, of: waiting.session.flatMap { sessions[$0]?.client } ?? client)
+        if let session = waiting.ticket.session { sessions[session, default: (client, 0)].waiting += 1 }
+        line.append(waiting, of: waiting.ticket.session.flatMap { sessions[$0]?.client } ?? client)
         admit()
     }
 
@@ -82,14 +87,14 @@ final class CallQueue {
     }
 
     private func forget(_ waiting: Waiting) {
-        guard let session = waiting.session, let (client, count) = sessions[session] else { return }
+        guard let session = waiting.ticket.session, let (client, count) = sessions[session] else { return }
         sessions[session] = count == 1 ? nil : (client, count - 1)
     }
 
     private func admit() {
         while freePlaces > 0, let next = line.popFirst(), let work = next.work.take() {
             forget(next)
-            freePlaces -= next.places
+            freePlaces -= next.ticket.places
             work()
         }
     }

@@ -17,46 +17,84 @@ extension Member {
 
     func ask(reading command: Command, _ freshness: Freshness, by call: ServerCall, for waiter: PendingCalls.Waiter) {
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
-        let isCostly = node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead
-        guard isCostly else { return ask(.read(command, freshness), by: call, for: waiter) }
+        guard isCostly(read: command) else { return ask(.read(command, freshness), by: call, for: waiter) }
         becomeFresh(freshness, for: call, orTell: waiter) { [self] in
             costlyReads.enter(call, work: { [self] in ask(.read(command, .local), by: call, for: .queued(costlyReads, waiter)) })
         }
     }
 
-    /// 0 for a cheap write.
-    func places(ofWrite command: Command) -> Int {
-        node.replica.keys(seenBy: command, most: Self.mostPlacesOfWrite * Self.keysPerPlace) / Self.keysPerPlace
-    }
-
-    /// A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
-    func ask(write body: Request.Body, places: Int, by call: ServerCall, for waiter: PendingCalls.Waiter) {
-        let session = body.sessionID.map { CallQueue.Session(id: $0, caller: call.caller) }
-        guard places > 0 || costlyWrites.holdsCall(of: session) else { return ask(body, by: call, for: waiter) }
+    /// `command`: of a write that may be costly.
+    func ask(write body: Request.Body, _ command: Command? = nil, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+        guard let ticket = ticket(for: body, command, of: call.caller) else { return ask(body, by: call, for: waiter) }
         var refusal = Failure.tooManyWaiting
         // It may repeat a write that was applied.
-        if session != nil { refusal.notApplied = false }
-        let (arrival, waiter) = (loop.now, PendingCalls.Waiter.queued(costlyWrites, waiter, places: places))
-        costlyWrites.enter(
-            call, in: session, places: places, refusal: refusal,
-            work: { [self] in ask(body, by: call, sendBy: endOfLeaderWait(arrival: arrival), for: waiter) })
+        if ticket.session != nil { refusal.notApplied = false }
+        let work = queued(ticket, waiter) { [self] in ask(body, by: call, sendBy: $0, for: $1) }
+        costlyWrites.enter(call, with: ticket, refusal: refusal, work: work)
     }
 
-    /// Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused a few at a time.
-    func endOfLeaderWait(arrival: Instant) -> Instant {
-        leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
+    /// A request of the gateway takes the same turns.
+    func ask(_ body: Request.Body, writing command: Command?, by call: LocalCall, of visit: Visit?, deadline: Instant) {
+        if case .read(let command, let freshness) = body, isCostly(read: command) {
+            // Only a read that was asked as a local one tells its age.
+            let waiter: PendingCalls.Waiter =
+                freshness == .local ? .local(call) : .then { call.answer(Answer(id: RequestID(0), result: $0)) }
+            becomeFresh(freshness, by: deadline, orTell: waiter) { [self] in
+                costlyReads.enter(call, of: visit?.peer ?? "") { [self] in
+                    ask(.read(command, .local), of: visit, deadline: deadline, for: .queued(costlyReads, waiter))
+                }
+            }
+        } else if let ticket = ticket(for: body, command, of: visit?.caller ?? .anonymous) {
+            let work = queued(ticket, .local(call)) { [self] in ask(body, of: visit, deadline: min(deadline, $0), for: $1) }
+            costlyWrites.enter(call, of: visit?.peer ?? "", with: ticket, work: work)
+        } else {
+            ask(body, of: visit, deadline: deadline, for: .local(call))
+        }
+    }
+
+    private func ask(_ body: Request.Body, of visit: Visit?, deadline: Instant, for waiter: PendingCalls.Waiter) {
+        let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
+        tracer?.traceparents[id] = visit?.trace?.traceparent
+    }
+
+    private func isCostly(read command: Command) -> Bool { node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead }
+
+    /// Nil when the write need not wait. A cheap write waits behind the costly ones of its session. Otherwise it would move the
+    /// session's window past them.
+    private func ticket(for body: Request.Body, _ command: Command?, of caller: @autoclosure () -> Caller) -> CallQueue.Ticket? {
+        let keys = command.map { node.replica.keys(seenBy: $0, most: Self.mostPlacesOfWrite * Self.keysPerPlace) } ?? 0
+        let session = body.sessionID.map { CallQueue.Session(id: $0, caller: caller()) }
+        guard keys >= Self.keysPerPlace || costlyWrites.holdsCall(of: session) else { return nil }
+        return CallQueue.Ticket(places: keys / Self.keysPerPlace, session: session)
+    }
+
+    /// The work of a queued write. Its time in the queue without a leader counts as waiting for one. Otherwise queued writes would be
+    /// refused a few at a time.
+    private func queued(
+        _ ticket: CallQueue.Ticket, _ waiter: PendingCalls.Waiter, _ ask: @escaping (_ sendBy: Instant, PendingCalls.Waiter) -> Void
+    ) -> () -> Void {
+        let arrival = loop.now
+        return { [self] in
+            let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
+            ask(sendBy, .queued(costlyWrites, waiter, places: ticket.places))
+        }
+    }
+
+    private func becomeFresh(_ freshness: Freshness, for call: ServerCall, orTell waiter: PendingCalls.Waiter, _ goOn: @escaping () -> Void)
+    {
+        if freshness != .local { call.countRequest() }
+        becomeFresh(freshness, by: call.deadline ?? .never, orTell: waiter, goOn)
     }
 
     /// Goes on when a local read is fresh enough. So no call holds a place while it waits for a leader.
-    private func becomeFresh(_ freshness: Freshness, for call: ServerCall, orTell waiter: PendingCalls.Waiter, _ goOn: @escaping () -> Void)
+    private func becomeFresh(_ freshness: Freshness, by deadline: Instant, orTell waiter: PendingCalls.Waiter, _ goOn: @escaping () -> Void)
     {
         guard freshness != .local else { return goOn() }
-        call.countRequest()
         let barrier = PendingCalls.Waiter.then { [self] result in
             if case .failed = result { give(Answer(id: RequestID(0), result: result), to: waiter) } else { goOn() }
         }
         input.turn.requests.append(
-            Request(id: calls.add(barrier), deadline: call.deadline ?? .never, caller: .member, body: .read(.single(.ping), freshness)))
+            Request(id: calls.add(barrier), deadline: deadline, caller: .member, body: .read(.single(.ping), freshness)))
     }
 
     /// Lends a version of the store to `work`, on a thread where nobody waits for it. `goOn` is called once.
@@ -103,7 +141,9 @@ extension Member {
 }
 
 extension Request.Body {
-    var sessionID: UInt64? { if case .propose(let proposal, _) = self, proposal.sessionID != 0 { proposal.sessionID } else { nil } }
+    fileprivate var sessionID: UInt64? {
+        if case .propose(let proposal, _) = self, proposal.sessionID != 0 { proposal.sessionID } else { nil }
+    }
 }
 
 extension Failure {

@@ -50,7 +50,7 @@ extension Member {
     ) {
         server.register(reading: path) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let request = try decode(codec, message)
-            if let body = write(call, request.command, request.requestID) { ask(write: body, places: 0, by: call, for: .unary(call)) }
+            if let body = write(call, request.command, request.requestID) { ask(write: body, by: call, for: .unary(call)) }
         }
     }
 
@@ -59,7 +59,7 @@ extension Member {
         if command.isReadOnly {
             read(command, .linearizable, for: call)
         } else if let body = write(call, command.encode(), request.requestID) {
-            ask(write: body, places: places(ofWrite: command), by: call, for: .unary(call))
+            ask(write: body, command, by: call, for: .unary(call))
         }
     }
 

@@ -34,18 +34,7 @@ extension Member {
             let call = LocalCall(loop, continuation, patience: patience)
             key = ObjectIdentifier(call)
             localRequests[ObjectIdentifier(call)] = call
-            let visit = Visit.current
-            func go(by deadline: Instant, for waiter: PendingCalls.Waiter) {
-                let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
-                tracer?.traceparents[id] = visit?.trace?.traceparent
-            }
-            let places = command.map(places(ofWrite:)) ?? 0
-            let session = body.sessionID.map { CallQueue.Session(id: $0, caller: visit?.caller ?? .anonymous) }
-            guard places > 0 || costlyWrites.holdsCall(of: session) else { return go(by: deadline, for: .local(call)) }
-            let arrival = loop.now
-            costlyWrites.enter(call, of: visit?.peer ?? "", in: session, places: places) { [self] in
-                go(by: min(deadline, endOfLeaderWait(arrival: arrival)), for: .queued(costlyWrites, .local(call), places: places))
-            }
+            ask(body, writing: command, by: call, of: Visit.current, deadline: deadline)
         }
     }
 

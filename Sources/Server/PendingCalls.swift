@@ -28,7 +28,7 @@ struct PendingCalls {
         case etcdRead(ServerCall, Command, Freshness)
         /// A call of etcd's services, which knows how to go on.
         case then((Answer.Result) -> Void)
-        /// It holds a place in the queue.
+        /// It holds so many places of the queue until it is answered.
         indirect case queued(CallQueue, Waiter, places: Int = 1)
         /// Nobody: the member asked on its own account.
         case none

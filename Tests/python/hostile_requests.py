@@ -6,6 +6,9 @@
 
 import asyncio
 import contextlib
+import http.client
+import json
+import select
 import signal
 import socket
 import struct
@@ -165,6 +168,24 @@ def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
     writes = [write(costly({"append": {"key": b"order", "suffix": b"c"}}, times=1))] * 90
     with sent_together(cluster, writes + [write(costly({"append": {"key": b"order", "suffix": b"!"}}, times=0))])[0]:
         equal(value_of_length(91, cluster, b"order"), b"c" * 90 + b"!")
+
+
+def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
+    fill(cluster, 5_000)
+    compare = [{"prefix": "k", "relation": "GREATER", "version": 0}] * 19
+    for operation in {"get": {"key": "k00001"}}, {"delete": {"key": "a"}}:
+        body = json.dumps({"compare": compare, "operations": [operation]}).encode()
+        with contextlib.ExitStack() as stack:
+            host, port = cluster.endpoints[0].split(":")
+            clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(host, port, timeout=60))) for _ in range(61)]
+            for client in clients[1:]:
+                client.request("POST", "/v1/kv/transact", body)
+            most = 0
+            while not select.select([clients[-1].sock], [], [], 0)[0]:
+                clients[0].request("GET", "/v1/cluster/status")
+                most = max(most, json.load(clients[0].getresponse())["requests_in_flight"])
+            equal({client.getresponse().status for client in clients[1:]}, {200})
+        true(most < 30, f"the replica held {most} requests")
 
 
 def check_without_a_leader_costly_writes_are_refused_together(_):

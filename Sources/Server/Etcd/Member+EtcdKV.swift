@@ -42,7 +42,7 @@ extension Member {
     }
 
     private func write(_ command: Command, for call: ServerCall) {
-        ask(write: .write(command.encode(), session: 0, sequence: 0), places: places(ofWrite: command), by: call, for: .etcdWrite(call))
+        ask(write: .write(command.encode(), session: 0, sequence: 0), command, by: call, for: .etcdWrite(call))
     }
 
     private func read(_ command: Command, _ freshness: Freshness, for call: ServerCall) {
