@@ -45,6 +45,11 @@ final class HTTPDoor: @unchecked Sendable {
     /// Connections whose first request has not come over TLS yet, oldest first, each with its host's hash.
     private var greeting: [(client: TCPConnection, host: Int?)] = []
     private var tick: EventLoop.Timer!
+    /// The gateway takes no more clients: the door refuses them, as long as the port is open.
+    var isStopping = false
+
+    private static let stoppingAnswer: Bytes =
+        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 
     /// How long a client may take until its first request comes over TLS.
     private static let greetingTime = Interval.seconds(10)
@@ -107,6 +112,10 @@ final class HTTPDoor: @unchecked Sendable {
     func enter(_ client: TCPConnection, said: Bytes) {
         // Under a flood, most clients are gone before their turn comes.
         guard !client.isReset else { return client.close() }
+        guard !isStopping else {
+            client.write(Self.stoppingAnswer)
+            return client.finish()
+        }
         let peer = client.peerAddress?.description ?? "unknown"
         let ofHost = "HTTP/1.1 \(peer.withoutPort)"
         // One host leaves room for the others. Places outlive their bridges for a moment, so there are more of them.
@@ -135,7 +144,7 @@ final class HTTPDoor: @unchecked Sendable {
     func enter(_ call: ServerCall, _ request: WebRequest) {
         // Beyond half the limit the gateway ends connections, of one client's burst too: a refusal here says at least that nothing was done.
         let peer = call.peerAddress
-        guard
+        guard !isStopping,
             let place = shares.take(of: ["HTTP/2": limit, "host \(peer.withoutPort)": limit * 3 / 4, "connection \(peer)": limit * 3 / 8]),
             let exchange = WebExchange(call, request, on: loop)
         else {

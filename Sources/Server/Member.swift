@@ -317,6 +317,7 @@ public actor Member {
     public func stop() async {
         guard !isStopping else { return }
         isStopping = true
+        door?.isStopping = true
         tap.close()
         log.info("shutting down")
         healthTimer.close()
@@ -331,6 +332,8 @@ public actor Member {
         while !localRequests.isEmpty, loop.now < deadline { await pause(.milliseconds(5)) }
         for call in localRequests.values { call.answer(Answer(id: RequestID(0), result: .failed(.inDoubt("this member stops")))) }
         endStreams(.stopping)
+        // This fails the gateway's own calls, such as those under /v3, while it can still answer their clients.
+        OneShot(loop).start(after: deadline - loop.now) { [channel] in channel.close() }
         await withCheckedContinuation { continuation in
             server.shutdown(grace: .seconds(2)) { continuation.resume() }
         }

@@ -135,10 +135,16 @@ def check_a_stop_answers_requests_that_wait_for_a_leader(cluster, _members):
         checks_http.wait_until_ready([member])
         for process in other.processes[1:]:
             process.kill()
-        with connect(member) as connection:
+        with connect(member) as connection, connect(member) as etcd:
             connection.sendall(request("GET", "/keys/a") * 2)
-            eventually(lambda: member.get("/v1/cluster/status").json()["requests_in_flight"] > 0, "the request waits")
+            etcd.sendall(request("POST", "/v3/kv/range", b'{"key":"YQ=="}'))
+            eventually(lambda: member.get("/v1/cluster/status").json()["requests_in_flight"] > 1, "the requests wait")
             other.processes[0].terminate()
+            eventually(lambda: "shutting down" in other.logs(), "the member stops")
+            with connect(member) as late:
+                late.sendall(request("GET", "/keys/a"))
+                equal(late.recv(12), b"HTTP/1.1 503")
+            equal(etcd.recv(12), b"HTTP/1.1 503")
             answer = connection.recv(1 << 12)
             equal(answer[:12], b"HTTP/1.1 503")
             true(b"connection: close" in answer.lower(), "the client is told that its second request is not run")
