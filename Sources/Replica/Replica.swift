@@ -270,6 +270,7 @@ public struct Replica: ~Copyable {
         answerConfirmedReads(into: &effects)
         dropOvertakenSnapshot(into: &effects)
         forgetUnfitSnapshot(into: &effects)
+        if lagsByHungDisk { watchers.dismissSoon(now: now) }
         takeSnapshotIfDue(into: &effects)
         continueSnapshot(into: &effects)
         continueInstalling(into: &effects)

@@ -200,6 +200,12 @@ private struct Tally<Value: Equatable & Sendable>: Sendable {
 // What they hear.
 extension Watchers {
     /// Tells what has changed since the last call, as far as a turn has time for it.
+    /// This member is known to lag for a while yet: watchers are sent away soon, without a second look.
+    mutating func dismissSoon(now: Instant) {
+        wasLeaderless = true
+        nextProgress = min(nextProgress, now + .milliseconds(250))
+    }
+
     mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, isFollowing: Bool, into news: inout [WatchNews]) {
         if isFollowing || count == 0 { wasLeaderless = false }
         if outbox.isEmpty {

@@ -65,6 +65,24 @@ struct FaultTests {
         #expect(cluster.answer(to: read, at: follower.number, within: .milliseconds(200))?.failure == .behind)
     }
 
+    @Test("a follower whose disk hangs sends its watchers away within three seconds, and a later one at once")
+    func watchersAtHungFollower() {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        cluster.run(for: .milliseconds(200))
+        let follower = cluster[leader.number % 3 + 1]
+        follower.isDiskHung = true
+        for _ in 0..<2 {
+            cluster.write(.set(key: "a", value: .data("1")), at: leader.number)
+            cluster.run(for: .milliseconds(20))
+        }
+        for (id, patience) in [(WatchID(1), Interval.seconds(3)), (WatchID(2), .milliseconds(400))] {
+            follower.turn.watches.append(.begin(id, WatchRequest(.key("lock")), from: 2))
+            #expect(cluster.run(for: .milliseconds(100)) { follower.replica!.replica.watcherCount == 1 })
+            #expect(cluster.run(for: patience) { follower.replica!.replica.watcherCount == 0 })
+        }
+    }
+
     @Test("a follower far from its leader answers reads, though it repeats its request before the answer comes", arguments: [30, 150])
     func farFollower(millisecondsOneWay: UInt64) {
         let cluster = VirtualCluster(3)
