@@ -48,6 +48,8 @@ public struct Input: Sendable {
     public var isDiskFull = false
     /// Bytes that the disk has for the log and the next snapshot; nil when that is not known.
     public var diskRoom: Int?
+    /// The state machine has not caught up since this member started, and has committed entries to apply.
+    public var isReplaying = false
     /// The leader, when this member has long been unable to connect to it.
     public var uncallable: MemberID?
     /// The election timer runs out now, whatever was heard from a leader: a fault on purpose.
@@ -82,6 +84,7 @@ public struct Input: Sendable {
         wantsLease = false
         isDiskFull = false
         diskRoom = nil
+        isReplaying = false
         uncallable = nil
         electionTimerExpires = false
         transferTo = nil

@@ -118,10 +118,12 @@ public struct AppendEntriesReply: Sendable, Equatable {
     public var cannotCall: Bool
     /// See `Input.diskRoom`.
     public var diskRoom: Int?
+    /// See `Input.isReplaying`.
+    public var isReplaying: Bool
 
     public init(
         result: Result, lastLogIndex: Index, round: UInt64, silence: Interval = .zero, isDiskFull: Bool = false, cannotCall: Bool = false,
-        diskRoom: Int? = nil
+        diskRoom: Int? = nil, isReplaying: Bool = false
     ) {
         self.result = result
         self.lastLogIndex = lastLogIndex
@@ -130,6 +132,7 @@ public struct AppendEntriesReply: Sendable, Equatable {
         self.isDiskFull = isDiskFull
         self.cannotCall = cannotCall
         self.diskRoom = diskRoom
+        self.isReplaying = isReplaying
     }
 }
 

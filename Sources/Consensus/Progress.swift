@@ -40,6 +40,7 @@ public struct Progress: Sendable {
     var lastLogIndex: Index = 0
     var diskRoom: Int?
     var cannotCall = false
+    var isReplaying = false
     /// Entries that are being read from disk for it.
     var load: Load?
     /// The disk could not give them; they are asked for again at the next tick of the heartbeat.

@@ -186,7 +186,7 @@ extension Raft {
             .appendEntriesReply(
                 AppendEntriesReply(
                     result: result, lastLogIndex: log.lastIndex, round: round, silence: following.silence,
-                    isDiskFull: isDiskFull, cannotCall: uncallable == leader, diskRoom: diskRoom)),
+                    isDiskFull: isDiskFull, cannotCall: uncallable == leader, diskRoom: diskRoom, isReplaying: isReplaying)),
             to: leader, into: &effects)
     }
 }

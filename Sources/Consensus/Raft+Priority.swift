@@ -1,12 +1,17 @@
 @_spi(Sabotage) import Base
 
-/// Who should lead: a member whose disk has room and whose port is open, and of those the one that an operator prefers, by the priorities in the
-/// configuration. They decide no election, which would make elections slower; a leader hands over to a voter that is better
-/// placed and up to date (3.10).
+/// Who should lead: a member whose disk has room, whose port is open and whose log is applied; of those the one that an operator
+/// prefers, by the priorities in the configuration. These things decide no election, which would make elections slower; a leader hands
+/// over to a voter that is better placed and up to date (3.10).
 extension Raft {
     /// A leader has heard lately that some member's disk is full.
     public var hearsOfFullDisk: Bool {
         role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
+    }
+
+    /// A leader has heard lately that some member replays its log.
+    public var hearsOfReplay: Bool {
+        role == .leader && peers.contains { $0.isReplaying && now - $0.lastContact <= parameters.electionTimeout.upperBound }
     }
 
     /// On a leader: the least room on its own disk, or on that of a follower that it has heard lately.
@@ -17,16 +22,17 @@ extension Raft {
     }
 
     mutating func preferOthers(into effects: inout Effects) {
-        guard isDiskFull || isUnreachable || electorate.hasPriorities, leading.transfer == nil, now >= leading.priorityDeadline,
+        let cannotServe = isDiskFull || isUnreachable || isReplaying
+        guard cannotServe || electorate.hasPriorities, leading.transfer == nil, now >= leading.priorityDeadline,
             commitIndex >= leading.termStart, configurationIndex <= commitIndex
         else { return }
         // A leader takes no writes while its disk is full. The others can commit them without it, if enough of them have room.
-        let givesWay = (isDiskFull || isUnreachable) && othersHaveRoom && sabotage != .fullDiskLeads
+        let givesWay = cannotServe && othersHaveRoom && sabotage != .fullDiskLeads
         let own = configuration[id]?.priority ?? 0
         var best: Configuration.Member?
         for member in configuration.members where member.isVoter && (givesWay || member.priority > own) {
             guard member.priority > best?.priority ?? 0 || best == nil, let place = peer(member.id),
-                peers[place].mode == .replicate, peers[place].match >= commitIndex, hasRoom(place)
+                peers[place].mode == .replicate, peers[place].match >= commitIndex, hasRoom(place), !peers[place].isReplaying
             else { continue }
             best = member
         }

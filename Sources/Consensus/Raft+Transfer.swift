@@ -36,16 +36,15 @@ extension Raft {
         return now - peers[place].lastContact <= parameters.electionTimeout.upperBound ? nil : .silent
     }
 
-    /// The voter best suited to take over, of those that are not silent: the one with the longest acknowledged log.
-    var heir: MemberID? {
-        var best: Progress?
-        for peer in peers where electorate.includes(peer.id) && now - peer.lastContact <= parameters.electionTimeout.upperBound {
-            guard let other = best, (other.match, other.lastContact) >= (peer.match, peer.lastContact) else {
-                best = peer
-                continue
-            }
+    /// The voter best suited to take over, of those that are not silent: the one with the longest acknowledged log. Voters that
+    /// replay their logs or wait for a snapshot come last. Nil when this member does not lead.
+    public var heir: MemberID? {
+        guard role == .leader else { return nil }
+        func rank(_ peer: Progress) -> (Int, Index, Instant) {
+            (peer.isReplaying || peer.mode == .snapshot ? 0 : 1, peer.match, peer.lastContact)
         }
-        return best?.id
+        let voters = peers.filter { electorate.includes($0.id) && now - $0.lastContact <= parameters.electionTimeout.upperBound }
+        return voters.max { rank($0) < rank($1) }?.id
     }
 
     /// Begins to hand over of its own accord, once in a term; false when that was tried, or is under way.

@@ -50,6 +50,7 @@ public struct Raft: ~Copyable {
     var durability: Durability
     var isDiskFull = false
     var diskRoom: Int?
+    var isReplaying = false
     var uncallable: MemberID?
     var hardStateChanged = false
     var truncateFrom: Index?
@@ -136,6 +137,7 @@ public struct Raft: ~Copyable {
         wallMs = input.wallMs
         isDiskFull = input.isDiskFull
         diskRoom = input.diskRoom
+        isReplaying = input.isReplaying
         uncallable = input.uncallable
         if let token = input.durable { completeWrites(through: token, into: &effects) }
         for loaded in input.loaded { receive(loaded, into: &effects) }

@@ -46,11 +46,4 @@ public struct View: Sendable, Equatable {
         public var lostThrough: Index?
         public var hasRegained: Bool
     }
-
-    /// The voter best suited to take over: the one with the longest acknowledged log, of those the one heard last.
-    /// Nil when there is no other voter, or this member does not lead.
-    public var transferCandidate: MemberID? {
-        let voters = peers.filter { configuration[$0.id]?.isVoter == true && $0.id != id }
-        return voters.max { ($0.match, $0.lastContact) < ($1.match, $1.lastContact) }?.id
-    }
 }

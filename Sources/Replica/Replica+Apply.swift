@@ -8,7 +8,8 @@ import Keyspace
 extension Replica {
     /// `isWriting`: this turn has a write for the disk, which starts when the turn ends.
     mutating func applyCommitted(isWriting: Bool, into effects: inout ReplicaEffects) {
-        guard keyspace.appliedIndex < raft.commitIndex, !isLoadingToApply, effects.failure == nil else { return }
+        if let began = costlyTurnAt.take() { restsUntil = now + min(now - began, limits.longestRest) }
+        guard keyspace.appliedIndex < raft.commitIndex, !isLoadingToApply, now >= restsUntil, effects.failure == nil else { return }
         let from = keyspace.appliedIndex.next
         let through = raft.commitIndex
         // The leader waits for a follower's write, not for its store. So a follower applies a large batch in the next turn, during the sync.
@@ -17,11 +18,18 @@ extension Replica {
         let slice = min(through, Index(from.rawValue + UInt64(limits.applyEntriesPerTurn) - 1))
         if let entries = raft.entries(from: from, through: slice, maxBytes: limits.applyBytesPerTurn) {
             apply(entries, into: &effects)
+            if owesRest { costlyTurnAt = now }
         } else {
             // Older than the tail in memory: a restart, or a follower that fell behind.
             isLoadingToApply = true
             read(.apply, from: from, through: min(through, raft.durableIndex), maxBytes: limits.applyBytesPerTurn)
         }
+    }
+
+    /// A follower applies no faster than its leader, so it never catches up with one that applies without a pause. While a follower
+    /// replays, the leader rests after a turn that used up its budget, for as long as that turn took.
+    private var owesRest: Bool {
+        effort - workBefore >= limits.workPerTurn && keyspace.appliedIndex < raft.commitIndex && !isReplaying && raft.hearsOfReplay
     }
 
     mutating func apply(_ entries: [Entry], into effects: inout ReplicaEffects) {

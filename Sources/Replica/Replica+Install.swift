@@ -175,6 +175,7 @@ extension Replica {
             let (isDigested, history) = (keyspace.digested != nil, keyspace.historyLimits)
             (keysInSnapshot, pastInSnapshot) = (installed.count, installed.pastBytes)
             keyspace = installed
+            effortInSnapshot = effort
             successionRecord.begin(at: point)
             // Writes of a leader that was, committed and not yet applied: they are in it, with what answer nobody can tell.
             while let write = proposed.first, write.index <= point.index {

@@ -250,12 +250,12 @@ extension Replica {
     }
 
     private mutating func beginTransfer(_ request: RequestID, to target: MemberID?, into effects: inout ReplicaEffects) {
-        guard raft.role == .leader, transfer == nil, let target = target ?? raft.view.transferCandidate else {
+        guard raft.role == .leader, transfer == nil, let target = target ?? raft.heir else {
             let failure =
                 raft.role != .leader
                 ? Failure.notLeader
                 : Failure(
-                    .failedPrecondition, transfer == nil ? "there is no other voter to lead" : "leadership is being handed over already")
+                    .failedPrecondition, transfer == nil ? "no other voter is in contact" : "leadership is being handed over already")
             answer(request, size: 0, .failed(failure), into: &effects)
             return
         }

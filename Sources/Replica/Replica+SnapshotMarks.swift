@@ -13,7 +13,7 @@ extension Replica {
         if hearsOfFullDisk { wantsSnapshotMark = true }
         guard !isMarkUnderWay, case .none = snapshotting, case .none = marked, !storage.isFull, maySnapshot,
             wantsSnapshotMark && !hearsOfFullDisk
-                || isMarkWorthwhile && storage.logBytesSinceSnapshot >= logBytesForMark && input.tookSnapshot == nil
+                || isMarkWorthwhile && (storage.logBytesSinceSnapshot >= logBytesForMark || isReplayLong) && input.tookSnapshot == nil
         else { return }
         wantsSnapshotMark = false
         input.proposals.append(Proposal(kind: .noOperation, version: hasOtherMembers ? Entry.snapshotMarkVersion : 1, data: Bytes()))

@@ -14,6 +14,7 @@ extension Replica {
         /// The log asked for it.
         var isMarked: Bool
         var pastBytes: Int
+        var effort: Int
     }
 
     /// A snapshot that is being written.
@@ -50,6 +51,7 @@ extension Replica {
             wantsSnapshotMark = true
         }
         isSnapshotDemanded = false
+        effortInSnapshot = frozen.effort
         storage.beginSnapshot(index: index, term: frozen.point.term)
         if limits.sabotage == .logCutBeforeSnapshot { storage.compact(through: index) }
         // A snapshot that begins late has only the room that the log has left.
@@ -81,7 +83,7 @@ extension Replica {
                 of: keyspace.frozen(), chunkBytes: limits.snapshotChunkBytes, succession: successionRecord.forSnapshot(at: featureLevel))
         else { return nil }
         let point = SnapshotPoint(index: encoder.head.index, term: encoder.head.term, configuration: placed, timeMs: encoder.head.timeMs)
-        return FrozenSnapshot(point: point, encoder: encoder, isMarked: isMarked, pastBytes: keyspace.pastBytes)
+        return FrozenSnapshot(point: point, encoder: encoder, isMarked: isMarked, pastBytes: keyspace.pastBytes, effort: effort)
     }
 
     /// What writes a version of this keyspace as a snapshot; nil when the log does not know its term any more.

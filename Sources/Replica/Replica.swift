@@ -90,6 +90,9 @@ public struct Replica: ~Copyable {
     var hasPostponedApply = false
     /// The last entry of the log at the start. Nil once it is applied, with all that was committed meanwhile.
     var replayEnd: Index?
+    /// See `owesRest`: when the last costly turn began, and the end of the rest after it.
+    var costlyTurnAt: Instant?
+    var restsUntil = Instant.zero
 
     var watchers: Watchers
     var watchRights = WatchRights()
@@ -103,6 +106,8 @@ public struct Replica: ~Copyable {
     /// How many keys the newest snapshot holds, and how many bytes of the past.
     var keysInSnapshot = 0
     var pastInSnapshot = 0
+    /// `effort` when the newest snapshot began.
+    var effortInSnapshot = 0
     var snapshotting: Snapshotting?
     /// The store as of the newest snapshot mark, until its snapshot can begin.
     var marked: FrozenSnapshot?
@@ -265,12 +270,12 @@ public struct Replica: ~Copyable {
         watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)
         turn.watches.clear()
         watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
+        if lagsByHungDisk { watchers.dismissSoon(now: now) }
         watchRights.note(effects.news)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)
         dropOvertakenSnapshot(into: &effects)
         forgetUnfitSnapshot(into: &effects)
-        if lagsByHungDisk { watchers.dismissSoon(now: now) }
         takeSnapshotIfDue(into: &effects)
         continueSnapshot(into: &effects)
         continueInstalling(into: &effects)
@@ -307,6 +312,7 @@ public struct Replica: ~Copyable {
         next = min(next, doubtExpiry, watchers.deadline, min(leasesDue, scrubDeadline))
         if let first = refusals.first { next = min(next, first.request.expiry) }
         if raisableLevel != nil { next = min(next, raisesLevelAt) }
+        if now < restsUntil { next = min(next, restsUntil) }
         if let tickDue { next = min(next, tickDue) }
         if let transfer { next = min(next, transfer.expiry) }
         for change in changes { next = min(next, change.deadline) }
@@ -315,7 +321,7 @@ public struct Replica: ~Copyable {
 
     /// Whether the last turn left work that only its budget kept from being done.
     private var hasMoreToDo: Bool {
-        keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply
+        keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply && now >= restsUntil
             || !gathered.isEmpty && issued == durable && writableAt <= now
             || keyspace.hasWaste || watchers.hasMore || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
@@ -345,6 +351,7 @@ public struct Replica: ~Copyable {
     public var term: Term { raft.term }
     public func leads(in term: Term) -> Bool { raft.role == .leader && raft.term == term }
     public var leader: MemberID? { raft.leader }
+    public var heir: MemberID? { raft.heir }
     public var revision: UInt64 { keyspace.revision }
     /// Whether the lease has ended and keys of it are left.
     public func isEnding(lease id: UInt64) -> Bool { keyspace.timeToLive(of: id) == 0 }

@@ -23,6 +23,11 @@ public struct ReplicaLimits: Sendable {
     /// What transactions may cost in one turn, in the unit of `Keyspace.work`: once for those that are applied, and once for those
     /// that only read. The rest waits for the next turn. It is some 5 ms, and one transaction may go over it by 10.
     public var workPerTurn = 50_000
+    /// A leader's longest pause in applying, so that a replaying follower can catch up.
+    public var longestRest = Interval.milliseconds(50)
+    /// Work since the last snapshot that starts the next one, however short the log is: a restart repeats that work. It is some two
+    /// seconds. A large store waits for one unit for every eight bytes of its snapshot.
+    public var snapshotAfterWork = 20_000_000
     /// What watchers are told in one turn: about a millisecond of work, and one message's worth of changes.
     public var watchLooksPerTurn = 10_000
     public var watchBytesPerTurn = 512 << 10

@@ -114,8 +114,12 @@ extension Replica {
     /// than the leader's, or the leader is of an earlier version.
     var isSnapshotDue: Bool {
         let (bytes, start) = (storage.logBytesSinceSnapshot, snapshotSpan.start)
-        return bytes >= start && (!hasOtherMembers || !isMarkUnderWay && bytes >= start + allowedLogBytes / 8)
+        guard hasOtherMembers else { return bytes >= start || isReplayLong }
+        return !isMarkUnderWay && bytes >= start + allowedLogBytes / 8
     }
+
+    /// Whether a restart would take long to apply the log. A few bytes of it can ask for much work.
+    var isReplayLong: Bool { effort - effortInSnapshot >= max(limits.snapshotAfterWork, snapshotBytes / 8) }
 
     /// When the next piece of a snapshot is handed out though nothing is written.
     var nextSnapshotPiece: Instant {

@@ -354,7 +354,7 @@ public actor Member {
 
     /// Gives leadership to whoever is best, so that writers wait milliseconds and not an election timeout.
     private func handOver(until deadline: Instant) async {
-        guard node.replica.role == .leader, node.replica.view.transferCandidate != nil else { return }
+        guard node.replica.heir != nil else { return }
         let started = loop.now
         input.turn.requests.append(Request(id: calls.add(.none), caller: .member, body: .transferLeadership(to: nil)))
         while node.replica.role == .leader, loop.now - started < .seconds(1) {

@@ -39,11 +39,16 @@ final class VirtualMember {
     var wallOffsetMs: UInt64 = 0
     /// Operations are not run while it hangs.
     var isDiskHung = false
+    /// Only reads of old entries are not run: a replay of the log does not end.
+    var areReadsHung = false
     /// Snapshots are not encoded.
     var isWorkHung = false
     /// How long each operation takes, one after the other.
     var diskTime = Interval.zero
-    /// When the oldest will be done.
+    /// How long each turn takes, and when the last one ends.
+    var turnTime = Interval.zero
+    private var turnDone = Instant.zero
+    /// When the oldest operation will be done.
     private var diskDone: Instant?
     var answers: [RequestID: Answer.Result] = [:]
     /// Of local reads.
@@ -134,12 +139,14 @@ final class VirtualMember {
     func isGreeted(_ id: MemberID) -> Bool { replica?.node.reaches(id) == true }
     var isUp: Bool { replica != nil && failure == nil }
     var role: Role? { replica?.replica.role }
-    var deadline: Instant { isUp ? min(replica!.node.deadline, diskDone ?? .never) : .never }
+    var isReplaying: Bool { replica?.replica.isReplaying == true }
+    var deadline: Instant { isUp ? min(max(input.isEmpty ? replica!.node.deadline : .zero, turnDone), diskDone ?? .never) : .never }
 
     /// One turn; what is to leave is handed to `send` and `obey`.
     func step(now: Instant, send: (Message) -> Void = { _ in }, obey: (Order) -> Void = { _ in }) {
         guard isUp, let process = replica else { return }
-        guard !input.isEmpty || now >= process.node.deadline else { return }
+        guard now >= turnDone, !input.isEmpty || now >= process.node.deadline else { return }
+        if turnTime > .zero { turnDone = now + turnTime }
         turn.now = now
         turn.wallMs = 1_700_000_000_000 + wallOffsetMs + now.nanoseconds / 1_000_000
         var effects = NodeEffects(groups: groups)
@@ -170,7 +177,7 @@ final class VirtualMember {
     /// Runs those that are due.
     func runDisk(now: Instant = .zero) {
         guard !isDiskHung, isUp else { return }
-        var batch = operations
+        var batch = operations.filter { !areReadsHung || $0.lane != .read }
         if diskTime > .zero {
             guard !batch.isEmpty else { return }
             let done = diskDone ?? now + diskTime
@@ -179,7 +186,7 @@ final class VirtualMember {
             batch = [batch[0]]
             diskDone = nil
         }
-        operations.removeFirst(batch.count)
+        operations.removeAll { operation in batch.contains { $0.id == operation.id } }
         for operation in batch {
             input.completions.append(.init(operation: operation.id, result: disk.run(operation)))
         }

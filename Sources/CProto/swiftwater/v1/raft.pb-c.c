@@ -2068,7 +2068,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descrip
   (ProtobufCMessageInit) swiftwater__v1__append_entries_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[16] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[17] =
 {
   {
     "cluster",
@@ -2262,6 +2262,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "replaying",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, replaying),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_response__field_indices_by_name[] = {
   14,   /* field[14] = cannot_call */
@@ -2275,6 +2287,7 @@ static const unsigned swiftwater__v1__append_entries_response__field_indices_by_
   10,   /* field[10] = last_log_index */
   6,   /* field[6] = match_index */
   7,   /* field[7] = prev_log_index */
+  16,   /* field[16] = replaying */
   11,   /* field[11] = round */
   12,   /* field[12] = silence_ms */
   5,   /* field[5] = success */
@@ -2285,7 +2298,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_response__number_r
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 16 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descriptor =
 {
@@ -2295,7 +2308,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descri
   "Swiftwater__V1__AppendEntriesResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesResponse),
-  16,
+  17,
   swiftwater__v1__append_entries_response__field_descriptors,
   swiftwater__v1__append_entries_response__field_indices_by_name,
   2,  swiftwater__v1__append_entries_response__number_ranges,

@@ -351,10 +351,14 @@ struct  Swiftwater__V1__AppendEntriesResponse
    * Bytes that the follower's disk has for its log and its next snapshot; 0 when it does not know.
    */
   uint64_t disk_room;
+  /*
+   * The follower has not applied all committed entries since its start: as a leader it could not answer yet.
+   */
+  protobuf_c_boolean replaying;
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*
