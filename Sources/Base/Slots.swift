@@ -66,10 +66,7 @@ public struct Slots<Value> {
     }
 
     @inlinable
-    public mutating func takeAll() -> [Value] {
-        defer { self = Slots() }
-        return values.compactMap { $0 }
-    }
+    public mutating func takeAll() -> [Value] { numbers { _ in true }.compactMap { take($0) } }
 
     @inlinable
     func place(of number: UInt64) -> Int? {

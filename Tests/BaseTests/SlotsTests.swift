@@ -17,10 +17,10 @@ struct SlotsTests {
     func generations() {
         var slots = Slots<Int>()
         var seen: Set<UInt64> = []
-        for _ in 0..<1000 {
+        for round in 0..<1000 {
             let id = slots.add(1)
             #expect(seen.insert(id).inserted)
-            #expect(slots.take(id) == 1)
+            #expect(round % 2 == 0 ? slots.take(id) == 1 : slots.takeAll() == [1])
             #expect(slots.take(id) == nil)
         }
     }
