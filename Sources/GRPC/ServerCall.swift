@@ -181,8 +181,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     public var metadata: Metadata { request.metadata }
 
     /// What other calls wait for comes by this call's connection: it is read in every turn, and a server that stops lets go of it
-    /// last.
-    public func preferConnection() { session?.prefer() }
+    /// last. That holds for a few connections of each `peer`.
+    public func preferConnection(of peer: UInt64) { session?.prefer(as: peer) }
 
     // MARK: Life
 

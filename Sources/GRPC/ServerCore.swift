@@ -55,7 +55,8 @@ final class ServerCore {
     let abandoned = AbandonedCalls()
     let longRequests = LongRequests()
     /// See `ServerSession.prefer`.
-    var preferredCount = 0
+    /// How many connections of each peer are preferred.
+    var preferred: [UInt64: Int] = [:]
     private var sessions: [ObjectIdentifier: ServerSession] = [:]
     private var pool: [ServerCall] = []
 

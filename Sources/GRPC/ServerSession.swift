@@ -46,7 +46,8 @@ final class ServerSession: HTTP2Session {
     enum Departure { case no, noticed, final }
     private(set) var departure = Departure.no
     /// Whether it is read first, and departs only when all other connections are gone.
-    private(set) var isPreferred = false
+    var isPreferred: Bool { preferredAs != nil }
+    private var preferredAs: UInt64?
 
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
@@ -124,18 +125,21 @@ final class ServerSession: HTTP2Session {
         noteBacklog(bytes: 0)
         waitingForRoom = []
         abandoned.onFewer = nil
-        if isPreferred { core.preferredCount -= 1 }
+        if let preferredAs { core.preferred[preferredAs] = core.preferred[preferredAs].flatMap { $0 > 1 ? $0 - 1 : nil } }
         super.end()
         core.remove(self)
     }
 
     /// Few connections are preferred: they never give way, and without TLS anybody can claim to be a member.
-    func prefer() {
-        guard !isPreferred, core.preferredCount < 16 + core.options.maxConnections / 32 else { return }
-        isPreferred = true
-        core.preferredCount += 1
+    func prefer(as peer: UInt64) {
+        guard !isPreferred, core.preferred[peer, default: 0] < Self.mostPreferredOfPeer else { return }
+        preferredAs = peer
+        core.preferred[peer, default: 0] += 1
         carrier?.readFirst()
     }
+
+    /// A peer needs one. Its earlier connections may not have timed out yet.
+    private static let mostPreferredOfPeer = 4
 
     // MARK: Calls
 

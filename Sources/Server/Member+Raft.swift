@@ -26,7 +26,9 @@ extension Member {
                 return call.fail(Status(.permissionDenied, contradiction))
             }
             // What its clients wait for comes by it, and heartbeats when it leads.
-            if peer.cluster == node.identity.cluster, node.replica.configuration[peer.from] != nil { call.preferConnection() }
+            if peer.cluster == node.identity.cluster, node.replica.configuration[peer.from] != nil {
+                call.preferConnection(of: peer.from.rawValue)
+            }
             input.heard.append(.greetedBy(peer))
             call.reply(codec.encode(node.hello(to: peer.from)))
         }
@@ -117,9 +119,9 @@ extension Member {
                 if let sender, sender != message.from {
                     return call.fail(Status(.invalidArgument, "this stream is member \(sender)'s, not member \(message.from)'s"))
                 }
-                // A newcomer does not know its leader as a member yet.
                 if sender == nil {
-                    call.preferConnection()
+                    // A newcomer does not know its leader as a member yet. All unknown senders count as one.
+                    call.preferConnection(of: node.replica.configuration[message.from]?.id.rawValue ?? 0)
                     forgetAtEnd(call, of: message.from)
                 }
                 sender = message.from

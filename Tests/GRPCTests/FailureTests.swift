@@ -192,7 +192,7 @@ struct FailureTests {
         let harness = try await Harness { server in
             server.register("/t.T/Later") { call, _ in waiting.update { $0.append(call) } }
             server.register(stream: "/t.T/Feed") { call in
-                call.preferConnection()
+                call.preferConnection(of: 1)
                 call.onMessage = { message in for call in waiting.value { call.reply(Bytes(copying: message)) } }
                 call.onHalfClose = { [unowned call] in call.finish() }
             }

@@ -126,16 +126,14 @@ struct LimitTests {
         held = []
     }
 
-    @Test("Only a few connections are preferred, and one that ends frees its place")
+    @Test("Only a few connections of each peer are preferred, and one that ends frees its place")
     func fewArePreferred() {
-        var options = ServerOptions()
-        options.maxConnections = 64
-        let server = RawServer(options)
+        let server = RawServer(ServerOptions())
         let sessions = (0..<30).map { _ in ServerSession(core: server.core, peer: "other") }
-        for session in sessions { session.prefer() }
-        #expect(sessions.count(where: \.isPreferred) == 18)
+        for (place, session) in sessions.enumerated() { session.prefer(as: place < 29 ? 1 : 2) }
+        #expect(sessions.indices.filter { sessions[$0].isPreferred } == [0, 1, 2, 3, 29])
         for session in sessions { session.end() }
-        server.session.prefer()
+        server.session.prefer(as: 1)
         #expect(server.session.isPreferred)
     }
 
