@@ -22,12 +22,12 @@ extension Raft {
     }
 
     mutating func preferOthers(into effects: inout Effects) {
-        let cannotServe = isDiskFull || isUnreachable || isReplaying
-        guard cannotServe || electorate.hasPriorities, leading.transfer == nil, now >= leading.priorityDeadline,
+        guard isDiskFull || isUnreachable || isReplaying || electorate.hasPriorities, leading.transfer == nil,
+            now >= leading.priorityDeadline,
             commitIndex >= leading.termStart, configurationIndex <= commitIndex
         else { return }
         // A leader takes no writes while its disk is full. The others can commit them without it, if enough of them have room.
-        let givesWay = cannotServe && othersHaveRoom && sabotage != .fullDiskLeads
+        let givesWay = isReplaying || (isDiskFull || isUnreachable) && othersHaveRoom && sabotage != .fullDiskLeads
         let own = configuration[id]?.priority ?? 0
         var best: Configuration.Member?
         for member in configuration.members where member.isVoter && (givesWay || member.priority > own) {

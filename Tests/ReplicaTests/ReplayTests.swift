@@ -48,13 +48,15 @@ struct ReplayTests {
         #expect(cluster.leader === followers[1 - slow])
     }
 
-    @Test("hands over when it is elected, so that writes go on")
-    func elected() {
+    @Test("hands over when it is elected, so that writes go on", arguments: [false, true])
+    func elected(isOldLeaderGone: Bool) {
         restartSlowly(followers[0])
         cluster.ask(leader.number, .transferLeadership(to: followers[0].id))
         #expect(cluster.run(for: .seconds(1)) { cluster.leader === followers[0] })
+        if isOldLeaderGone { cluster.isolate(leader.number) }
         #expect(cluster.run(for: .seconds(3)) { cluster.leader != nil && cluster.leader !== followers[0] })
-        #expect(cluster.answer(to: cluster.write(.delete(key: "k1"), at: leader.number), at: leader.number)?.outcome != nil)
+        let asked = followers[1].number
+        #expect(cluster.answer(to: cluster.write(.delete(key: "k1"), at: asked), at: asked)?.outcome != nil)
     }
 
     @Test("is not done before it has the entries that a new leader has committed")
