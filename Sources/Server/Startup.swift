@@ -107,6 +107,8 @@ public actor Startup {
         case .blank:
             try checkIsEmpty(directory)
             let identity = Identity(member: MemberID(UInt64.random(in: 1 ... .max)), name: options.name ?? "n1")
+            // Before the directory gets a name that may be the mistake.
+            try options.checkFirstAddress(of: identity.name)
             let recovered: Recovered
             do { recovered = try Storage.make(identity, in: directory, salt: salt) } catch { throw .recovery(error) }
             log.info("new member \(identity.name) in \(options.dataDirectory)", metadata: ["id": "\(identity.member)"])

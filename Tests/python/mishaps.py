@@ -353,7 +353,7 @@ def check_a_member_that_moved_and_leads_tells_the_cluster_its_new_address(binari
     with world(binaries) as members:
         founders, address = members.founders(["127.0.0.1"]), f"127.0.0.1:{members.ports[2]}"
         members.start(1, "--advertise", address, *founders)
-        if members.running[1].wait(10) != 64:
+        if members.running[1].wait(10) != 64 or "new member" in (members.directory / "n1.log").read_text():
             raise AssertionError("a new member took two addresses")
         members.start(1, *founders)
         members.answers(1, "set", "key", "value")
