@@ -27,6 +27,7 @@ final class Passwords {
     private var confirmed: Set<Bytes> = []
     private let secret = secretBytes(32)
     private var guesses: [Guesser: Allowance] = [:]
+    private var sweptAt = Instant.zero
     /// Hosts take turns at the thread, so one that guesses delays itself and hardly anybody else.
     private var jobs: [Substring: Deque<Job>] = [:]
     private var hosts = Deque<Substring>()
@@ -51,6 +52,7 @@ final class Passwords {
     /// `hash` is empty when there is no such user, or it has no password.
     func check(_ password: Bytes, of user: Bytes, against hash: Bytes, from host: Substring, _ completion: @escaping (Verdict) -> Void) {
         let guesser = Guesser(host: host, lane: digest(user)[0])
+        if guesses.count >= Self.mostGuessers, loop.now - sweptAt >= .seconds(1) { forgetRestedGuessers() }
         // First of all: a quick answer to the right password would tell a guesser that the slow ones are wrong.
         guard guesses[guesser]?.wait(at: loop.now, burst: Self.burst) == nil, guesses.count < Self.mostGuessers else {
             return completion(.tooMany)
@@ -76,6 +78,11 @@ final class Passwords {
     /// Once a minute.
     func sweep() {
         confirmed = []
+        forgetRestedGuessers()
+    }
+
+    private func forgetRestedGuessers() {
+        sweptAt = loop.now
         guesses = guesses.filter { !$0.value.isRested(at: loop.now) }
     }
 
