@@ -86,5 +86,6 @@ extension Visit {
         self.init(
             by: visitor.isStranger ? caller.asStranger : caller, named: name ?? Bytes(), from: visitor.peer,
             to: Bytes(utf8: "\(asked.method) \(asked.path.prefix(200))"), clearance)
+        self.token = token
     }
 }

@@ -24,6 +24,8 @@ public final class Visit: @unchecked Sendable {
     var isAudited = false
     /// Where the status of its answer does not tell.
     var outcome: String?
+    /// Of a request over HTTP, as its header gave it: for a call that goes on to the leader.
+    public var token: String?
     /// Of a request over HTTP that is traced.
     var trace: TraceContext?
     private var notes: [String] = []

@@ -112,7 +112,7 @@ extension Member {
         if leader.id == node.identity.member {
             callItself(path, request, for: call.visit, within: patience, answered)
         } else {
-            let token = call.metadata("token") ?? call.metadata("authorization")
+            let token = call.metadata("token") ?? call.metadata("authorization") ?? call.visit?.token
             callOut(for: call, to: leader.address, token: token, MethodPath(path), request, within: patience, answered)
         }
     }
