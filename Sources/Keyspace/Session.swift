@@ -192,6 +192,7 @@ struct Session: Sendable, Equatable {
     /// Leftovers are no part of what a session is.
     static func == (a: Session, b: Session) -> Bool {
         (a.id, a.idleMs, a.window, a.lastUsedMs, a.lastUsed) == (b.id, b.idleMs, b.window, b.lastUsedMs, b.lastUsed)
-            && a.highest == b.highest && a.floor == b.floor && a.answerBytes == b.answerBytes && a.remembered == b.remembered
+            && a.owner == b.owner && a.highest == b.highest && a.floor == b.floor && a.answerBytes == b.answerBytes
+            && a.remembered == b.remembered
     }
 }
