@@ -31,8 +31,10 @@ public struct FeatureLevel: Number {
     public static let successions: FeatureLevel = 11
     /// The last second of the past has a ceiling. A transaction may move a key's own lease to another key.
     public static let boundedPast: FeatureLevel = 12
+    /// A full table of tokens makes room at the cost of the user who has the most. Watches end with a token that gives way.
+    public static let fairTokens: FeatureLevel = 13
     /// What this program can.
-    public static let newest = boundedPast
+    public static let newest = fairTokens
 }
 
 extension Entry {

@@ -24,10 +24,7 @@ extension Keyspace {
         guard entry.index == contents.appliedIndex.next else {
             throw .outOfOrder(entry: entry.index, applied: contents.appliedIndex)
         }
-        if contents.auth.isOn,
-            let refusal = refusal(
-                of: entry.kind, entry.data, version: entry.version, session: entry.sessionID, sequence: entry.sequence, to: entry.caller)
-        {
+        if contents.auth.isOn, let refusal = judge(entry) {
             // A later version may know better what this entry needs.
             guard entry.neededLevel != nil else { throw .unknownKind(index: entry.index, kind: entry.kind.rawValue) }
             contents.enter(entry)

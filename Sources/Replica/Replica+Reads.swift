@@ -94,10 +94,9 @@ extension Replica {
                 answer(request.id, size: 0, .failed(.tooManyWaiting), into: &effects)
                 continue
             }
-            if case .read(_, .local) = request.body {
-                answerRead(request, age: age, into: &effects)
-            } else {
-                answerRead(request, into: &effects)
+            switch request.body {
+            case .read(_, .local), .freeze(.local, _): answerRead(request, age: age, into: &effects)
+            default: answerRead(request, into: &effects)
             }
         }
     }
@@ -108,7 +107,7 @@ extension Replica {
     var age: LocalAge { LocalAge(appliedIndex: keyspace.appliedIndex, leaderHeard: leaderHeard) }
 
     mutating func answerRead(_ request: Request, age: LocalAge? = nil, into effects: inout ReplicaEffects) {
-        guard !forbids(request, into: &effects) else { return }
+        guard !forbids(request, mayWait: true, into: &effects) else { return }
         switch request.body {
         case .read(let command, _):
             // A transaction of half a million reads would hold up the loop as long as an election takes.

@@ -269,7 +269,7 @@ public struct Replica: ~Copyable {
         keyspace.sweep()
         watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)
         turn.watches.clear()
-        watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
+        if watchRights.isSettled { watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news) }
         if lagsByHungDisk { watchers.dismissSoon(now: now) }
         watchRights.note(effects.news)
         settleRefusals(into: &effects)
@@ -323,7 +323,7 @@ public struct Replica: ~Copyable {
     private var hasMoreToDo: Bool {
         keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply && now >= restsUntil
             || !gathered.isEmpty && issued == durable && writableAt <= now
-            || keyspace.hasWaste || watchers.hasMore || leases.isFilling
+            || keyspace.hasWaste || watchers.hasMore || !watchRights.isSettled || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
             || !postponedReads.isEmpty || hasUndecodedPiece
     }

@@ -23,6 +23,8 @@ public struct ReplicaLimits: Sendable {
     /// What transactions may cost in one turn, in the unit of `Keyspace.work`: once for those that are applied, and once for those
     /// that only read. The rest waits for the next turn. It is some 5 ms, and one transaction may go over it by 10.
     public var workPerTurn = 50_000
+    /// Permissions that one request may still look up beyond that.
+    public var simpleLookups = 50
     /// A leader's longest pause in applying, so that a replaying follower can catch up.
     public var longestRest = Interval.milliseconds(50)
     /// Work since the last snapshot that starts the next one, however short the log is: a restart repeats that work. It is some two

@@ -201,7 +201,7 @@ extension Keyspace {
         _ = space.contents.apply(rename, tellsHistory: true, wantsResult: false)
         let restored = try Restored(joined(space.frozen().chunks())).contents
         #expect(restored.leases.keys(of: lease, most: .max) == ["b"])
-        #expect(restored.leases.isAlive(lease) == (level == .newest))
+        #expect(restored.leases.isAlive(lease) == (level >= .boundedPast))
         try space.run(.delete(key: "b"))
         #expect(space.leaseCount == 0)
     }

@@ -114,6 +114,37 @@ struct AuthTests {
         #expect(news.map(\.ending) == [.forbidden(.denied)])
     }
 
+    @Test("a change of roles has many watches judged over several turns, in which none is told anything; a sign-out holds up none")
+    func manyWatches() {
+        let (cluster, leader, _) = VirtualCluster.withUsers()
+        let (member, token) = (cluster[leader], Caller(token: "t"))
+        _ = cluster.outcome(.change(.signIn(user: "ann", hash: "a", token: token)), by: .member, at: leader)
+        member.turn.watches = (0..<5_000).map { .begin(WatchID($0), WatchRequest(.prefix("a/")), from: 2, by: $0 == 0 ? token : ann) }
+        cluster.run(for: .milliseconds(100))
+        member.turnTime = .milliseconds(1)
+        _ = cluster.outcome(.change(.signOut(token: token)), by: .member, at: leader)
+        #expect(member.replica!.replica.watcherCount == 4_999 && member.replica!.replica.watchRights.isSettled)
+        let revoked = cluster.ask(leader, .change(.role("app", .revoke(.prefix("a/")))), by: root)
+        cluster.ask(leader, setting("a/late"), by: root)
+        _ = cluster.answer(to: revoked, at: leader)
+        #expect(member.replica!.replica.watcherCount > 3_000)
+        #expect(cluster.run(for: .milliseconds(20)) { member.replica!.replica.watcherCount == 0 })
+        #expect(member.news.allSatisfy { $0.changes.isEmpty })
+    }
+
+    @Test("a user who fills the table of tokens loses its own, whoever signs in next", arguments: [.boundedPast, FeatureLevel.fairTokens])
+    func fullTable(level: FeatureLevel) throws {
+        var table = try Keyspace(after: beginning).auth
+        let (old, generation) = (Caller(token: "old"), table.generation)
+        let flood = (1..<TokenTable.capacity).map { number in
+            [UInt64(number), 0].withUnsafeBytes { TokenTable.Token(digest: Caller(decoding: $0), user: bob, usedAt: 1) }
+        }
+        table.tokens = TokenTable((flood + [TokenTable.Token(digest: old, user: ann, usedAt: 0)]).sorted { $0.digest < $1.digest })
+        try table.apply(.signIn(user: "root", hash: "r", token: Caller(token: "new")), timeMs: 60_000, at: level)
+        #expect(table.hasToken(Caller(token: "new")) && table.tokens.tokens.count <= TokenTable.capacity)
+        #expect(table.hasToken(old) == (level == .fairTokens) && table.hasToken(old) == (table.generation > generation))
+    }
+
     @Test("a range over many permissions is allowed, and a request with very many of them is refused as too intricate")
     func intricate() throws {
         let tiles = (1..<200 as Range<UInt8>).map {
@@ -125,9 +156,36 @@ struct AuthTests {
         }
         let keyspace = try Keyspace(after: changes)
         let across = Condition(.span(from: [1, 1], before: [1, 200]), .equal, .version(0))
-        let once = keyspace.refusal(of: Command.transaction(Transaction(if: [across], [])), to: ann)
-        let often = keyspace.refusal(of: Command.transaction(Transaction(if: Array(repeating: across, count: 1_000), [])), to: ann)
-        #expect([once, often] == [nil, .tooIntricate])
+        let refusals = [1, 1_000].map { count in
+            let command = Command.transaction(Transaction(if: Array(repeating: across, count: count), []))
+            var lookups = Keyspace.mostLookups
+            return keyspace.refusal(to: ann, lookups: &lookups, unless: command.allRights)
+        }
+        #expect(refusals == [nil, .tooIntricate])
+    }
+
+    @Test("costly rights are judged over several turns, and simple ones do not wait for them", arguments: [false, true])
+    func costlyRights(writes: Bool) {
+        let keys = (0..<100).map { Bytes(utf8: "k\($0)/") }
+        let (cluster, leader, _) = VirtualCluster.withUsers(
+            beginning + keys.map { .role("app", .grant(Permission(.readWrite, .prefix($0)))) })
+        guard case .lease(let lease)? = cluster.outcome(.grantLease(ttlMs: 60_000), by: ann, at: leader) else {
+            Issue.record("no lease was granted")
+            return
+        }
+        func attaching(_ keys: [Bytes]) -> Request.Body {
+            let operations = keys.map { Operation.setLeased(key: $0, value: .data("v"), lease: .granted(id: lease.id)) }
+            return .write(Command.transaction(Transaction(operations)).encode(), session: 0, sequence: 0)
+        }
+        _ = cluster.outcome(attaching(keys), by: ann, at: leader)
+        cluster[leader].turnTime = .milliseconds(1)
+        let costly = (0..<200).map { _ in cluster.ask(leader, writes ? attaching(["a/1"]) : .lease(.keepAlive(lease.id)), by: ann) }
+        let simple = cluster.ask(leader, .read(.single(.get(key: "a/1")), .linearizable), by: ann)
+        let answered = { costly.count { cluster[leader].answers[$0]?.outcome != nil } }
+        #expect(cluster.run { answered() > 0 })
+        #expect(answered() < 100 && cluster[leader].answers[simple]?.outcome != nil)
+        #expect(cluster.run { answered() == 200 })
+        #expect(costly.allSatisfy { if case .failed? = cluster[leader].answers[$0]?.outcome?.result { false } else { true } })
     }
 
     @Test("a token ends 12 hours of the log's time after its last renewal, and with its password")

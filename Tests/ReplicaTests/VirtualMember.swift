@@ -51,6 +51,7 @@ final class VirtualMember {
     /// When the oldest operation will be done.
     private var diskDone: Instant?
     var answers: [RequestID: Answer.Result] = [:]
+    var news: [WatchNews] = []
     /// Of local reads.
     var ages: [RequestID: LocalAge] = [:]
     /// Requests handed in and not answered since the last start.
@@ -155,6 +156,7 @@ final class VirtualMember {
         guard failure == nil else { return }
         for (number, group) in effects.groups.enumerated() {
             events += group.events
+            news += group.news
             work[number] = group.snapshotWork ?? work[number]
             replies += group.snapshotReplies
             group.send.forEach(send)

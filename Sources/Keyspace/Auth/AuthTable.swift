@@ -31,6 +31,8 @@ public struct AuthTable: Sendable {
     /// The user that a certificate names, or that a token was given to.
     public subscript(caller: Caller) -> User? { usersByID[userID(of: caller)] }
 
+    public func hasToken(_ caller: Caller) -> Bool { tokens[caller.credential] != nil }
+
     func userID(of caller: Caller) -> Caller { tokens[caller.credential]?.user ?? caller.credential }
 
     mutating func expireTokens(at timeMs: UInt64) {
@@ -41,12 +43,16 @@ public struct AuthTable: Sendable {
     }
 
     /// When it throws, nothing has changed.
-    mutating func apply(_ change: AuthChange, timeMs: UInt64) throws(AuthRefusal) {
+    mutating func apply(_ change: AuthChange, timeMs: UInt64, at level: FeatureLevel = .newest) throws(AuthRefusal) {
         switch change {
         case .signIn(let name, let hash, let token):
             guard isOn else { throw .isOff }
             // The password may have changed while it was checked.
             guard !hash.isEmpty, self[user: name]?.passwordHash == hash else { throw .wrongPassword }
+            if tokens.isFull, level >= .fairTokens {
+                tokens.trimGreediestUser()
+                generation += 1
+            }
             return tokens.add(token, for: Caller(name: name), timeMs: timeMs)
         case .renew(let used):
             for token in used { tokens.renew(token, timeMs: timeMs) }

@@ -16,6 +16,7 @@ struct TokenTable: Equatable, Sendable {
 
     /// One more takes the place of the token that was not used for longest.
     static let capacity = 1 << 16
+    private static let fairShare = capacity / 16
     /// A token ends when nobody has used it for so long.
     static let idleMinutes: UInt64 = 12 * 60
     /// A token in use is renewed so often.
@@ -35,15 +36,30 @@ struct TokenTable: Equatable, Sendable {
 
     mutating func add(_ digest: Caller, for user: Caller, timeMs: UInt64) {
         guard place(of: digest) == nil else { return }
-        if tokens.count >= Self.capacity { makeRoom(for: user) }
+        if isFull { makeRoom(for: user) }
         let token = Token(digest: digest, user: user, usedAt: timeMs / 60_000)
         tokens.insert(token, at: tokens.partitionPoint { $0.digest >= digest })
         nextExpiryMs = min(nextExpiryMs, token.expiryMs)
     }
 
-    /// A user who signs in again and again loses its own tokens, not those of others.
+    var isFull: Bool { tokens.count >= Self.capacity }
+
+    /// A user who signs in again and again loses its idlest tokens, whoever signs in next. Many go at once, as this takes milliseconds.
+    mutating func trimGreediestUser() {
+        var counts: [Caller: Int] = [:]
+        let greedy = tokens.filter { token in
+            counts[token.user, default: 0] += 1
+            return counts[token.user] == Self.fairShare + 1
+        }
+        guard let user = greedy.map(\.user).max(by: { counts[$0, default: 0] < counts[$1, default: 0] }) else { return }
+        let own = tokens.filter { $0.user == user }.sorted { ($0.usedAt, $0.digest) < ($1.usedAt, $1.digest) }
+        let kept = own[Self.fairShare / 4]
+        removeAll { $0.user == user && ($0.usedAt, $0.digest) < (kept.usedAt, kept.digest) }
+    }
+
+    /// Ends the idlest token: of this user, if it has more than its share.
     private mutating func makeRoom(for user: Caller) {
-        let isGreedy = tokens.count { $0.user == user } > Self.capacity / 16
+        let isGreedy = tokens.count { $0.user == user } > Self.fairShare
         let candidates = tokens.indices.filter { !isGreedy || tokens[$0].user == user }
         if let idlest = candidates.min(by: { tokens[$0].usedAt < tokens[$1].usedAt }) { tokens.remove(at: idlest) }
     }

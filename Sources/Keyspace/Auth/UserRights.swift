@@ -4,13 +4,14 @@ import Base
 struct UserRights {
     private let user: User
     private let roles: [UserRole]
-    /// How many more permissions may be looked up, beyond one in each role for each right: a few milliseconds. It decides what an entry
-    /// does, so another value needs another feature level.
-    private var budget = 20_000
+    /// How many more permissions may be looked up, beyond one in each role for each right.
+    private(set) var budget: Int
     /// The lease that was last found to be the user's: a transaction often attaches all its keys to one.
     private var writableLease: UInt64?
 
-    init(_ user: User, _ auth: AuthTable) { (self.user, roles) = (user, user.roles.compactMap { auth[role: $0] }) }
+    init(_ user: User, _ auth: AuthTable, budget: Int) {
+        (self.user, self.budget, roles) = (user, budget, user.roles.compactMap { auth[role: $0] })
+    }
 
     /// A right was refused only because it took too long to find out.
     var isExhausted: Bool { budget < 0 }
