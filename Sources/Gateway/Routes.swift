@@ -121,7 +121,7 @@ struct Routes: Sendable {
         add("GET", "/admin/status", for: .user) { _, member in .json(200, AdminStatus(report: await member.report())) }
         add("GET", "/v1/cluster/status", for: .user) { _, member in .json(200, JSONStatus(report: await member.report())) }
         add("GET", Self.events, for: .user) { asked, member in asked.isHead ? EventsAPI.head : try await EventsAPI.open(member) }
-        add("GET", "/v1/cluster/log", for: .data) { [limits] asked, member in try await ClusterAPI.log(asked.query, member, limits) }
+        add("GET", "/v1/cluster/log", for: .polledLog) { [limits] asked, member in try await ClusterAPI.log(asked.query, member, limits) }
     }
 
     private mutating func addFaults() {

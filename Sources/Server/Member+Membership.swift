@@ -40,6 +40,8 @@ extension Member {
         if call.isMember, let own = call.certificate?.name, own != request.name, node.replica.configuration[name: own] == nil {
             return call.fail(Status(.permissionDenied, "\(own) is no member yet, and may only ask for itself"))
         }
+        // The gate judged the call's headers, which may have come long before its message.
+        if let refusal = node.replica.refusal(of: .administer, to: call.caller) { return call.fail(refusal.failure) }
         input.newcomers.append(
             Newcomer(
                 id: calls.add(.change(call)), deadline: deadline(of: call) ?? .never, name: request.name,

@@ -197,6 +197,31 @@ def check_sessions_that_are_opened_while_their_user_is_deleted_stop_no_member(wo
             equal([ending.result() for ending in endings], [{NOBODY}] * 3)
 
 
+def check_a_call_that_was_opened_before_its_user_was_deleted_adds_no_member(world):
+    from swiftwater.v1 import cluster_pb2
+    leader = int(cluster_pb2.StatusResponse.FromString(world.root.raw("/swiftwater.v1.Cluster/Status")[0]).leader[1:]) - 1
+    user, _ = world.user("former", leader)
+    world.root.change("GRANT_ROLE", user="former", role="root")
+    user.raw("/swiftwater.v1.Cluster/RequestLog")
+
+    def late():
+        # The same connection: the member has read the other call's headers by then.
+        user.raw("/swiftwater.v1.KV/Ping")
+        world.caller(leader, certificate="root").change("DELETE_USER", user="former")
+        yield cluster_pb2.AddServerRequest(name="n9", address="127.0.0.1:1").SerializeToString()
+    equal(refusal(lambda: user.channel.stream_unary("/swiftwater.v1.Cluster/AddServer")(late(), timeout=10)), NOBODY)
+
+
+def check_signing_out_without_a_token_costs_no_entry(world):
+    from swiftwater.v1 import cluster_pb2
+    ann = world.caller(0, certificate="ann")
+    last = lambda: cluster_pb2.StatusResponse.FromString(ann.raw("/swiftwater.v1.Cluster/Status")[0]).last_log_index  # noqa: E731
+    before = last()
+    for _ in range(40):
+        ann.raw("/swiftwater.v1.Auth/SignOut")
+    true(last() - before < 20, "the log has grown")
+
+
 def check_guessing_is_slow_and_many_clients_of_one_user_are_not(world):
     for name in ("many", "guessed"):
         world.root.change("ADD_USER", user=name, password=PASSWORD)
@@ -263,12 +288,17 @@ def check_the_audit_trail_tells_who_did_what_and_no_secret(world):
     with contextlib.suppress(PermissionError):
         user.watch(b"other", b"")
     world.root.raw("/swiftwater.v1.Cluster/SetHistory", cluster_pb2.SetHistoryRequest(age_ms=3_600_000).SerializeToString())
+    user.raw("/v3lockpb.Lock/Lock", b"\n\x09audited/l")
+    for _ in range(3):
+        curl(world.certificates, f"https://{world.endpoints[2]}/v1/cluster/log", name="root")
     trail = lambda name: [(line["user"], line["what"], line["outcome"])  # noqa: E731
                           for line in map(json.loads, (world.directory / f"{name}.audit").read_text().split("\n")[:-1])]
     for name, line in [("n1", ("root", ['grant role "audited" to "audited"'], "OK")), ("n3", ("audited", ['sign in as "audited"'], "OK")),
                        ("n2", ("audited", ['write "audited/a"'], "OK")), ("n2", ("audited", ['write "other"'], "PERMISSION_DENIED")),
-                       ("n2", ("audited", ['watch "other"'], "PERMISSION_DENIED")), ("n1", ("root", ["keep history for 3600000 ms"], "OK"))]:
+                       ("n2", ("audited", ['watch "other"'], "PERMISSION_DENIED")), ("n1", ("root", ["keep history for 3600000 ms"], "OK")),
+                       ("n2", ("audited", ['lock "audited/l"'], "OK"))]:
         eventually(lambda name=name, line=line: line in trail(name), line)
+    eventually(lambda: (world.directory / "n3.audit").read_text().count("GET /v1/cluster/log") in (1, 2), "a line a minute for the log")
     for path in world.directory.rglob("*"):
         secrets = [PASSWORD, token] + ["a-secret-value"] * (path.suffix == ".audit" or path.parent == world.directory)
         true(path.is_dir() or not any(secret.encode() in path.read_bytes() for secret in secrets), f"a secret in {path}")

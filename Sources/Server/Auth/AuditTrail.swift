@@ -16,6 +16,9 @@ struct AuditTrail {
     private static let refusalsPerSecond: UInt64 = 100
     private var refusals = Allowance()
     private var leftOut = 0
+    /// Users with their hosts, who have a line for reading the log in this minute. Beyond the limit each read gets a line.
+    private var pollers: Set<[Bytes]> = []
+    private static let mostPollers = 1_000
 
     init(_ options: MemberOptions, log: Logger) throws(StartFailure) {
         (hasData, self.log) = (options.auditsData, log)
@@ -39,6 +42,9 @@ struct AuditTrail {
         // Anybody can sign in vain, as often as they like.
         let isChange = visit.isAdmitted && visit.clearance.isAlwaysAudited && visit.clearance != .signIn
         guard isChange || others != nil && (visit.isAudited || isRefused) else { return }
+        if visit.clearance == .polledLog, outcome == "OK", !hasData, pollers.count < Self.mostPollers {
+            guard pollers.insert([visit.name, Bytes(utf8: String(visit.host))]).inserted else { return }
+        }
         if !isChange, isRefused || !visit.isAdmitted || visit.clearance == .signIn && outcome != "OK" {
             guard refusals.wait(at: now, burst: .seconds(30)) == nil else { return leftOut += 1 }
             refusals.use(1, of: Self.refusalsPerSecond, at: now)
@@ -53,7 +59,13 @@ struct AuditTrail {
         if let writer = isChange ? changes : others { writer.write(line + "\n") } else { log.info("audit \(line)") }
     }
 
-    mutating func tellLeftOut() {
+    /// Once a minute.
+    mutating func sweep() {
+        pollers = []
+        tellLeftOut()
+    }
+
+    private mutating func tellLeftOut() {
         if leftOut > 0 { others?.write(Self.notice(leftOut)) }
         leftOut = 0
     }

@@ -20,6 +20,8 @@ public enum Clearance: UInt8, Sendable {
     case administer
     /// `Right.inspect`.
     case backup
+    /// The same, for the page, which asks again and again: one line a minute in the audit trail.
+    case polledLog
     /// `Right.root`.
     case root
     /// Other members, by their certificates.
@@ -31,12 +33,12 @@ public enum Clearance: UInt8, Sendable {
         case .probe, .signIn, .page, .client, .peer: nil
         case .user, .data: .signedIn
         case .administer: .administer
-        case .backup: .inspect
+        case .backup, .polledLog: .inspect
         case .root: .root
         }
     }
 
-    var isAlwaysAudited: Bool { self == .signIn || self == .administer || self == .backup || self == .root }
+    var isAlwaysAudited: Bool { self == .signIn || self == .administer || self == .backup || self == .polledLog || self == .root }
 
     var policy: MethodPolicy { MethodPolicy(self == .peer ? .member : self == .probe ? .stranger : .client, label: rawValue) }
 }

@@ -16,8 +16,9 @@ extension Member {
             signIn(call, try codec.decodeSignIn(message)) { [codec] in codec.encodeToken($0) }
         }
         register(auth: Wire.Path.authSignOut) { [self] call, _ in
-            // Only a token that is known costs an entry.
             if let refusal = node.replica.refusal(of: .signedIn, to: call.caller) { return call.fail(refusal.failure) }
+            // Only a token that is known costs an entry: no quota counts this call.
+            guard node.replica.auth.hasToken(call.caller) || !node.replica.isAuthOn else { return call.reply(Bytes()) }
             propose(.signOut(token: call.caller.credential), as: .member, for: call) { Bytes() }
         }
         register(auth: Wire.Path.authChange) { [self] call, message throws(Wire.DecodeFailure) in

@@ -91,7 +91,7 @@ extension Member {
 
     private func judge(_ visit: Visit, _ decide: @escaping (Dismissal?) -> Void) {
         visit.isAudited = visit.clearance.isAlwaysAudited || audit.hasData && visit.clearance == .data
-        let showsKeys = visit.clearance == .data || visit.clearance == .backup
+        let showsKeys = [.data, .backup, .polledLog].contains(visit.clearance)
         let refusal = refusal(of: visit)
         if refusal == nil, gate.isSettled || !showsKeys { return decide(enter(visit)) }
         if let refusal, visit.caller == Caller.anonymous.asStranger { return decide(Dismissal(failure: refusal.failure)) }
@@ -198,7 +198,7 @@ extension Member {
 
     private func sweepGate() {
         passwords.sweep()
-        audit.tellLeftOut()
+        audit.sweep()
         gate.allowances = gate.allowances.filter { !$0.value.requests.isRested(at: loop.now) || !$0.value.bytes.isRested(at: loop.now) }
         guard node.replica.isAuthOn else { return }
         // A watch is a use, however quiet it is.

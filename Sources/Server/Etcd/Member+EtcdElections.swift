@@ -34,6 +34,7 @@ extension Member {
     }
 
     private func campaign(_ call: ServerCall, _ wanted: (name: Bytes, lease: UInt64, value: Bytes)) {
+        call.visit?.note("campaign for \(wanted.name.brief)")
         answer(call) { [self] () throws(Status) in
             let place = try await enter(wanted.name, value: wanted.value, lease: wanted.lease, by: call.deadline)
             let candidacy = Wire.Etcd.Candidacy(election: wanted.name, key: place.key, revision: place.created, lease: place.lease)

@@ -34,6 +34,7 @@ extension Member {
     }
 
     private func lock(_ call: ServerCall, _ wanted: (name: Bytes, lease: UInt64)) {
+        call.visit?.note("lock \(wanted.name.brief)")
         answer(call) { [self] () throws(Status) in
             let place = try await enter(wanted.name, value: nil, lease: wanted.lease, by: call.deadline)
             do throws(Status) {
@@ -182,6 +183,8 @@ extension Member {
     }
 
     private func etcdOutcome(_ request: LocalRequest, sendBy: Instant = .never) async throws(Status) -> Outcome {
+        // The call's line of the audit trail is written already, without this write.
+        guard !Task.isCancelled else { throw Status(.cancelled) }
         let outcome: Outcome
         do { outcome = try await submitted(request, within: Self.etcdPatience, sendBy: sendBy).result.outcome.get() } catch {
             throw Status(etcd: error)
