@@ -50,11 +50,6 @@ extension Member {
         guard stream.answering == 0, !stream.requests.isEmpty else { return }
         stream.answering = stream.requests.count
         let waiter = PendingCalls.Waiter.then { [self] answer in
-            // A member that only needs time waits until it knows the present: else a watch from now on would tell old changes.
-            if case .failed(.behind) = answer, !node.replica.lagsByHungDisk, !node.replica.isDiskFull, !stream.call.isClosed {
-                stream.answering = 0
-                return obeyRequests(of: stream)
-            }
             // Without a leader it is what this member knows, as from etcd.
             let revision = (try? answer.outcome.get().revision) ?? node.replica.revision
             // A question for the progress looks at every watch: what a turn has no time for waits for the next.
