@@ -9,9 +9,12 @@ extension Raft {
         role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
     }
 
-    /// A leader has heard lately that some member replays its log.
+    /// A leader has heard lately that some member replays its log, and lacks only time: it has the entries that the leader has applied.
     public var hearsOfReplay: Bool {
-        role == .leader && peers.contains { $0.isReplaying && now - $0.lastContact <= parameters.electionTimeout.upperBound }
+        role == .leader
+            && peers.contains {
+                $0.isReplaying && $0.match >= appliedIndex && now - $0.lastContact <= parameters.electionTimeout.upperBound
+            }
     }
 
     /// On a leader: the least room on its own disk, or on that of a follower that it has heard lately.

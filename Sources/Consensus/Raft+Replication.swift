@@ -102,6 +102,8 @@ extension Raft {
             // no longer name the entry before `next`.
             if next <= log.baseIndex, servesWithSnapshot(place, into: &effects) { return }
             let inflight = peers[place].inflight.count
+            // A full disk refuses commands. One batch now and then finds out whether it takes these entries.
+            if peers[place].isDiskFull, inflight > 0 || now < peers[place].nextOffer { return }
             guard inflight < parameters.maxInflightMessages,
                 peers[place].inflight.bytes < parameters.maxInflightBytes
             else { return }
@@ -225,6 +227,7 @@ extension Raft {
                 // Answers to what was sent before the last change of course are old news.
                 return
             }
+            if reply.isDiskFull, peers[place].mode == .replicate { peers[place].nextOffer = now + parameters.electionTimeout.upperBound }
             peers[place].probe(from: backUp(from: previous, term: term, index: index))
             effects.note(.probing(message.from, next: peers[place].next))
         }

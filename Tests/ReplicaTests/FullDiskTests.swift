@@ -48,6 +48,20 @@ struct FullDiskTests {
         #expect(cluster.answer(to: write, at: 1)?.outcome != nil)
     }
 
+    @Test("a follower with a full disk is offered few batches, and catches up at once when it has room")
+    func fewOffers() {
+        let (cluster, leader, full) = clusterWithFullFollower()
+        for number in 0..<100 {
+            _ = cluster.answer(to: cluster.write(.set(key: Bytes(utf8: "k\(number)"), value: value), at: leader.number), at: leader.number)
+        }
+        #expect(cluster.run(for: .seconds(20)) { full.replica!.replica.isLeftBehind })
+        let before = cluster.sent.count
+        cluster.run(for: .seconds(5))
+        #expect(cluster.sent[before...].count { $0.to == full.id && $0.hasEntries } <= 10)
+        full.disk.capacity = .max
+        #expect(cluster.run(for: .seconds(3)) { full.replica!.replica.appliedIndex == leader.replica!.replica.appliedIndex })
+    }
+
     @Test("beside a full disk that lacks no entry a healthy member cannot be removed; the full one can")
     func removalBesideFullDisk() throws {
         let (cluster, leader, full) = clusterWithFullFollower()

@@ -77,16 +77,19 @@ struct ReplayTests {
         #expect(cluster.run { !away.isReplaying })
     }
 
-    @Test("makes the leader rest between costly turns", arguments: [false, true])
-    func rests(isReplaying: Bool) {
+    @Test("makes the leader rest between costly turns, unless it lacks entries", arguments: [false, true], [false, true])
+    func rests(isReplaying: Bool, lacksEntries: Bool) {
         let leader = limit { $0.workPerTurn = 100 }
-        if isReplaying { restartSlowly(cluster[leader.number % 3 + 1]) }
+        let follower = cluster[leader.number % 3 + 1]
+        if isReplaying { restartSlowly(follower) }
+        follower.isDiskHung = lacksEntries
+        _ = cluster.answer(to: cluster.write(.delete(key: "a"), at: leader.number), at: leader.number)
         let writes = (0..<5).map { _ in cluster.ask(leader.number, costly) }
         leader.turnTime = .milliseconds(5)
         #expect(cluster.answer(to: writes[0], at: leader.number)?.outcome != nil)
         let first = cluster.now
         #expect(cluster.answer(to: writes[4], at: leader.number)?.outcome != nil)
-        #expect(cluster.now - first == .milliseconds(isReplaying ? 40 : 20))
+        #expect(cluster.now - first == .milliseconds(isReplaying && !lacksEntries ? 40 : 20))
     }
 
     @Test("has little work to repeat: costly entries start a snapshot, however short the log is")
