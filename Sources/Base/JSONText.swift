@@ -53,14 +53,25 @@ public indirect enum JSONText: Sendable {
     }
 
     /// Writes valid UTF-8 as a JSON string. It makes no `String`: a list may have a million items.
-    public static func write(string utf8: Bytes, into writer: inout ByteWriter) {
-        writer.write(UInt8(ascii: "\""))
-        utf8.withUnsafeBytes { [escapes] bytes in
-            for byte in bytes {
-                if let escape = escapes[Int(byte)] { writer.write(utf8: escape) } else { writer.write(byte) }
-            }
+    public static func write(string utf8: UnsafeRawBufferPointer, into writer: inout ByteWriter) {
+        let forms = forms
+        // Each byte's form is stored as a whole word, and the next one overwrites what is too much.
+        let start = writer.reserve(6 * utf8.count + 10)
+        start.storeBytes(of: UInt8(ascii: "\""), as: UInt8.self)
+        var end = start + 1
+        for byte in utf8 {
+            let (word, count) = forms[Int(byte)]
+            end.storeBytes(of: word.littleEndian, as: UInt64.self)
+            end += count
         }
-        writer.write(UInt8(ascii: "\""))
+        end.storeBytes(of: UInt8(ascii: "\""), as: UInt8.self)
+        writer.end += end + 1 - start
+    }
+
+    /// By byte: what stands for it, first byte lowest.
+    private static let forms: [(word: UInt64, count: Int)] = (0...UInt8.max).map { byte in
+        let form = escapes[Int(byte)].map { Array($0.utf8) } ?? [byte]
+        return (form.reversed().reduce(0) { $0 << 8 | UInt64($1) }, form.count)
     }
 
     /// By byte; nil for those that stand for themselves.

@@ -79,14 +79,24 @@ extension OperationResult {
     var work: Int {
         switch self {
         case .keys(let keys): 10 + keys.count
-        case .value, .deleted, .put: 10 + size / 512
+        case .value(let value, _, _, _, _), .deleted(let value): 10 + size / 512 + (value?.listWork ?? 0)
+        case .put(let before): 10 + size / 512 + (before?.value.listWork ?? 0)
         case .pong, .set, .length, .appended: 10
         case .transaction: 0
-        case .range(let page): 10 + page.entries.count + page.size / 512
+        case .range(let page): 10 + page.entries.count + page.size / 512 + page.listWork
         // Removing a key changes the map and the history.
-        case .rangeDeleted(let page): 10 + Int(page.count) * 50
+        case .rangeDeleted(let page): 10 + Int(page.count) * 50 + page.listWork
         }
     }
+}
+
+extension Value {
+    /// Clients of etcd get a list as JSON, which is written on the loop.
+    fileprivate var listWork: Int { if case .list(let items) = self { items.packed.count / 16 + items.count / 4 } else { 0 } }
+}
+
+extension KeyPage {
+    fileprivate var listWork: Int { entries.reduce(0) { $0 + $1.value.listWork } }
 }
 
 extension OperationFailure {

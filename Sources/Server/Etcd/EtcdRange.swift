@@ -96,7 +96,7 @@ final class EtcdRangeStream {
     }
 
     private func goOn() {
-        while call.isWritable {
+        while call.isWritable, !call.isClosed {
             let entries = Array(found.takeNext(Self.messageBytes))
             guard found.isTaken else {
                 call.send(codec.encodeEtcdRangeStream(entries))

@@ -70,6 +70,7 @@ extension Member {
         answer(call, waits: false) { [self] () throws(Status) in
             let (leader, revision) = try await look(at: name, for: call) { $0.min { $0.created < $1.created } }
             guard let leader else { throw EtcdStatus.nobodyElected }
+            guard !call.isClosed else { return nil }
             return codec.encodeEtcdLeader(leader, etcdHeader(revision: revision))
         }
     }

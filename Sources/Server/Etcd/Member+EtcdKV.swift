@@ -67,12 +67,14 @@ extension Member {
         let header = etcdHeader(revision: outcome.revision)
         toldRevision = max(toldRevision, outcome.revision)
         if case .compacted(let earliest) = outcome.result { toldCompaction = max(toldCompaction, earliest) }
+        guard !call.isClosed else { return }
         guard let message = codec.encodeEtcd(outcome.result, header) else { return call.fail(Status(etcd: .otherRequest)) }
         call.reply(message)
     }
 
     /// Answers a read. As for our own clients, what one does not read yet is not kept for it, but looked up again.
     func reply(toEtcd call: ServerCall, _ command: Command, _ freshness: Freshness, _ result: Answer.Result) {
+        guard !call.isClosed else { return }
         guard call.hasRoom else { return call.whenRoom { [unowned self] in read(command, freshness, for: call) } }
         guard case .outcome(let outcome) = result else { return reply(toEtcd: call, result) }
         switch (command, outcome.result) {

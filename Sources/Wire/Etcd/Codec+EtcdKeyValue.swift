@@ -39,7 +39,7 @@ extension ItemList {
         writer.write(UInt8(ascii: "["))
         for item in self {
             if writer.count > 1 { writer.write(UInt8(ascii: ",")) }
-            JSONText.write(string: item, into: &writer)
+            item.withUnsafeBytes { JSONText.write(string: $0, into: &writer) }
         }
         writer.write(UInt8(ascii: "]"))
         return writer.finish()
