@@ -23,7 +23,7 @@ from etcd_stores import wait_until_ready
 from expect import equal, eventually, true
 from hostile import call, until_closed
 from hostile_headers import loop_seconds
-from http2 import DATA, END_HEADERS, HEADERS, PING, PREFACE, SETTINGS, Channel, frame, request_headers
+from http2 import DATA, END_HEADERS, HEADERS, PING, PREFACE, RST, SETTINGS, Channel, frame, request_headers
 from runner import Runner, checks_of
 
 STUBS = generate_stubs()
@@ -186,6 +186,19 @@ def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
                 most = max(most, json.load(clients[0].getresponse())["requests_in_flight"])
             equal({client.getresponse().status for client in clients[1:]}, {200})
         true(most < 30, f"the replica held {most} requests")
+
+
+def check_lists_cost_little_when_clients_of_etcd_read_them(cluster):
+    ask_large(cluster, "/swiftwater.v1.KV/Set", pb.SetRequest(key=b"list", value={"list": {"items": ["\1" * 1_000_000]}}).SerializeToString())
+    with costing_less_than(0.5, cluster), reading_nothing(cluster) as connection:
+        connection.sendall(b"".join(
+            call(stream, b"/etcdserverpb.KV/Range", field(1, b"list")) + frame(RST, 0, stream, struct.pack(">I", 8)) for stream in range(1, 400, 2)))
+        equal(json.loads(parse(parse(ask_large(cluster, "/etcdserverpb.KV/Range", field(1, b"list")))[2])[5]), ["\1" * 1_000_000])
+
+
+def check_a_member_with_very_many_addresses_is_refused_at_once(cluster):
+    with costing_less_than(0.15, cluster):
+        true("URL" in ask_large(cluster, "/etcdserverpb.Cluster/MemberAdd", field(1, b"http://a:1") * 300_000), "it is refused")
 
 
 def check_without_a_leader_costly_writes_are_refused_together(_):

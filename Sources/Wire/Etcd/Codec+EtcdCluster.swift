@@ -28,9 +28,13 @@ extension Wire.Codec {
         try unpack(etcdserverpb__member_remove_request__unpack, "MemberRemoveRequest", span) { MemberID($0.id) }
     }
 
+    private static let mostPeerURLs = 32
+
     private static func addresses(
         _ urls: UnsafePointer<ProtobufCBinaryData>?, _ count: Int
     ) throws(Wire.DecodeFailure) -> [HostPort]? {
+        // Only the first is used. 8 KB of gzip hold 300,000.
+        guard count <= mostPeerURLs else { return nil }
         var addresses: [HostPort] = []
         for place in 0..<count {
             let url = try urls![place].text("peerURLs")
