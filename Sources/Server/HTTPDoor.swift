@@ -48,8 +48,10 @@ final class HTTPDoor: @unchecked Sendable {
     /// The gateway takes no more clients: the door refuses them, as long as the port is open.
     var isStopping = false
 
-    private static let stoppingAnswer: Bytes =
-        "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+    /// As the gateway words it under /v1.
+    private static let stopping = #"{"code":"UNAVAILABLE","message":"this member is shutting down","not_applied":true}"#
+    private static let stoppingHead =
+        "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: \(stopping.utf8.count)\r\nConnection: close"
 
     /// How long a client may take until its first request comes over TLS.
     private static let greetingTime = Interval.seconds(10)
@@ -113,7 +115,7 @@ final class HTTPDoor: @unchecked Sendable {
         // Under a flood, most clients are gone before their turn comes.
         guard !client.isReset else { return client.close() }
         guard !isStopping else {
-            client.write(Self.stoppingAnswer)
+            client.write(Bytes(utf8: "\(Self.stoppingHead)\r\n\r\n\(Self.stopping)"))
             return client.finish()
         }
         let peer = client.peerAddress?.description ?? "unknown"

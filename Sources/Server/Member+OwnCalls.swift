@@ -40,6 +40,8 @@ extension Member {
     /// Waits for the next answer. False when the call is over: then its `status` says how.
     public func hasNext(_ stream: OwnStream) async -> Bool {
         await stream.wait(isolation: self)
+        // A stop closes the channel, which says only that its connection was lost.
+        if channel.state == .closed, stream.status.code == .unavailable { stream.status = EtcdStatus.stopped }
         return !stream.answers.isEmpty
     }
 
@@ -67,7 +69,7 @@ public final class OwnStream: @unchecked Sendable {
     fileprivate var answers = Deque<Message>()
     private var waiter: CheckedContinuation<Void, Never>?
     private var isOver = false
-    public private(set) var status = Status.ok
+    public fileprivate(set) var status = Status.ok
 
     fileprivate init(_ call: ClientStream, _ room: @escaping Room, onEnd: @escaping () -> Void) {
         self.call = call

@@ -129,6 +129,13 @@ def check_a_stop_answers_each_write_that_it_applies(cluster, _members):
             equal(applied ^ {item for item, status in statuses.items() if status == 204}, set())
 
 
+def refusal_on(connection):
+    with http.client.HTTPResponse(connection) as response:
+        response.begin()
+        equal(response.status, 503)
+        return json.load(response)
+
+
 def check_a_stop_answers_requests_that_wait_for_a_leader(cluster, _members):
     with HTTPCluster(cluster.binaries) as other:
         member = checks_http.Member(other.http[0])
@@ -143,8 +150,8 @@ def check_a_stop_answers_requests_that_wait_for_a_leader(cluster, _members):
             eventually(lambda: "shutting down" in other.logs(), "the member stops")
             with connect(member) as late:
                 late.sendall(request("GET", "/keys/a"))
-                equal(late.recv(12), b"HTTP/1.1 503")
-            equal(etcd.recv(12), b"HTTP/1.1 503")
+                equal(refusal_on(late)["not_applied"], True)
+            equal(refusal_on(etcd)["message"], "etcdserver: server stopped")
             answer = connection.recv(1 << 12)
             equal(answer[:12], b"HTTP/1.1 503")
             true(b"connection: close" in answer.lower(), "the client is told that its second request is not run")
