@@ -48,7 +48,7 @@ public struct Input: Sendable {
     public var isDiskFull = false
     /// Bytes that the disk has for the log and the next snapshot; nil when that is not known.
     public var diskRoom: Int?
-    /// The state machine has not caught up since this member started, and has committed entries to apply.
+    /// The state machine is far behind the commit index: after a start, or after this member was away.
     public var isReplaying = false
     /// The leader, when this member has long been unable to connect to it.
     public var uncallable: MemberID?

@@ -1,18 +1,18 @@
 import DequeModule
 
 /// A queue in which clients take turns: a client with very many elements mostly waits for itself.
-public struct FairLine<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
+public struct FairLine<Client: Hashable & Sendable, Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
     /// Invariant: each client with a line stands once in `turns`. A line may be empty.
-    private var lines: [String: Line<Element>] = [:]
-    private var turns = Deque<String>()
-    private var clients: [Element.ID: String] = [:]
+    private var lines: [Client: Line<Element>] = [:]
+    private var turns = Deque<Client>()
+    private var clients: [Element.ID: Client] = [:]
 
     public init() {}
 
     public var count: Int { clients.count }
     var isEmpty: Bool { clients.isEmpty }
 
-    public mutating func append(_ element: Element, of client: String) {
+    public mutating func append(_ element: Element, of client: Client) {
         _ = remove(element.id)
         if lines[client] == nil { turns.append(client) }
         lines[client, default: Line()].append(element)

@@ -29,7 +29,8 @@ extension Replica {
     /// A follower applies no faster than its leader, so it never catches up with one that applies without a pause. While a follower
     /// replays, the leader rests after a turn that used up its budget, for as long as that turn took.
     private var owesRest: Bool {
-        effort - workBefore >= limits.workPerTurn && keyspace.appliedIndex < raft.commitIndex && !isReplaying && raft.hearsOfReplay
+        effort - workBefore >= limits.workPerTurn && keyspace.appliedIndex < raft.commitIndex && !isReplaying && !hasBacklog
+            && raft.hearsOfReplay
     }
 
     mutating func apply(_ entries: [Entry], into effects: inout ReplicaEffects) {
@@ -50,6 +51,16 @@ extension Replica {
     mutating func noteEndOfReplay() {
         guard let end = replayEnd, isFollowing, keyspace.appliedIndex >= max(min(end, raft.lastIndex), raft.knownCommit) else { return }
         replayEnd = nil
+    }
+
+    /// A member that was cut off, or whose disk hung, has a backlog like one that restarts.
+    mutating func noteBacklog() {
+        if keyspace.appliedIndex >= applying.through { applying = (raft.commitIndex, now) }
+        if keyspace.appliedIndex >= raft.commitIndex {
+            hasBacklog = false
+        } else if raft.role != .leader, now - applying.since >= limits.backlogPatience {
+            hasBacklog = true
+        }
     }
 
     /// Of all entries so far, in the unit of `Keyspace.work`. A small entry may write a large value anew.

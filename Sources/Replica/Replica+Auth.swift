@@ -25,23 +25,24 @@ extension Replica {
         readWork += allowed - left
         guard let refusal else { return false }
         if left < 0, allowed < Keyspace.mostLookups {
-            postponedReads.append(request)
+            postpone(request)
         } else {
             answer(request.id, size: 0, .failed(refusal.failure), into: &effects)
         }
         return true
     }
 
-    /// What a proposal would come to because of its caller, if it were applied now. Nil also when this turn has no time to find out:
-    /// the entry is judged when it is applied.
-    mutating func refusal(of proposal: Proposal) -> Outcome? {
+    /// What a proposal would come to because of its caller, if it were applied now. This turn may have no time to find out:
+    /// the entry is then judged only when it is applied.
+    mutating func judgeCaller(of proposal: Proposal) -> (refusal: Outcome?, isJudged: Bool) {
+        guard keyspace.isAuthOn else { return (nil, true) }
         let allowed = lookupsAllowed
         var left = allowed
         let refusal = keyspace.refusal(
             of: proposal.kind, proposal.data, version: proposal.version, session: proposal.sessionID, sequence: proposal.sequence,
             to: proposal.caller, lookups: &left)
         readWork += allowed - left
-        return left < 0 && allowed < Keyspace.mostLookups ? nil : refusal
+        return left < 0 && allowed < Keyspace.mostLookups ? (nil, false) : (refusal, true)
     }
 
     /// A turn that has used up its budget still judges requests whose rights are simple.
@@ -70,56 +71,52 @@ extension Request.Body {
 
 /// Ends watches whose callers may not read their keys, or no longer: before anything is told that was applied after the right was taken
 /// away.
+///
+/// A watch is judged when it is about to be told something. So a change of users costs no work for each watch at once, and every watch
+/// is judged within ten seconds: it hears of its progress that often.
 struct WatchRights: Sendable {
     private var watches: [WatchID: (keys: KeyRange, caller: Caller)] = [:]
-    /// Of the users and tokens that were seen last.
+    /// Those of them that are allowed as of `generation`.
+    private var allowed: Set<WatchID> = []
     private var generation: UInt64 = 0
-    private var rules: (revision: UInt64, isOn: Bool) = (0, false)
-    /// Watches to be judged again after a change of users or roles.
-    private var doubtful: ArraySlice<WatchID> = []
-
-    /// A user with a hundred roles takes 20 µs for each.
-    private static let judgedPerTurn = 1_000
-
-    /// Until then no watcher may be told anything.
-    var isSettled: Bool { doubtful.isEmpty }
 
     /// Passes the inputs of a turn on to `watchers`.
-    mutating func pass(_ inputs: [WatchInput], to watchers: inout Watchers, _ keyspace: borrowing Keyspace, into news: inout [WatchNews]) {
-        var judged: [WatchID] = []
-        if generation != keyspace.authGeneration { judged = noteChange(of: keyspace.auth) }
+    mutating func pass(_ inputs: [WatchInput], to watchers: inout Watchers) {
         for input in inputs {
             watchers.take(input)
-            if case .end(let id) = input { watches[id] = nil }
+            if case .end(let id) = input { forget(id) }
             guard case .begin(let id, let request, _, let caller, _) = input else { continue }
+            forget(id)
             watches[id] = (request.keys, caller)
-            judged.append(id)
-        }
-        if !doubtful.isEmpty {
-            judged += doubtful.prefix(Self.judgedPerTurn)
-            doubtful = doubtful.dropFirst(Self.judgedPerTurn)
-        }
-        for id in judged {
-            guard let watch = watches[id], let refusal = keyspace.refusal(of: .read(watch.keys), to: watch.caller) else { continue }
-            watches[id] = nil
-            watchers.take(.end(id))
-            news.append(WatchNews(watchers: [id], revision: 0, ending: .forbidden(refusal)))
         }
     }
 
-    /// Returns the watches to judge at once. Any user can end a token, so that must not hold up the watches of others.
-    private mutating func noteChange(of auth: AuthTable) -> [WatchID] {
-        generation = auth.generation
-        guard rules != (auth.revision, auth.isOn) else { return watches.filter { auth[$0.value.caller] == nil }.keys.sorted() }
-        rules = (auth.revision, auth.isOn)
-        doubtful = watches.keys.sorted()[...]
-        return []
+    /// Takes forbidden watches out of a turn's news, and ends them.
+    mutating func screen(_ news: inout [WatchNews], of watchers: inout Watchers, _ keyspace: borrowing Keyspace) {
+        guard !news.isEmpty else { return }
+        if generation != keyspace.authGeneration { (generation, allowed) = (keyspace.authGeneration, []) }
+        var endings: [WatchNews] = []
+        if allowed.count < watches.count {
+            for id in news.flatMap(\.watchers) where !allowed.contains(id) {
+                guard let watch = watches[id] else { continue }
+                if let refusal = keyspace.refusal(of: .read(watch.keys), to: watch.caller) {
+                    forget(id)
+                    watchers.take(.end(id))
+                    endings.append(WatchNews(watchers: [id], revision: 0, ending: .forbidden(refusal)))
+                } else {
+                    allowed.insert(id)
+                }
+            }
+        }
+        if !endings.isEmpty {
+            for place in news.indices { news[place].watchers.removeAll { !allowed.contains($0) } }
+            news = news.filter { !$0.watchers.isEmpty } + endings
+        }
+        for news in news where news.ending != nil { for id in news.watchers { forget(id) } }
     }
 
-    /// Forgets the watches that this news ends.
-    mutating func note(_ news: [WatchNews]) {
-        for news in news where news.ending != nil {
-            for id in news.watchers { watches[id] = nil }
-        }
+    private mutating func forget(_ id: WatchID) {
+        watches[id] = nil
+        allowed.remove(id)
     }
 }

@@ -87,6 +87,8 @@ extension Replica {
         }
     }
 
+    mutating func postpone(_ read: Request) { postponedReads.append(read, of: keyspace.auth.userID(of: read.caller)) }
+
     /// Reads for which the last turn had no time. That the state is newer by now does no harm to any of them.
     mutating func answerPostponedReads(into effects: inout ReplicaEffects) {
         while max(readWork, lookupWork) < limits.workPerTurn, let request = postponedReads.popFirst() {
@@ -114,7 +116,7 @@ extension Replica {
             if let refusal = keyspace.refusal(for: command, limits: limits.keyspace) {
                 answer(request.id, size: 0, .failed(refusal), into: &effects)
             } else if (command.isLookup ? lookupWork : readWork) >= limits.workPerTurn {
-                postponedReads.append(request)
+                postpone(request)
             } else {
                 let outcome = command.isLookup ? keyspace.read(command, work: &lookupWork) : keyspace.read(command, work: &readWork)
                 answer(request.id, size: 0, .outcome(outcome), age: age, into: &effects)

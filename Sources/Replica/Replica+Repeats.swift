@@ -19,7 +19,7 @@ extension Replica {
     /// only a few long answers: the other repeats stay in doubt, and their clients ask again.
     mutating func firstAnswer(to body: Request.Body) -> Answer.Result? {
         guard case .propose(let proposal, _) = body, proposal.kind == .command, proposal.sessionID != 0, proposal.sequence > 0,
-            refusal(of: proposal) == nil
+            judgeCaller(of: proposal).refusal == nil
         else { return nil }
         let work = keyspace.work(ofAnswerTo: proposal.sequence, in: proposal.sessionID)
         guard work == 0 || readWork < limits.workPerTurn else { return .failed(.inDoubt("the member is too busy to repeat a long answer")) }

@@ -73,10 +73,7 @@ extension Replica {
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > keyspace.featureLevel {
             // A new cluster raises its level a moment after it is ready, and a joiner learns it from the log.
-            guard now >= writableAt, keyspace.appliedIndex > 0 else {
-                pauseDispatch()
-                return hold(request, until: expiry)
-            }
+            guard now >= writableAt, keyspace.appliedIndex > 0 else { return retry(request, until: expiry) }
             let failure: Failure =
                 switch level {
                 case .history: .needsUpgrade
@@ -87,17 +84,16 @@ extension Replica {
             return answer(request.id, size: request.body.size, .failed(failure), into: &effects)
         }
         if raft.role == .leader {
-            if keyspace.isAuthOn, let refusal = refusal(of: proposal) {
+            let (refusal, isJudged) = judgeCaller(of: proposal)
+            if let refusal {
                 // It stays out of the log. But a new leader may not have applied a right that was granted: then the write waits.
-                guard raft.term(at: keyspace.appliedIndex) == raft.term else {
-                    pauseDispatch()
-                    return hold(request, until: expiry)
-                }
+                guard raft.term(at: keyspace.appliedIndex) == raft.term else { return retry(request, until: expiry) }
                 answer(request.id, size: request.body.size, .outcome(refusal), into: &effects)
             } else if isSnapshotShortOfRoom {
-                pauseDispatch()
-                hold(request, until: expiry)
+                retry(request, until: expiry)
             } else if let failure = judge(proposal) {
+                // The failure may tell of keys that the caller may not read.
+                guard isJudged else { return retry(request, until: expiry) }
                 refuse(HeldRequest(request: request, expiry: expiry), failure, into: &effects)
             } else {
                 gathered.append(HeldRequest(request: request, expiry: expiry))
@@ -187,6 +183,12 @@ extension Replica {
         held.append(HeldRequest(request: request, expiry: expiry))
     }
 
+    /// Dispatches a request again after a pause.
+    private mutating func retry(_ request: Request, until expiry: Instant) {
+        pauseDispatch()
+        hold(request, until: expiry)
+    }
+
     /// Gives the held requests another chance, and up on those whose time is over.
     mutating func redispatchHeld(into effects: inout ReplicaEffects) {
         while let first = held.first, first.expiry <= now || waitsInVain {
@@ -229,12 +231,10 @@ extension Replica {
                 .failure(let failure)
             where failure.code == .unknown && limits.sabotage == .forwardRetried && waiting.expiry > now:
                 // Certain that nothing was applied, so asking the next leader cannot apply it twice.
-                pauseDispatch()
-                hold(waiting.request, until: waiting.expiry)
+                retry(waiting.request, until: waiting.expiry)
             case .failure(let failure) where failure.code == .unknown && waiting.request.body.isQuestion && waiting.expiry > now:
                 // To ask the leader again does no harm.
-                pauseDispatch()
-                hold(waiting.request, until: waiting.expiry)
+                retry(waiting.request, until: waiting.expiry)
             case .failure(let failure):
                 answer(result.id, size: size, .failed(failure), into: &effects)
             }

@@ -58,8 +58,8 @@ public struct Replica: ~Copyable {
     /// Rounds that have their index and wait for it to be applied, in order of index.
     var confirmed = Deque<ConfirmedRound>()
     var lastReadToken: UInt64 = 0
-    /// Long reads that may be answered, and wait for a turn that has time for them.
-    var postponedReads = Deque<Request>()
+    /// Long reads that may be answered, and wait for a turn that has time for them. Users take turns.
+    var postponedReads = FairLine<Caller, Request>()
     /// What this turn's reads have cost so far, and `effort` when it began. Reads of one key have a budget of their own, so they do
     /// not wait behind scans.
     var readWork = 0
@@ -90,6 +90,10 @@ public struct Replica: ~Copyable {
     var hasPostponedApply = false
     /// The last entry of the log at the start. Nil once it is applied, with all that was committed meanwhile.
     var replayEnd: Index?
+    /// The commit index that the store is on its way to, and since when.
+    var applying: (through: Index, since: Instant) = (0, .zero)
+    /// This member fell far behind in applying while it followed, and has not caught up since.
+    var hasBacklog = false
     /// See `owesRest`: when the last costly turn began, and the end of the rest after it.
     var costlyTurnAt: Instant?
     var restsUntil = Instant.zero
@@ -265,13 +269,14 @@ public struct Replica: ~Copyable {
         if raft.brokenLaw != nil { return }
         applyCommitted(isWriting: issued != issuedBefore, into: &effects)
         noteEndOfReplay()
+        noteBacklog()
         watchLeases()
         keyspace.sweep()
-        watchRights.pass(turn.watches, to: &watchers, keyspace, into: &effects.news)
+        watchRights.pass(turn.watches, to: &watchers)
         turn.watches.clear()
-        if watchRights.isSettled { watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news) }
+        watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
         if lagsByHungDisk { watchers.dismissSoon(now: now) }
-        watchRights.note(effects.news)
+        watchRights.screen(&effects.news, of: &watchers, keyspace)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)
         dropOvertakenSnapshot(into: &effects)
@@ -323,7 +328,7 @@ public struct Replica: ~Copyable {
     private var hasMoreToDo: Bool {
         keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply && now >= restsUntil
             || !gathered.isEmpty && issued == durable && writableAt <= now
-            || keyspace.hasWaste || watchers.hasMore || !watchRights.isSettled || leases.isFilling
+            || keyspace.hasWaste || watchers.hasMore || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
             || !postponedReads.isEmpty || hasUndecodedPiece
     }

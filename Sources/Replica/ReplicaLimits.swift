@@ -25,6 +25,8 @@ public struct ReplicaLimits: Sendable {
     public var workPerTurn = 50_000
     /// Permissions that one request may still look up beyond that.
     public var simpleLookups = 50
+    /// A follower that takes longer to apply a committed entry counts as replaying, until it has caught up.
+    public var backlogPatience = Interval.seconds(1)
     /// A leader's longest pause in applying, so that a replaying follower can catch up.
     public var longestRest = Interval.milliseconds(50)
     /// Work since the last snapshot that starts the next one, however short the log is: a restart repeats that work. It is some two

@@ -14,7 +14,7 @@ public enum Freshness: Sendable, Equatable {
 }
 
 /// What a member is asked to do. Each request is answered exactly once.
-public struct Request: Sendable {
+public struct Request: Identifiable, Sendable {
     public var id: RequestID
     /// From here on nobody waits for the answer; `.never` when the caller named no time.
     public var deadline: Instant

@@ -66,7 +66,7 @@ struct Watchers: Sendable {
     /// The audience of each watcher who is up to date, and its seat there.
     private var places: [WatchID: (audience: UInt64, seat: Int, client: String)] = [:]
     /// In the order of their turns.
-    private var laggards = FairLine<Laggard>()
+    private var laggards = FairLine<String, Laggard>()
     /// Laggards at a revision that they want whole and that is too large for one turn. Only the first gathers its changes, which
     /// bounds their memory; other laggards do not wait for it.
     private var gatherers = Line<Laggard>()
@@ -170,7 +170,7 @@ extension Watchers {
     }
 }
 
-extension FairLine<Watchers.Laggard> {
+extension FairLine<String, Watchers.Laggard> {
     fileprivate mutating func append(_ laggard: Element) { append(laggard, of: laggard.client) }
 }
 

@@ -33,7 +33,7 @@ final class CallQueue {
 
     /// Below zero when the last call took more than were left.
     private var freePlaces: Int
-    private var line = FairLine<Waiting>()
+    private var line = FairLine<String, Waiting>()
     /// The calls of a session keep their order: all wait in the line of the connection that brought the first.
     private var sessions: [Session: (client: String, waiting: Int)] = [:]
 

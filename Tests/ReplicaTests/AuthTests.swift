@@ -105,31 +105,32 @@ struct AuthTests {
     func watches() throws {
         var keyspace = try Keyspace(after: beginning)
         var (rights, watchers, news) = (WatchRights(), Watchers(), [WatchNews]())
-        rights.pass([.begin(WatchID(1), WatchRequest(.prefix("a/")), from: 2, by: ann)], to: &watchers, keyspace, into: &news)
-        #expect(news.isEmpty)
+        rights.pass([.begin(WatchID(1), WatchRequest(.prefix("a/")), from: 2, by: ann)], to: &watchers)
+        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
+        rights.screen(&news, of: &watchers, keyspace)
+        #expect(news.map(\.ending) == [nil])
+        news = []
         try keyspace.apply(.auth, AuthChange.role("app", .revoke(.prefix("a/"))).encode())
         try keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
-        rights.pass([], to: &watchers, keyspace, into: &news)
         watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
+        rights.screen(&news, of: &watchers, keyspace)
         #expect(news.map(\.ending) == [.forbidden(.denied)])
     }
 
-    @Test("a change of roles has many watches judged over several turns, in which none is told anything; a sign-out holds up none")
+    @Test("a watch is judged when it has news: a quiet one ends within ten seconds, and a permitted one is not held up")
     func manyWatches() {
         let (cluster, leader, _) = VirtualCluster.withUsers()
-        let (member, token) = (cluster[leader], Caller(token: "t"))
-        _ = cluster.outcome(.change(.signIn(user: "ann", hash: "a", token: token)), by: .member, at: leader)
-        member.turn.watches = (0..<5_000).map { .begin(WatchID($0), WatchRequest(.prefix("a/")), from: 2, by: $0 == 0 ? token : ann) }
+        let member = cluster[leader]
+        member.turn.watches = (0..<3_000).map {
+            .begin(WatchID($0), WatchRequest(.prefix($0 < 2_500 ? "a/busy" : "a/quiet")), from: 2, by: $0 == 0 ? root : ann)
+        }
         cluster.run(for: .milliseconds(100))
-        member.turnTime = .milliseconds(1)
-        _ = cluster.outcome(.change(.signOut(token: token)), by: .member, at: leader)
-        #expect(member.replica!.replica.watcherCount == 4_999 && member.replica!.replica.watchRights.isSettled)
-        let revoked = cluster.ask(leader, .change(.role("app", .revoke(.prefix("a/")))), by: root)
-        cluster.ask(leader, setting("a/late"), by: root)
-        _ = cluster.answer(to: revoked, at: leader)
-        #expect(member.replica!.replica.watcherCount > 3_000)
-        #expect(cluster.run(for: .milliseconds(20)) { member.replica!.replica.watcherCount == 0 })
-        #expect(member.news.allSatisfy { $0.changes.isEmpty })
+        cluster.ask(leader, .change(.role("app", .revoke(.prefix("a/")))), by: root)
+        cluster.ask(leader, setting("a/busy"), by: root)
+        cluster.run(for: .milliseconds(20))
+        #expect(member.replica!.replica.watcherCount == 501)
+        #expect(cluster.run(for: .seconds(10)) { member.replica!.replica.watcherCount == 1 })
+        #expect(member.news.filter { !$0.changes.isEmpty }.flatMap(\.watchers) == [WatchID(0)])
     }
 
     @Test("a user who fills the table of tokens loses its own, whoever signs in next", arguments: [.boundedPast, FeatureLevel.fairTokens])
@@ -181,9 +182,16 @@ struct AuthTests {
         cluster[leader].turnTime = .milliseconds(1)
         let costly = (0..<200).map { _ in cluster.ask(leader, writes ? attaching(["a/1"]) : .lease(.keepAlive(lease.id)), by: ann) }
         let simple = cluster.ask(leader, .read(.single(.get(key: "a/1")), .linearizable), by: ann)
+        let other = cluster.ask(leader, .read(.single(.range(RangeQuery(.prefix("k")))), .linearizable), by: root)
+        // Its refusal for its size would tell how long the value of b is.
+        let long = Operation.append(key: "b", suffix: Bytes([UInt8](repeating: 0, count: Limits().valueSize + 1)))
+        let probe = Transaction([.setLeased(key: "a/1", value: .data("v"), lease: .granted(id: lease.id)), long])
+        let probing = cluster.ask(leader, .write(Command.transaction(probe).encode(), session: 0, sequence: 0), by: ann)
         let answered = { costly.count { cluster[leader].answers[$0]?.outcome != nil } }
         #expect(cluster.run { answered() > 0 })
         #expect(answered() < 100 && cluster[leader].answers[simple]?.outcome != nil)
+        #expect(cluster.answer(to: other, at: leader)?.outcome != nil && answered() < 150)
+        #expect(cluster.answer(to: probing, at: leader)?.outcome?.result == .refused(.denied))
         #expect(cluster.run { answered() == 200 })
         #expect(costly.allSatisfy { if case .failed? = cluster[leader].answers[$0]?.outcome?.result { false } else { true } })
     }

@@ -48,6 +48,20 @@ struct ReplayTests {
         #expect(cluster.leader === followers[1 - slow])
     }
 
+    @Test("may also be one that was cut off, and has got many entries at once", arguments: [0, 1])
+    func backlog(slow: Int) {
+        let leader = limit { $0.workPerTurn = 100 }
+        let followers = cluster.members.filter { $0 !== leader }
+        cluster.isolate(followers[slow].number)
+        for _ in 0..<200 { cluster.ask(leader.number, costly) }
+        cluster.run(for: .milliseconds(300))
+        followers[slow].turnTime = .milliseconds(20)
+        cluster.heal()
+        #expect(cluster.run { followers[slow].replica!.replica.view.commitIndex == leader.replica!.replica.view.commitIndex })
+        cluster.run(for: .milliseconds(1_200))
+        #expect(leader.replica!.replica.heir == followers[1 - slow].id)
+    }
+
     @Test("hands over when it is elected, so that writes go on", arguments: [false, true])
     func elected(isOldLeaderGone: Bool) {
         restartSlowly(followers[0])

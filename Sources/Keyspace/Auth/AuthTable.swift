@@ -33,7 +33,7 @@ public struct AuthTable: Sendable {
 
     public func hasToken(_ caller: Caller) -> Bool { tokens[caller.credential] != nil }
 
-    func userID(of caller: Caller) -> Caller { tokens[caller.credential]?.user ?? caller.credential }
+    public func userID(of caller: Caller) -> Caller { tokens[caller.credential]?.user ?? caller.credential }
 
     mutating func expireTokens(at timeMs: UInt64) {
         guard timeMs > tokens.nextExpiryMs else { return }

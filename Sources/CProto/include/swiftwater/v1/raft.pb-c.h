@@ -352,7 +352,7 @@ struct  Swiftwater__V1__AppendEntriesResponse
    */
   uint64_t disk_room;
   /*
-   * The follower has not applied all committed entries since its start: as a leader it could not answer yet.
+   * The follower has many committed entries to apply, as after a start: as a leader it could not answer yet.
    */
   protobuf_c_boolean replaying;
 };
