@@ -13,7 +13,8 @@ extension Replica {
         if hearsOfFullDisk { wantsSnapshotMark = true }
         guard !isMarkUnderWay, case .none = snapshotting, case .none = marked, !storage.isFull, maySnapshot,
             wantsSnapshotMark && !hearsOfFullDisk
-                || isMarkWorthwhile && (storage.logBytesSinceSnapshot >= logBytesForMark || isReplayLong) && input.tookSnapshot == nil
+                || isMarkWorthwhile && (storage.logBytesSinceSnapshot >= logBytesForMark || isSnapshotDueByWork)
+                    && input.tookSnapshot == nil
         else { return }
         wantsSnapshotMark = false
         input.proposals.append(Proposal(kind: .noOperation, version: hasOtherMembers ? Entry.snapshotMarkVersion : 1, data: Bytes()))

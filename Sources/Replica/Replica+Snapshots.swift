@@ -25,6 +25,8 @@ extension Replica {
         var isMarked: Bool
         var keyCount: Int
         var pastBytes: Int
+        /// The entries before it take long to apply.
+        var coversMuchWork: Bool
         /// What is left to encode, when nobody is at it.
         var rest: Rest?
         var pace: SnapshotPace
@@ -51,16 +53,16 @@ extension Replica {
             wantsSnapshotMark = true
         }
         isSnapshotDemanded = false
-        effortInSnapshot = frozen.effort
         storage.beginSnapshot(index: index, term: frozen.point.term)
         if limits.sabotage == .logCutBeforeSnapshot { storage.compact(through: index) }
         // A snapshot that begins late has only the room that the log has left.
         let span = min(snapshotSpan.length, allowedLogBytes - storage.logBytesSinceSnapshot)
         snapshotting = Snapshotting(
             number: snapshotNumber, point: frozen.point, isMarked: frozen.isMarked, keyCount: frozen.encoder.head.keyCount,
-            pastBytes: frozen.pastBytes,
+            pastBytes: frozen.pastBytes, coversMuchWork: isReplayLong,
             rest: .init(frozen.encoder),
             pace: SnapshotPace(bytes: nextSnapshotBytes, logBytes: storage.logBytesSinceSnapshot, span: span, now: now))
+        effortInSnapshot = frozen.effort
     }
 
     private mutating func nextSnapshot() -> FrozenSnapshot? {
@@ -132,7 +134,7 @@ extension Replica {
             snapshotting = nil
             (keysInSnapshot, pastInSnapshot) = (current.keyCount, current.pastBytes)
             input.tookSnapshot = current.point
-            cutLog(behind: current.point)
+            cutLog(behind: current.point, keepsEntries: !current.coversMuchWork)
         } else {
             finishInstalling(index, into: &effects)
         }
@@ -144,13 +146,14 @@ extension Replica {
     }
 
     /// Slow followers get entries as long as the log has them: some stay, and within a bound all that somebody still needs.
-    mutating func cutLog(behind point: SnapshotPoint) {
+    /// `keepsEntries`: false where a member that was away for long is better served by the snapshot.
+    mutating func cutLog(behind point: SnapshotPoint, keepsEntries: Bool = true) {
         // On a full disk nobody is served by entries that keep the next ones out.
         guard !storage.isFull else {
             input.compactThrough = point.index
             return
         }
-        let kept = min(point.index.rawValue, UInt64(limits.keptEntries))
+        let kept = keepsEntries ? min(point.index.rawValue, UInt64(limits.keptEntries)) : 0
         var through = max(Index(point.index.rawValue - kept), storage.firstIndex(ofLast: keptLogBytes).previous)
         if let limit = raft.compactionLimit, storage.neededLogBytes < limits.keptLogBytesForOthers, limits.sabotage != .logNotKept {
             through = min(through, limit)

@@ -114,12 +114,15 @@ extension Replica {
     /// than the leader's, or the leader is of an earlier version.
     var isSnapshotDue: Bool {
         let (bytes, start) = (storage.logBytesSinceSnapshot, snapshotSpan.start)
-        guard hasOtherMembers else { return bytes >= start || isReplayLong }
+        guard hasOtherMembers else { return bytes >= start || isSnapshotDueByWork }
         return !isMarkUnderWay && bytes >= start + allowedLogBytes / 8
     }
 
     /// Whether a restart would take long to apply the log. A few bytes of it can ask for much work.
     var isReplayLong: Bool { effort - effortInSnapshot >= max(limits.snapshotAfterWork, snapshotBytes / 8) }
+
+    /// Such a snapshot only saves time, so it needs ample room on all disks: one that fails costs the past (`relieveDisks`).
+    var isSnapshotDueByWork: Bool { isReplayLong && raft.leastDiskRoom / 2 > nextSnapshotBytes + storage.logBytesSinceSnapshot }
 
     /// When the next piece of a snapshot is handed out though nothing is written.
     var nextSnapshotPiece: Instant {

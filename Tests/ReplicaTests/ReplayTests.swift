@@ -1,9 +1,10 @@
 import Base
 import Consensus
 import Keyspace
-import Replica
 import Testing
 import VirtualDisk
+
+@testable import Replica
 
 @Suite("A member that replays its log")
 struct ReplayTests {
@@ -117,5 +118,29 @@ struct ReplayTests {
         cluster.ask(leader.number, costly)
         cluster.run(for: .seconds(1))
         #expect(leader.replica!.replica.view.snapshotIndex == covered)
+    }
+
+    @Test("gets that snapshot in the place of the costly entries when it was away for long")
+    func away() {
+        let leader = limit { $0.snapshotAfterWork = 10_000 }
+        cluster.isolate(leader.number % 3 + 1)
+        cluster.run(for: .seconds(11))
+        for _ in 0..<60 { cluster.ask(leader.number, costly) }
+        cluster.run(for: .seconds(1))
+        cluster.heal()
+        #expect(cluster.run { cluster.snapshotReplies.contains(.installed) })
+    }
+
+    @Test("gets no such snapshot where a disk may have no room for it")
+    func tightDisk() {
+        followers[0].disk.capacity = followers[0].disk.used
+        let leader = limit { $0.snapshotAfterWork = 10_000 }
+        for number in 0..<6 {
+            cluster.write(
+                .set(key: Bytes(utf8: "large\(number)"), value: .data(Bytes([UInt8](repeating: 1, count: 7_000)))), at: leader.number)
+        }
+        for _ in 0..<60 { cluster.ask(leader.number, costly) }
+        cluster.run(for: .seconds(1))
+        #expect(leader.replica!.replica.isReplayLong && leader.replica!.replica.view.snapshotIndex == 0)
     }
 }
