@@ -74,7 +74,11 @@ extension Member {
     /// A right that the caller seems to lack may be newer than what this member has applied.
     private func resume(_ id: WatchID, _ request: WatchRequest, from revision: UInt64, by caller: Caller) {
         guard node.replica.refusal(of: .read(request.keys), to: caller) != nil else { return begin(id, request, from: revision) }
-        catchUp { [self] _ in begin(id, request, from: revision) }
+        catchUp { [self] _ in
+            // Before it reads the history: the time of that would tell how much has changed.
+            guard let refusal = node.replica.refusal(of: .read(request.keys), to: caller) else { return begin(id, request, from: revision) }
+            end(id, Status(refusal.failure))
+        }
     }
 
     /// "From now on" is after all writes that were acknowledged so far, also on a member that has not applied them yet.
