@@ -67,6 +67,9 @@ public struct Parameters: Sendable, Equatable {
     /// How long a follower may fail to catch up before its clients are sent elsewhere.
     public var stallPatience: Interval = .seconds(2)
 
+    /// How long a leader slows costly writes for a follower that replays its log.
+    public var replayPatience: Interval = .seconds(30)
+
     /// How long a leader goes on speaking to a member that was removed, so that it hears of it.
     public var farewellPatience: Interval = .seconds(10)
 

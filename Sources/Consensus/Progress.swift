@@ -42,7 +42,9 @@ public struct Progress: Sendable {
     var lastLogIndex: Index = 0
     var diskRoom: Int?
     var cannotCall = false
-    var isReplaying = false
+    /// Since when it says that it replays its log.
+    var replayingSince: Instant?
+    var isReplaying: Bool { replayingSince != nil }
     /// Entries that are being read from disk for it.
     var load: Load?
     /// The disk could not give them; they are asked for again at the next tick of the heartbeat.

@@ -9,11 +9,13 @@ extension Raft {
         role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
     }
 
-    /// A leader has heard lately that some member replays its log, and lacks only time: it has the entries that the leader has applied.
+    /// A leader has heard lately that some member replays its log and lacks only time: it has the entries that the leader has applied.
+    /// After `replayPatience` that member counts as slow, and holds up nobody.
     public var hearsOfReplay: Bool {
         role == .leader
             && peers.contains {
-                $0.isReplaying && $0.match >= appliedIndex && now - $0.lastContact <= parameters.electionTimeout.upperBound
+                guard let since = $0.replayingSince, now - since < parameters.replayPatience else { return false }
+                return $0.match >= appliedIndex && now - $0.lastContact <= parameters.electionTimeout.upperBound
             }
     }
 

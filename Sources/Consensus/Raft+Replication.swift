@@ -207,7 +207,7 @@ extension Raft {
         peers[place].lastLogIndex = reply.lastLogIndex
         peers[place].diskRoom = reply.diskRoom
         peers[place].cannotCall = reply.cannotCall
-        peers[place].isReplaying = reply.isReplaying
+        peers[place].replayingSince = reply.isReplaying ? peers[place].replayingSince ?? now : nil
         peers[place].hasAnswered = true
         // Whatever it says of the log, it says it to the leader of its term (6.4).
         if reply.round > peers[place].round {

@@ -107,6 +107,14 @@ struct ReplayTests {
         #expect(cluster.now - first == .milliseconds(isReplaying && !lacksEntries ? 40 : 20))
     }
 
+    @Test("holds up the leader for half a minute at most")
+    func patience() {
+        restartSlowly(followers[0])
+        #expect(leader.replica!.replica.raft.hearsOfReplay == true)
+        cluster.run(for: .seconds(30))
+        #expect(leader.replica!.replica.raft.hearsOfReplay == false && followers[0].isReplaying)
+    }
+
     @Test("has little work to repeat: costly entries start a snapshot, however short the log is")
     func snapshotAfterWork() {
         let leader = limit { $0.snapshotAfterWork = 10_000 }
