@@ -46,14 +46,16 @@ extension World {
         return Format.framesStart..<max(Format.framesStart, end)
     }
 
-    /// Puts the copy of a directory back, unless no algorithm could make up for that: the member would forget a term or a vote, or an
-    /// entry that the quorum of the other voters lacks.
+    /// Puts the copy of a directory back, unless no algorithm could make up for that: the member would forget a term or a vote, an
+    /// entry that the quorum of the other voters lacks, or a change of members. With a member that lags, it would make a majority of
+    /// the earlier voters.
     func putBack(_ member: SimulatedMember) {
         guard let (disk, old) = member.copy.take(), member.process != nil else { return }
         crash(member, nil, down: .milliseconds(300))
         let (voters, present) = (oracle.inForce.voters, member.durable)
         let holders = voters.members.count { $0 != member.number && members[$0 - 1].durable.holdsAll(of: present) }
-        guard old.hardState == present.hardState, holders > voters.count / 2 else { return }
+        let keepsMembers = old.count >= min(present.count, oracle.inForce.index)
+        guard old.hardState == present.hardState, holders > voters.count / 2, keepsMembers else { return }
         note(member.number, turningPoint: true, "has its old directory again")
         oracle.putBack.insert(member.number)
         let capacity = member.disk.capacity
