@@ -36,7 +36,7 @@ public struct Progress: Sendable {
     var owesHeartbeat = true
     /// Its disk has no room for commands.
     var isDiskFull = false
-    /// While that lasts, no batch is sent before this instant: it has refused the last one.
+    /// A full disk that has refused a batch gets no other one before this instant.
     var nextOffer = Instant.zero
     /// The end of its log when it last answered, durable or not.
     var lastLogIndex: Index = 0

@@ -28,8 +28,7 @@ extension Raft {
 
     mutating func preferOthers(into effects: inout Effects) {
         guard isDiskFull || isUnreachable || isReplaying || electorate.hasPriorities, leading.transfer == nil,
-            now >= leading.priorityDeadline,
-            commitIndex >= leading.termStart, configurationIndex <= commitIndex
+            now >= leading.priorityDeadline, commitIndex >= leading.termStart, configurationIndex <= commitIndex
         else { return }
         // A leader takes no writes while its disk is full. The others can commit them without it, if enough of them have room.
         let givesWay = isReplaying || (isDiskFull || isUnreachable) && othersHaveRoom && sabotage != .fullDiskLeads

@@ -76,7 +76,7 @@ extension Request.Body {
 /// is judged within ten seconds: it hears of its progress that often.
 struct WatchRights: Sendable {
     private var watches: [WatchID: (keys: KeyRange, caller: Caller)] = [:]
-    /// Those of them that are allowed as of `generation`.
+    /// The watches that are allowed as of `generation`.
     private var allowed: Set<WatchID> = []
     private var generation: UInt64 = 0
 

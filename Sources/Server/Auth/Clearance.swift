@@ -20,7 +20,7 @@ public enum Clearance: UInt8, Sendable {
     case administer
     /// `Right.inspect`.
     case backup
-    /// The same, for the page, which asks again and again: one line a minute in the audit trail.
+    /// `Right.inspect` for the page, which asks again and again: one line a minute in the audit trail.
     case polledLog
     /// `Right.root`.
     case root
