@@ -171,10 +171,9 @@ def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
 
 
 def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
-    fill(cluster, 5_000)
-    compare = [{"prefix": "k", "relation": "GREATER", "version": 0}] * 19
-    for operation in {"get": {"key": "k00001"}}, {"delete": {"key": "a"}}:
-        body = json.dumps({"compare": compare, "operations": [operation]}).encode()
+    """The read is a local one: the member also counts requests that only wait for the leader's confirmation."""
+    def most_in_flight(request):
+        body = json.dumps({"compare": [{"prefix": "k", "relation": "GREATER", "version": 0}] * 19, **request}).encode()
         with contextlib.ExitStack() as stack:
             host, port = cluster.endpoints[0].split(":")
             clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(host, port, timeout=60))) for _ in range(61)]
@@ -186,6 +185,10 @@ def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
                 most = max(most, json.load(clients[0].getresponse())["requests_in_flight"])
             equal({client.getresponse().status for client in clients[1:]}, {200})
         true(most < 30, f"the replica held {most} requests")
+        return most
+    fill(cluster, 5_000)
+    for request in {"operations": [{"get": {"key": "k00001"}}], "consistency": "LOCAL"}, {"operations": [{"delete": {"key": "a"}}]}:
+        eventually(lambda: most_in_flight(request) > 0, "a look while the requests are worked on", 60)
 
 
 def check_lists_cost_little_when_clients_of_etcd_read_them(cluster):
