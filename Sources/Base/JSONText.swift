@@ -53,14 +53,14 @@ public indirect enum JSONText: Sendable {
     }
 
     /// Writes valid UTF-8 as a JSON string. It makes no `String`: a list may have a million items.
-    public static func write(string utf8: UnsafeRawBufferPointer, into writer: inout ByteWriter) {
+    public static func write(string utf8: RawSpan, into writer: inout ByteWriter) {
         let forms = forms
         // Each byte's form is stored as a whole word, and the next one overwrites what is too much.
-        let start = writer.reserve(6 * utf8.count + 10)
+        let start = writer.reserve(6 * utf8.byteCount + 10)
         start.storeBytes(of: UInt8(ascii: "\""), as: UInt8.self)
         var end = start + 1
-        for byte in utf8 {
-            let (word, count) = forms[Int(byte)]
+        for place in utf8.byteOffsets {
+            let (word, count) = forms[Int(utf8.unsafeLoad(fromUncheckedByteOffset: place, as: UInt8.self))]
             end.storeBytes(of: word.littleEndian, as: UInt64.self)
             end += count
         }

@@ -196,6 +196,25 @@ extension ItemList: Sequence {
     /// The items in order; each is a slice of `packed`.
     public func makeIterator() -> Iterator { Iterator(reader: ByteReader(packed)) }
     public var underestimatedCount: Int { count }
+
+    /// Shows the items in order. It counts no reference for each, which is most of the iterator's time.
+    public func lendItems(_ use: (RawSpan) -> Void) {
+        packed.withSpan { bytes in
+            var at = 0
+            while at < bytes.byteCount {
+                // The tag, then the length as a varint.
+                var (length, shift, byte) = (0, 0, UInt8.max)
+                while byte >= 128 {
+                    at += 1
+                    byte = bytes.unsafeLoad(fromByteOffset: at, as: UInt8.self)
+                    length |= Int(byte & 127) &<< shift
+                    shift += 7
+                }
+                use(bytes.extracting(at + 1..<at + 1 + length))
+                at += 1 + length
+            }
+        }
+    }
 }
 
 extension ItemList: ExpressibleByArrayLiteral {

@@ -37,9 +37,9 @@ extension ItemList {
     fileprivate var json: Bytes {
         var writer = ByteWriter(capacity: packed.count + count + 2)
         writer.write(UInt8(ascii: "["))
-        for item in self {
+        lendItems { item in
             if writer.count > 1 { writer.write(UInt8(ascii: ",")) }
-            item.withUnsafeBytes { JSONText.write(string: $0, into: &writer) }
+            JSONText.write(string: item, into: &writer)
         }
         writer.write(UInt8(ascii: "]"))
         return writer.finish()
