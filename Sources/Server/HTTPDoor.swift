@@ -1,7 +1,9 @@
 import Base
 import EventLoop
 import GRPC
+import Keyspace
 import Logging
+import Replica
 import TLS
 
 /// A client that speaks HTTP/1.1 at the other end of a socket. Whoever gets it closes the socket.
@@ -47,11 +49,6 @@ final class HTTPDoor: @unchecked Sendable {
     private var tick: EventLoop.Timer!
     /// The gateway takes no more clients: the door refuses them, as long as the port is open.
     var isStopping = false
-
-    /// As the gateway words it under /v1.
-    private static let stopping = #"{"code":"UNAVAILABLE","message":"this member is shutting down","not_applied":true}"#
-    private static let stoppingHead =
-        "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nContent-Length: \(stopping.utf8.count)\r\nConnection: close"
 
     /// How long a client may take until its first request comes over TLS.
     private static let greetingTime = Interval.seconds(10)
@@ -115,7 +112,9 @@ final class HTTPDoor: @unchecked Sendable {
         // Under a flood, most clients are gone before their turn comes.
         guard !client.isReset else { return client.close() }
         guard !isStopping else {
-            client.write(Bytes(utf8: "\(Self.stoppingHead)\r\n\r\n\(Self.stopping)"))
+            let body = Failure.stopping.json
+            let fields = "Content-Type: application/json\r\nContent-Length: \(body.utf8.count)\r\nConnection: close"
+            client.write(Bytes(utf8: "HTTP/1.1 503 Service Unavailable\r\n\(fields)\r\n\r\n\(body)"))
             return client.finish()
         }
         let peer = client.peerAddress?.description ?? "unknown"
@@ -150,7 +149,8 @@ final class HTTPDoor: @unchecked Sendable {
             let place = shares.take(of: ["HTTP/2": limit, "host \(peer.withoutPort)": limit * 3 / 4, "connection \(peer)": limit * 3 / 8]),
             let exchange = WebExchange(call, request, on: loop)
         else {
-            call.respond(status: 503, [("retry-after", "1")])
+            call.respond(status: 503, [("content-type", "application/json"), ("retry-after", "1")])
+            if request.method != "HEAD" { call.send(Bytes(utf8: (isStopping ? Failure.stopping : .tooManyOverHTTP2).json)) }
             return call.finish()
         }
         exchange.onEnd = { withExtendedLifetime(place) {} }
@@ -189,5 +189,14 @@ final class HTTPDoor: @unchecked Sendable {
     private func endStuck() {
         look()
         for bridge in bridges.values where bridge.stuckSince.map({ lookedAt - $0 >= Self.patience }) == true { bridge.reset() }
+    }
+}
+
+extension Failure {
+    fileprivate static let tooManyOverHTTP2 = Failure(.unavailable, "too many requests over HTTP/2 at a time: try again")
+
+    /// The body of a refusal that never reaches the gateway, in the form that it has under /v1.
+    fileprivate var json: String {
+        JSONText.object([("code", .string(Status(self).code.name)), ("message", .string(message)), ("not_applied", .bool(notApplied))]).text
     }
 }
