@@ -1,4 +1,5 @@
 import Base
+import EventLoop
 import GRPC
 import Keyspace
 import Node
@@ -75,9 +76,12 @@ extension Member {
     private func resume(_ id: WatchID, _ request: WatchRequest, from revision: UInt64, by caller: Caller) {
         guard node.replica.refusal(of: .read(request.keys), to: caller) != nil else { return begin(id, request, from: revision) }
         catchUp { [self] _ in
-            // Before it reads the history: the time of that would tell how much has changed.
-            guard let refusal = node.replica.refusal(of: .read(request.keys), to: caller) else { return begin(id, request, from: revision) }
-            end(id, Status(refusal.failure))
+            // Thousands may have waited together, each with many permissions to look up.
+            loop.postpone { [self] in
+                // Before it reads the history: the time of that would tell how much has changed.
+                if let refusal = node.replica.refusal(of: .read(request.keys), to: caller) { return end(id, Status(refusal.failure)) }
+                begin(id, request, from: revision)
+            }
         }
     }
 

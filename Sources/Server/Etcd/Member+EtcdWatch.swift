@@ -13,8 +13,8 @@ extension Member {
     private static let etcdFragmentBytes = 2 << 20
     /// Bytes of the changes of one revision, which come together. A watch that would have to tell more is canceled.
     private static let mostEtcdEventBytes = 256 << 20
-    /// For the requests of one stream in one turn, in watches that are looked at.
-    private static let etcdWatchWork = 5_000
+    /// For the requests of one stream in one turn.
+    private static let etcdWatchTime = Interval.milliseconds(2)
     /// Two keys, and a little.
     private static let etcdWatchRequestBytes = 132 << 10
     /// Each watch gets a copy of its own. Those that a turn has no time for read on by themselves.
@@ -52,20 +52,23 @@ extension Member {
         let waiter = PendingCalls.Waiter.then { [self] answer in
             // Without a leader it is what this member knows, as from etcd.
             let revision = (try? answer.outcome.get().revision) ?? node.replica.revision
-            // A question for the progress looks at every watch: what a turn has no time for waits for the next.
-            var work = 0
-            while work < Self.etcdWatchWork, stream.answering > 0, !stream.call.isClosed, let request = stream.requests.popFirst() {
-                stream.answering -= 1
-                if case .progress = request { work += stream.watches.count }
-                work += 5
-                obey(request, on: stream, at: revision)
-            }
-            stream.answering = 0
-            guard !stream.call.isClosed else { return }
-            stream.holdOrResume()
-            obeyRequests(of: stream)
+            loop.postpone { [self] in obeyRequests(of: stream, at: revision) }
         }
         ask(Self.presentRevision, deadline: nil, as: .member, for: waiter)
+    }
+
+    /// A question for the progress looks at every watch, and a new watch may need many permissions. The rest waits for another turn.
+    private func obeyRequests(of stream: EtcdWatchStream, at revision: UInt64) {
+        let end = loop.now + Self.etcdWatchTime
+        while stream.answering > 0, !stream.call.isClosed, let request = stream.requests.popFirst() {
+            stream.answering -= 1
+            obey(request, on: stream, at: revision)
+            if loop.now >= end { break }
+        }
+        stream.answering = 0
+        guard !stream.call.isClosed else { return }
+        stream.holdOrResume()
+        obeyRequests(of: stream)
     }
 
     private func obey(_ request: Wire.Etcd.WatchRequest, on stream: EtcdWatchStream, at revision: UInt64) {
