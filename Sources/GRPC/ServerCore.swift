@@ -54,8 +54,7 @@ final class ServerCore {
     var openCalls = 0
     let abandoned = AbandonedCalls()
     let longRequests = LongRequests()
-    /// See `ServerSession.prefer`.
-    /// How many connections of each peer are preferred.
+    /// How many connections of each peer are preferred (`ServerSession.prefer`).
     var preferred: [UInt64: Int] = [:]
     private var sessions: [ObjectIdentifier: ServerSession] = [:]
     private var pool: [ServerCall] = []

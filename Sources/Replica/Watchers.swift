@@ -87,6 +87,8 @@ struct Watchers: Sendable {
     private static let mostFannedBytes = 64 << 20
     /// Every watcher hears something at least once in two of these.
     private static let progressInterval = Interval.seconds(5)
+    /// A member whose disk hangs keeps its watchers for so long: their clients would come back at once.
+    private static let dismissalDelay = Interval.milliseconds(250)
 
     init(_ limits: ReplicaLimits = ReplicaLimits()) { self.limits = limits }
 
@@ -199,13 +201,13 @@ private struct Tally<Value: Equatable & Sendable>: Sendable {
 
 // What they hear.
 extension Watchers {
-    /// Tells what has changed since the last call, as far as a turn has time for it.
     /// This member is known to lag for a while yet: watchers are sent away soon, without a second look.
     mutating func dismissSoon(now: Instant) {
         wasLeaderless = true
-        nextProgress = min(nextProgress, now + .milliseconds(250))
+        nextProgress = min(nextProgress, now + Self.dismissalDelay)
     }
 
+    /// Tells what has changed since the last call, as far as a turn has time for it.
     mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, isFollowing: Bool, into news: inout [WatchNews]) {
         if isFollowing || count == 0 { wasLeaderless = false }
         if outbox.isEmpty {

@@ -62,7 +62,7 @@ final class CallQueue {
         append(waiting, of: call.visit?.peer ?? call.peerAddress)
     }
 
-    /// The same for the gateway, which bounds its requests itself.
+    /// Queues a request of the gateway, which bounds its requests itself.
     func enter(_ call: LocalCall, of client: String, with ticket: Ticket = Ticket(), work: @escaping () -> Void) {
         let waiting = Waiting(ticket)
         waiting.work = work

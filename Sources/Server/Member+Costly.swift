@@ -27,7 +27,7 @@ extension Member {
     func ask(write body: Request.Body, _ command: Command? = nil, by call: ServerCall, for waiter: PendingCalls.Waiter) {
         guard let ticket = ticket(for: body, command, of: call.caller) else { return ask(body, by: call, for: waiter) }
         var refusal = Failure.tooManyWaiting
-        // It may repeat a write that was applied.
+        // The call may repeat a write that was applied.
         if ticket.session != nil { refusal.notApplied = false }
         let work = queued(ticket, waiter) { [self] in ask(body, by: call, sendBy: $0, for: $1) }
         costlyWrites.enter(call, with: ticket, refusal: refusal, work: work)
