@@ -29,7 +29,7 @@ extension Replica {
     /// A follower applies no faster than its leader, so it never catches up with one that applies without a pause. While a follower
     /// replays, the leader rests after a turn that used up its budget, for as long as that turn took.
     private var owesRest: Bool {
-        effort - workBefore >= limits.workPerTurn && keyspace.appliedIndex < raft.commitIndex && !isReplaying && !hasBacklog
+        effort - workBefore >= limits.workPerTurn && keyspace.appliedIndex < raft.commitIndex && !isWarmingUp && !hasBacklog
             && raft.hearsOfReplay
     }
 

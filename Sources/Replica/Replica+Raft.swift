@@ -16,7 +16,7 @@ extension Replica {
         proposeSnapshotMark()
         if !changes.isEmpty { proposeChange(into: &effects) }
         input.applied = keyspace.appliedIndex
-        input.isReplaying = hasBacklog || isReplaying && keyspace.appliedIndex < raft.knownCommit
+        input.isReplaying = hasBacklog || isWarmingUp && keyspace.appliedIndex < raft.knownCommit
         input.isDiskFull = isDiskFull
         input.diskRoom = storage.diskRoomBytes
         screenEntries(into: &effects)

@@ -381,7 +381,8 @@ public struct Replica: ~Copyable {
     /// The others have committed entries for which this disk has no room.
     public var isLeftBehind: Bool { isDiskFull && raft.lastIndex < max(commitWhenRefused, unfitSnapshot) }
     public var isStalled: Bool { raft.isStalled }
-    public var isReplaying: Bool { replayEnd != nil }
+    /// This member has not caught up since it started.
+    public var isWarmingUp: Bool { replayEnd != nil }
     public var lagsByHungDisk: Bool { raft.isStalled && raft.isDiskHung }
     /// Whether this member learns of changes: it knows a leader, and takes its entries.
     var isFollowing: Bool { raft.leader != nil && !isLeftBehind && !isStalled }

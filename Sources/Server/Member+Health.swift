@@ -16,7 +16,7 @@ extension Member {
         if node.replica.lagsByHungDisk { return Self.hungDisk }
         if input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
         if node.replica.leader == nil { return "no leader is known" }
-        if node.replica.isReplaying { return "this member has not caught up since it started" }
+        if node.replica.isWarmingUp { return "this member has not caught up since it started" }
         return node.replica.isStalled ? "this member is behind its leader, and waits for entries or a snapshot" : nil
     }
 

@@ -140,7 +140,7 @@ final class VirtualMember {
     func isGreeted(_ id: MemberID) -> Bool { replica?.node.reaches(id) == true }
     var isUp: Bool { replica != nil && failure == nil }
     var role: Role? { replica?.replica.role }
-    var isReplaying: Bool { replica?.replica.isReplaying == true }
+    var isReplaying: Bool { replica?.replica.isWarmingUp == true }
     var deadline: Instant { isUp ? min(max(input.isEmpty ? replica!.node.deadline : .zero, turnDone), diskDone ?? .never) : .never }
 
     /// One turn; what is to leave is handed to `send` and `obey`.
