@@ -274,9 +274,9 @@ public struct Replica: ~Copyable {
         keyspace.sweep()
         watchRights.pass(turn.watches, to: &watchers)
         turn.watches.clear()
-        watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
+        if !watchRights.holdsNews { watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news) }
         if lagsByHungDisk { watchers.dismissSoon(now: now) }
-        watchRights.screen(&effects.news, of: &watchers, keyspace)
+        watchRights.screen(&effects.news, of: &watchers, keyspace, work: limits.workPerTurn)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)
         dropOvertakenSnapshot(into: &effects)
@@ -328,7 +328,7 @@ public struct Replica: ~Copyable {
     private var hasMoreToDo: Bool {
         keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply && now >= restsUntil
             || !gathered.isEmpty && issued == durable && writableAt <= now
-            || keyspace.hasWaste || watchers.hasMore || leases.isFilling
+            || keyspace.hasWaste || watchers.hasMore || watchRights.holdsNews || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
             || !postponedReads.isEmpty || hasUndecodedPiece
     }

@@ -23,8 +23,9 @@ public struct ReplicaLimits: Sendable {
     /// What transactions may cost in one turn, in the unit of `Keyspace.work`: once for those that are applied, and once for those
     /// that only read. The rest waits for the next turn. It is some 5 ms, and one transaction may go over it by 10.
     public var workPerTurn = 50_000
-    /// Permissions that one request may still look up in a turn that has used up `workPerTurn`.
-    public var simpleLookups = 50
+    /// Permissions that one request may still look up in a turn that has used up `workPerTurn`: enough to read and write a key,
+    /// with any number of roles.
+    public var simpleLookups = 200
     /// A follower that takes longer to apply a committed entry counts as replaying, until it has caught up.
     public var backlogPatience = Interval.seconds(1)
     /// A leader's longest pause in applying, so that a replaying follower can catch up.

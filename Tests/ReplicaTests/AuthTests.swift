@@ -107,13 +107,13 @@ struct AuthTests {
         var (rights, watchers, news) = (WatchRights(), Watchers(), [WatchNews]())
         rights.pass([.begin(WatchID(1), WatchRequest(.prefix("a/")), from: 2, by: ann)], to: &watchers)
         watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
-        rights.screen(&news, of: &watchers, keyspace)
+        rights.screen(&news, of: &watchers, keyspace, work: 100)
         #expect(news.map(\.ending) == [nil])
         news = []
         try keyspace.apply(.auth, AuthChange.role("app", .revoke(.prefix("a/"))).encode())
         try keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
         watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
-        rights.screen(&news, of: &watchers, keyspace)
+        rights.screen(&news, of: &watchers, keyspace, work: 100)
         #expect(news.map(\.ending) == [.forbidden(.denied)])
     }
 
@@ -131,6 +131,37 @@ struct AuthTests {
         #expect(member.replica!.replica.watcherCount == 501)
         #expect(cluster.run(for: .seconds(10)) { member.replica!.replica.watcherCount == 1 })
         #expect(member.news.filter { !$0.changes.isEmpty }.flatMap(\.watchers) == [WatchID(0)])
+    }
+
+    @Test("news waits while its watches are judged over several turns, and changes of users do not make it wait for ever")
+    func heldNews() throws {
+        var keyspace = try Keyspace(after: beginning)
+        var (rights, watchers, news, turns) = (WatchRights(), Watchers(), [WatchNews](), 0)
+        rights.pass((0..<10).map { .begin(WatchID($0), WatchRequest(.prefix($0 == 1 ? "b/" : "a/")), from: 2, by: ann) }, to: &watchers)
+        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
+        var told: [WatchNews] = []
+        repeat {
+            rights.screen(&news, of: &watchers, keyspace, work: 2)
+            (told, news, turns) = (told + news, [], turns + 1)
+            try keyspace.apply(.auth, AuthChange.role(Bytes(utf8: "r\(turns)"), .add).encode())
+            // Its number is in use again before the old news is told.
+            if turns == 1 {
+                rights.pass([.end(WatchID(0)), .begin(WatchID(0), WatchRequest(.prefix("b/")), from: 2, by: ann)], to: &watchers)
+            }
+        } while rights.holdsNews && turns < 100
+        #expect(turns == 5)
+        #expect(told.filter { $0.ending == nil }.flatMap(\.watchers) == (2..<10).map { WatchID($0) })
+        #expect(told.filter { $0.ending == .forbidden(.denied) }.flatMap(\.watchers) == [WatchID(1)])
+    }
+
+    @Test("a lookup in each of a user's roles counts as work, though it never makes a request too intricate")
+    func manyRoles() throws {
+        let roles = (0..<99).map { Bytes(utf8: "a\($0)") }
+        let keyspace = try Keyspace(after: beginning + roles.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] })
+        let command = Command.transaction(Transaction(Array(repeating: .get(key: "a/1"), count: 1_000)))
+        var (all, some) = (Lookups(), Lookups(upTo: 200))
+        #expect(keyspace.refusal(to: ann, lookups: &all, unless: command.allRights) == nil && all.work == 100_000)
+        #expect(keyspace.refusal(to: ann, lookups: &some, unless: command.allRights) != nil && some.isOverLimit && some.work == 201)
     }
 
     @Test("a user who fills the table of tokens loses its own, whoever signs in next", arguments: [.boundedPast, FeatureLevel.fairTokens])
@@ -159,7 +190,7 @@ struct AuthTests {
         let across = Condition(.span(from: [1, 1], before: [1, 200]), .equal, .version(0))
         let refusals = [1, 1_000].map { count in
             let command = Command.transaction(Transaction(if: Array(repeating: across, count: count), []))
-            var lookups = Keyspace.mostLookups
+            var lookups = Lookups()
             return keyspace.refusal(to: ann, lookups: &lookups, unless: command.allRights)
         }
         #expect(refusals == [nil, .tooIntricate])

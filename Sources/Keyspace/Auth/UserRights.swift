@@ -4,20 +4,16 @@ import Base
 struct UserRights {
     private let user: User
     private let roles: [UserRole]
-    /// How many more permissions may be looked up, beyond one in each role for each right.
-    private(set) var budget: Int
+    private(set) var lookups: Lookups
     /// The lease that was last found to be the user's: a transaction often attaches all its keys to one.
     private var writableLease: UInt64?
 
-    init(_ user: User, _ auth: AuthTable, budget: Int) {
-        (self.user, self.budget, roles) = (user, budget, user.roles.compactMap { auth[role: $0] })
+    init(_ user: User, _ auth: AuthTable, lookups: Lookups) {
+        (self.user, self.lookups, roles) = (user, lookups, user.roles.compactMap { auth[role: $0] })
     }
 
-    /// A right was refused only because it took too long to find out.
-    var isExhausted: Bool { budget < 0 }
-
     mutating func grant(_ right: Right, in contents: borrowing KeyspaceContents) -> Bool {
-        budget += roles.count
+        lookups.allow(roles.count)
         switch right {
         case .signedIn: return true
         case .read(let keys): return cover(keys, writing: false)
@@ -53,14 +49,14 @@ struct UserRights {
             guard let span = span(containing: key, writing) else { return false }
             guard let end = span.end else { return true }
             next = contents.map.record(for: end)?.lease == id ? end : contents.leases.keys(of: id, after: end, most: 1).first
-            if next != nil { budget -= 10 }
+            if next != nil { lookups.spend(10) }
         }
         return true
     }
 
     private mutating func span(containing key: Bytes, _ writing: Bool) -> KeySpans.Span? {
-        for role in roles where !isExhausted {
-            budget -= 1
+        for role in roles where !lookups.isExhausted {
+            lookups.spend(1)
             if let span = (writing ? role.writable : role.readable).span(containing: key) { return span }
         }
         return nil
