@@ -31,7 +31,7 @@ public struct Bootstrap: Sendable {
         /// What it should be called; nil when that does not matter.
         public let name: String?
         public let address: HostPort
-        /// Once it has given an answer that will do.
+        /// From its last answer, if that will do.
         var id: MemberID?
         /// `.never` while it is being asked.
         var askAt = Instant.zero
@@ -40,6 +40,8 @@ public struct Bootstrap: Sendable {
 
     /// Before the same member is asked again.
     static let pause = Interval.milliseconds(100)
+    /// Before a founder that was met is asked again. It may have begun the cluster since, or have a new directory and so a new id.
+    static let pauseOnceMet = Interval.seconds(1)
     /// How long a founder waits for the others before it says why they do not answer.
     private static let patience = Interval.seconds(5)
     private var patientUntil = Instant.never
@@ -79,7 +81,7 @@ public struct Bootstrap: Sendable {
 
     /// Whom to ask now, by place in `contacts`. Each question is answered by `heard`.
     public mutating func questions(now: Instant) -> [Int] {
-        let due = contacts.indices.filter { contacts[$0].id == nil && contacts[$0].askAt <= now }
+        let due = contacts.indices.filter { contacts[$0].askAt <= now }
         for place in due { contacts[place].askAt = .never }
         return due
     }
@@ -87,7 +89,7 @@ public struct Bootstrap: Sendable {
     /// Takes an answer. Gives what is wrong with it, for the log, unless it was so before.
     public mutating func heard(_ answer: Result<Hello, CallFailure>, from place: Int, now: Instant) -> String? {
         guard result == nil else { return nil }
-        contacts[place].askAt = now + Self.pause
+        defer { contacts[place].askAt = now + (contacts[place].id == nil ? Self.pause : Self.pauseOnceMet) }
         patientUntil = min(patientUntil, now + Self.patience)
         // That others start a little later is no news. A wrong address or certificate looks the same, and lasts.
         if case .failure(let failure) = answer, failure.isUndone, contacts[place].name != nil, now < patientUntil { return nil }
@@ -105,6 +107,7 @@ public struct Bootstrap: Sendable {
         case .success(let answer): hello = answer
         case .failure(let failure): return "\(failure.isUndone ? "cannot be reached yet" : "does not say who it is"): \(failure.reason)"
         }
+        contacts[place].id = nil
         guard hello.name == name else { return "is '\(hello.name)', not '\(name)': check --initial-cluster on both" }
         if let known = hello.configuration?.configuration {
             guard let bound = known[name: identity.name] else { return Self.complaint(about: known, without: identity.name) }
@@ -189,7 +192,7 @@ public struct Bootstrap: Sendable {
                     """
                     the cluster knows '\(identity.name)' as member \(bound.id), but this data directory belongs to member \
                     \(identity.member). If that member was removed just now, \(hello.name) has not heard of it yet: try again. \
-                    Otherwise join under a new name; if that member's disk is lost, then replace it: \
+                    Otherwise join under a new name, with an empty data directory; if that member's disk is lost, then replace it: \
                     swiftwater replace-server \(identity.name) ADDRESS-OF-THE-NEW-ONE
                     """))
         }

@@ -45,6 +45,18 @@ struct BootstrapTests {
         #expect(asked == [[0, 1], [], [], [1]])
     }
 
+    @Test("asks again a founder that it has met, and so finds the cluster that began without its knowing")
+    func metBefore() throws {
+        var (one, three) = (member(1), member(3))
+        _ = three.heard(.success(one.hello(to: 0)), from: 0, now: .zero)
+        for (place, other) in [member(2), three].enumerated() { _ = one.heard(.success(other.hello(to: 0)), from: place, now: .zero) }
+        let begun = try #require(try one.result?.get())
+        let asked = three.questions(now: .zero + Bootstrap.pauseOnceMet)
+        #expect(asked == [0, 1])
+        _ = three.heard(.success(hello(1, "n1", begun.configuration)), from: 0, now: .zero + Bootstrap.pauseOnceMet)
+        #expect(try three.result?.get().cluster == begun.cluster)
+    }
+
     @Test("does not begin one with those who were told of other members, and says once how they differ")
     func otherFounders() throws {
         var one = member(1)
