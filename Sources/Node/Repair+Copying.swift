@@ -49,7 +49,9 @@ extension Repair {
                     copy.entries.append(entry)
                 }
                 report.fetchedEntries += entries.count
-            default: return endRound("\(peer.name) did not send what it had offered")
+            default:
+                failedFetches[peer.id, default: 0] += 1
+                return endRound("\(peer.name) did not send what it had offered")
             }
             try advance(copy)
         } catch {

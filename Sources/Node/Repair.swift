@@ -48,6 +48,8 @@ public struct Repair {
     /// Of this round.
     var answers: [(peer: Configuration.Member, holdings: Holdings)] = []
     var unusableSnapshots: [Index] = []
+    /// How often each member did not send what it had offered. Its disk may hang, so the others are asked first.
+    var failedFetches: [MemberID: Int] = [:]
     private var unsent: [Question] = []
     private var unanswered: [Question] = []
     private var lastCall: CallID = 0
@@ -138,7 +140,7 @@ public struct Repair {
             answers.append((peer, holdings))
             learn(holdings.configuration)
         }
-        if unanswered.isEmpty || leader != nil && !lacksRoom { decide() }
+        if unanswered.isEmpty || leader != nil && !lacksRoom && failedFetches.isEmpty { decide() }
     }
 
     mutating func ask(_ peer: Configuration.Member, _ fetch: Fetch) {
@@ -148,7 +150,9 @@ public struct Repair {
     }
 
     mutating func endRound(_ obstacle: String, isCostly: Bool = false) {
-        self.obstacle = obstacle
+        // With TLS, the others give no records to a removed member.
+        let isRemoved = configuration.removed.contains(identity.member)
+        self.obstacle = isRemoved ? "this member was removed from its cluster: stop it, or join with an empty data directory" : obstacle
         phase = .pausing(until: now + (isCostly ? limits.repairPatience : limits.repairPause))
     }
 
@@ -180,6 +184,7 @@ public struct Repair {
             return
         }
         answers.removeAll { answer in opponents.contains { $0.peer.id == answer.peer.id } }
+        answers.sort { failedFetches[$0.peer.id, default: 0] < failedFetches[$1.peer.id, default: 0] }
         leadersEnd = leadersEnd ?? leader?.end
         let inventory = Inventory(own: own, others: answers.map(\.holdings), unusable: unusableSnapshots)
         for (end, committed) in safeEnds(inventory) {
@@ -239,6 +244,7 @@ public struct Repair {
         if let verdict, now >= verdict.first + limits.repairPatience { result = .failure(.lost(verdict.loss)) }
         if hasHeardAll { return endRound("no whole copy yet of \(loss.summary)") }
         let silent = silentVoters.map(\.name).sorted().joined(separator: ", ")
-        endRound(silent.isEmpty ? "waiting for another member to call" : "waiting for a leader, or for \(silent)")
+        guard silent.isEmpty else { return endRound("waiting for a leader, or for \(silent)") }
+        endRound("waiting for another member to call. If the cluster does not list this member, join with an empty data directory")
     }
 }

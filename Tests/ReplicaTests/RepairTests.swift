@@ -31,13 +31,15 @@ import VirtualDisk
     }
 
     /// Lets the first member repair for ten seconds. The others answer from their disks; members without one are silent.
-    private func repair(_ own: some DirectoryImage, _ others: VirtualDisk...) throws -> Repair {
+    /// The `hung` member says what it holds, but sends none of it.
+    private func repair(_ own: some DirectoryImage, _ others: VirtualDisk..., hung: MemberID? = nil) throws -> Repair {
         let failure = RecoveryFailure.damaged(Damage(.segment(1), at: 0, ""))
         var repair = try Repair(failure, in: own, storageLimits: limits, now: .zero)
         var others = try others.map { try Repair(failure, in: $0, storageLimits: limits, now: .zero) }
         for now in (0..<100).map({ Instant.zero + .milliseconds(100 * $0) }) {
             for question in repair.questions(now: now) {
-                let place = others.firstIndex { $0.identity.member == question.peer.id }
+                let hangs = question.peer.id == hung && question.fetch.isForData
+                let place = hangs ? nil : others.firstIndex { $0.identity.member == question.peer.id }
                 repair.heard(try place.map { try others[$0].answer(question.fetch) }, to: question.call, now: now)
             }
         }
@@ -56,6 +58,23 @@ import VirtualDisk
         let done = try repair(
             own, disk(2, [1, 1, 2, 2], committed: 4, damaged: [1, 2, 4]), disk(3, [1, 1, 2, 2], committed: 4, damaged: [3]))
         #expect(try done.result?.get().fetchedEntries == 2 && terms(on: own) == [1, 1, 2, 2])
+    }
+
+    @Test("A member whose disk hangs does not block the repair", arguments: [2, 3] as [MemberID])
+    func hungSource(hung: MemberID) throws {
+        let own = try disk(1, [1, 1, 1], committed: 3, damaged: [2])
+        _ = try repair(own, disk(2, [1, 1, 1], committed: 3), disk(3, [1, 1, 1], committed: 3), hung: hung)
+        #expect(terms(on: own) == [1, 1, 1])
+    }
+
+    @Test("A removed member that gets no records says that it was removed")
+    func removed() throws {
+        let failure = RecoveryFailure.damaged(Damage(.segment(1), at: 0, ""))
+        var repair = try Repair(failure, in: try disk(1, [1, 1], committed: 2, damaged: [2]), storageLimits: limits, now: .zero)
+        let without = Configuration(members: Array(Self.configuration.members.dropFirst()), removed: [1])
+        repair.learn(PlacedConfiguration(index: 3, configuration: without))
+        for question in repair.questions(now: .zero) { repair.heard(nil, to: question.call, now: .zero) }
+        #expect(repair.obstacle?.hasPrefix("this member was removed") == true)
     }
 
     @Test("An entry of the same index and another term is no substitute: the repair waits for the silent member")
