@@ -6,7 +6,7 @@ import Synchronization
 /// From any thread.
 public final class CredentialStore: Sendable {
     public let files: CredentialFiles
-    private let state: Mutex<(credentials: Credentials, revoked: Set<String>, stamps: [Stamp])>
+    private let state: Mutex<(credentials: Credentials, revoked: Set<String>, stamps: [Stamp], hasFailed: Bool)>
 
     /// What changes when somebody writes a file, or puts another one in its place.
     private struct Stamp: Hashable {
@@ -27,7 +27,7 @@ public final class CredentialStore: Sendable {
         self.files = files
         let stamps = Self.stamps(of: files)
         let credentials = try Credentials(files)
-        state = Mutex((credentials, credentials.revoked, stamps))
+        state = Mutex((credentials, credentials.revoked, stamps, false))
     }
 
     public var current: Credentials { state.withLock { $0.credentials } }
@@ -42,10 +42,11 @@ public final class CredentialStore: Sendable {
     }
 
     /// Reads the files if they have changed since they were read last; nil: they have not. What cannot be used, such as a file that is
-    /// half written, changes nothing.
+    /// half written, changes nothing. A failure is reported once, but each call tries again: its cause may pass, like a lack of descriptors.
     public func refresh() -> Result<Credentials, TLSFailure>? {
         let stamps = Self.stamps(of: files)
-        guard state.withLock({ $0.stamps != stamps }) else { return nil }
+        let (areChanged, hasFailed) = state.withLock { ($0.stamps != stamps, $0.hasFailed) }
+        guard areChanged || hasFailed else { return nil }
         let new = Result { () throws(TLSFailure) in
             let new = try Credentials(files)
             guard let old = current.own, old.mayServe, new.own?.name != old.name || new.own?.mayServe != true else { return new }
@@ -53,12 +54,13 @@ public final class CredentialStore: Sendable {
         }
         // `new` reports a list that cannot be read.
         let revoked = try? files.revocations.map(Credentials.revoked)
-        state.withLock {
+        return state.withLock {
             $0.stamps = stamps
             $0.revoked = revoked ?? $0.revoked
-            if case .success(let credentials) = new { $0.credentials = credentials }
+            $0.hasFailed = true
+            if case .success(let credentials) = new { ($0.credentials, $0.hasFailed) = (credentials, false) }
+            return areChanged || !$0.hasFailed ? new : nil
         }
-        return new
     }
 
     private static func stamps(of files: CredentialFiles) -> [Stamp] {

@@ -719,6 +719,22 @@ def check_revoked_intermediate(binaries, directory):
         equal([curl(root, f"https://{cluster.endpoints[0]}/livez", name=name)[0] for name in ("clerk", "ann")], ["", "alive\n"])
 
 
+def check_revocation_without_descriptors(binaries, directory):
+    """The member cannot open the list when it changes, and reads it later all the same."""
+    certificates = Certificates(binaries, directory)
+    certificates.make("client", "fired")
+    with SecureCluster(binaries, certificates, members=1) as cluster, certificates.channel(cluster.endpoints[0], "fired") as channel:
+        patiently(lambda: set_key(kv_of(channel), b"a"), 20)
+        pid = cluster.processes[0].pid
+        limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        certificates.make("revoke", "fired")
+        patiently(lambda: true("cannot be used" in cluster.logs(), "the log says so"), 15)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+        patiently(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), 15)
+        equal(cluster.processes[0].poll(), None)
+
+
 def check_changeover(binaries, directory):
     """A cluster without TLS gets it member by member, while clients go on; then nobody is served without."""
     certificates = Certificates(binaries, directory)
@@ -799,6 +815,7 @@ def main():
         runner.check("unfinished handshakes drop no connection between members", check_unfinished_handshakes, binaries, certificates)
         runner.check("members whose certificates name a cluster keep to it", check_members_bound_to_a_cluster, binaries, directory + "/bound")
         runner.check("a revoked intermediate takes its certificates along", check_revoked_intermediate, binaries, directory + "/chain")
+        runner.check("a revocation holds though descriptors were short", check_revocation_without_descriptors, binaries, directory + "/short")
         runner.check("a resumed session ends with its intermediate", check_ended_intermediate, binaries, directory + "/ending")
         runner.check("a cluster without TLS gets it member by member", check_changeover, binaries, directory + "/changeover")
     del stubs
