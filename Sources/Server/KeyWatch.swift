@@ -1,4 +1,5 @@
 import Base
+import EventLoop
 import Node
 public import Keyspace
 public import Replica
@@ -45,11 +46,15 @@ extension Member {
     public func watch(_ request: WatchRequest, from: UInt64, within patience: Interval) async throws(Failure) -> KeyWatch {
         var first = from
         if from == 0 { first = try await submit(Self.presentRevision, within: patience).outcome.get().revision + 1 }
+        let watch = KeyWatch()
+        // Hundreds may begin together, each with many permissions to look up.
+        let refusal = await withCheckedContinuation { judged in
+            loop.postpone { [self] in judged.resume(returning: node.replica.refusal(of: .read(request.keys), to: watch.caller)) }
+        }
         guard !isStopping else { throw .stopping }
         guard node.replica.featureLevel >= .history else { throw .pastUnknown }
-        let watch = KeyWatch()
         Visit.current?.note("watch \(request.keys.brief)")
-        if let refusal = node.replica.refusal(of: .read(request.keys), to: watch.caller) { throw refusal.failure }
+        if let refusal { throw refusal.failure }
         watch.id = WatchID(listeners.add(.local(watch)))
         guard watchedBytes.add(watch.id, request.keys, for: .local(watch)) else {
             leave(watch.id)
