@@ -140,12 +140,17 @@ public final class TCPConnection: Handle {
     }
 
     fileprivate func didRead(_ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {
-        guard !isClosing else { return }
+        guard !isClosing, count != 0 else { return }
+        if count == Int(UV_ENOBUFS.rawValue) {
+            if !waitsForTurn { park() }
+            return
+        }
+        // An end counts as a read: thousands of connections may end at once, each with calls to cancel.
+        let start = earlyReadsLeft > 0 ? loop.now : nil
+        defer { if let start { didReadEarly(since: start) } }
         if count > 0 {
             bytesRead &+= UInt64(count)
             lastRead = loop.turnTime
-            let start = earlyReadsLeft > 0 ? loop.now : nil
-            defer { if let start { didReadEarly(since: start) } }
             guard !isFinishing, let onRead else { return }
             let bytes = UnsafeRawBufferPointer(start: buffer?.pointee.base, count: count).bytes
             guard let filter else { return onRead(bytes) }
@@ -154,9 +159,7 @@ public final class TCPConnection: Handle {
             // Behind the end of a handshake may stand a request.
             if shookHandsAt != nil { shakeHands() }
             peerEnded()
-        } else if count == Int(UV_ENOBUFS.rawValue) {
-            if !waitsForTurn { park() }
-        } else if count < 0 {
+        } else {
             fail(.read, Int32(count))
         }
     }

@@ -95,8 +95,8 @@ struct ReadBudgetTests {
         #expect(line.places["c"] == nil)
     }
 
-    @Test("splits a burst on many connections into several turns, and all of it is read")
-    func burst() async throws {
+    @Test("splits a burst on many connections into several turns, be it of data or of their ends", arguments: [false, true])
+    func burst(ofEnds: Bool) async throws {
         let (connections, size) = (12, 1_000)
         try await withTestLoop { test in
             let (perTurn, total): ([Int], Int) = try await test.until { loop, done in
@@ -111,20 +111,22 @@ struct ReadBudgetTests {
                         total += 1
                     }
                 }
+                let work = { (bytes: Int) in
+                    spin(.milliseconds(1))
+                    reads += 1
+                    total += bytes
+                }
                 let port = try serve(loop) { connection in
                     accepted.append(connection)
-                    connection.onRead = { bytes in
-                        spin(.milliseconds(1))
-                        reads += 1
-                        total += bytes.byteCount
-                    }
+                    connection.onRead = { work($0.byteCount) }
+                    if ofEnds { connection.onEnd = { work(size) } }
                     guard accepted.count == connections else { return }
                     // All of it is there before anybody reads.
                     let timer = Timer(loop) { for connection in accepted { connection.resumeReading() } }
                     timer.start(after: .milliseconds(50))
                 }
                 for _ in 0..<connections {
-                    dial(loop, port) { $0.write(pattern(from: 0, count: size)) }
+                    dial(loop, port) { if ofEnds { $0.close() } else { $0.write(pattern(from: 0, count: size)) } }
                 }
             }
             #expect(total == connections * size)
