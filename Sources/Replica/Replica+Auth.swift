@@ -8,6 +8,13 @@ extension Replica {
     public var auth: AuthTable { keyspace.auth }
     public var isAuthOn: Bool { keyspace.isAuthOn }
     public func refusal(of right: Right, to caller: Caller) -> AuthRefusal? { keyspace.refusal(of: right, to: caller) }
+
+    /// False also when it takes many lookups to find out.
+    public func plainlyGrants(_ right: Right, to caller: Caller) -> Bool {
+        var lookups = Lookups(upTo: limits.simpleLookups)
+        return keyspace.refusal(to: caller, lookups: &lookups) { $0(right) } == nil
+    }
+
     public func needsRenewal(_ caller: Caller) -> Bool { keyspace.needsRenewal(caller) }
 
     /// Authentication is off, but an entry that is not applied yet may turn it on.

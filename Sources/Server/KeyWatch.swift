@@ -47,10 +47,7 @@ extension Member {
         var first = from
         if from == 0 { first = try await submit(Self.presentRevision, within: patience).outcome.get().revision + 1 }
         let watch = KeyWatch()
-        // Hundreds may begin together, each with many permissions to look up.
-        let refusal = await withCheckedContinuation { judged in
-            loop.postpone { [self] in judged.resume(returning: node.replica.refusal(of: .read(request.keys), to: watch.caller)) }
-        }
+        let refusal = await refusal(of: .read(request.keys), to: watch.caller)
         guard !isStopping else { throw .stopping }
         guard node.replica.featureLevel >= .history else { throw .pastUnknown }
         Visit.current?.note("watch \(request.keys.brief)")
@@ -62,6 +59,14 @@ extension Member {
         }
         begin(watch.id, request, from: first)
         return watch
+    }
+
+    /// Hundreds of watches may begin together, each with many permissions to look up: those wait for a turn with time.
+    private func refusal(of right: Right, to caller: Caller) async -> AuthRefusal? {
+        if node.replica.plainlyGrants(right, to: caller) { return nil }
+        return await withCheckedContinuation { judged in
+            loop.postpone { [self] in judged.resume(returning: node.replica.refusal(of: right, to: caller)) }
+        }
     }
 
     /// Waits for news, at most about ten seconds; nil when the watch is over.
