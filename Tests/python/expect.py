@@ -20,7 +20,8 @@ def short(value):
 
 def eventually(condition, what, seconds=10):
     until = time.monotonic() + seconds
-    while not condition():
+    while not (result := condition()):
         if time.monotonic() > until:
             raise AssertionError(f"not within {seconds} s: {what}")
         time.sleep(0.01)
+    return result

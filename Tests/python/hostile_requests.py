@@ -11,6 +11,7 @@ import json
 import select
 import signal
 import socket
+import statistics
 import struct
 import sys
 
@@ -171,24 +172,25 @@ def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
 
 
 def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
-    """The read is a local one: the member also counts requests that only wait for the leader's confirmation."""
-    def most_in_flight(request):
-        body = json.dumps({"compare": [{"prefix": "k", "relation": "GREATER", "version": 0}] * 19, **request}).encode()
+    """Judged by the median: for one turn the member also counts the reads that only wait for the leader's confirmation."""
+    def in_flight(operation):
+        """Empty when the requests were done before the fifth look."""
+        body = json.dumps({"compare": [{"prefix": "k", "relation": "GREATER", "version": 0}] * 19, "operations": [operation]}).encode()
         with contextlib.ExitStack() as stack:
             host, port = cluster.endpoints[0].split(":")
             clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(host, port, timeout=60))) for _ in range(61)]
             for client in clients[1:]:
                 client.request("POST", "/v1/kv/transact", body)
-            most = 0
+            counts = []
             while not select.select([clients[-1].sock], [], [], 0)[0]:
                 clients[0].request("GET", "/v1/cluster/status")
-                most = max(most, json.load(clients[0].getresponse())["requests_in_flight"])
+                counts.append(json.load(clients[0].getresponse())["requests_in_flight"])
             equal({client.getresponse().status for client in clients[1:]}, {200})
-        true(most < 30, f"the replica held {most} requests")
-        return most
+        return counts if len(counts) >= 5 else []
     fill(cluster, 5_000)
-    for request in {"operations": [{"get": {"key": "k00001"}}], "consistency": "LOCAL"}, {"operations": [{"delete": {"key": "a"}}]}:
-        eventually(lambda: most_in_flight(request) > 0, "a look while the requests are worked on", 60)
+    for operation in {"get": {"key": "k00001"}}, {"delete": {"key": "a"}}:
+        counts = eventually(lambda: in_flight(operation), "five looks while the requests are worked on", 60)
+        true(statistics.median(counts) < 15, f"the replica held {counts} requests")
 
 
 def check_lists_cost_little_when_clients_of_etcd_read_them(cluster):
