@@ -11,6 +11,7 @@ public struct FairLine<Client: Hashable & Sendable, Element: Identifiable & Send
 
     public var count: Int { clients.count }
     var isEmpty: Bool { clients.isEmpty }
+    func hasElement(of client: Client) -> Bool { lines[client]?.isEmpty == false }
 
     public mutating func append(_ element: Element, of client: Client) {
         _ = remove(element.id)

@@ -274,7 +274,7 @@ public struct Replica: ~Copyable {
         keyspace.sweep()
         watchRights.pass(turn.watches, to: &watchers)
         turn.watches.clear()
-        if !watchRights.holdsNews { watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news) }
+        watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
         if lagsByHungDisk { watchers.dismissSoon(now: now) }
         watchRights.screen(&effects.news, of: &watchers, keyspace, work: limits.workPerTurn)
         settleRefusals(into: &effects)

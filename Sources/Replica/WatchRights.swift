@@ -5,77 +5,107 @@ import Keyspace
 /// away.
 ///
 /// A watch is judged when it has news, so a change of users costs no work for each watch at once. A quiet watch has news of its progress
-/// every ten seconds.
+/// every ten seconds. When a turn has no time to judge a watch, only that watch waits.
 struct WatchRights: Sendable {
-    private var watches: [WatchID: (keys: KeyRange, caller: Caller)] = [:]
-    /// The watches that are allowed as of `generation`, or later.
+    private struct Watch: Sendable, Identifiable {
+        let id: WatchID
+        let keys: KeyRange
+        let caller: Caller
+    }
+
+    private var watches: [WatchID: Watch] = [:]
+    /// The watches that are allowed as of `generation`.
     private var allowed: Set<WatchID> = []
     private var generation: UInt64 = 0
-    /// News that waits until all its watches are judged, and the watches that have ended meanwhile.
-    private var held: [WatchNews] = []
-    private var gone: Set<WatchID> = []
+    /// Watches whose news waits for their verdict. Users take turns.
+    private var waiting = FairLine<Caller, Watch>()
+    /// Their news. It stays short, as `Watchers` takes them for busy.
+    private var held: [WatchID: [WatchNews]] = [:]
 
-    /// No later news may be passed to `screen` while this holds.
     var holdsNews: Bool { !held.isEmpty }
 
     /// Passes the inputs of a turn on to `watchers`.
     mutating func pass(_ inputs: [WatchInput], to watchers: inout Watchers) {
         for input in inputs {
+            switch input {
+            case .ready(let id) where held[id] != nil: continue
+            case .end(let id): forget(id)
+            case .begin(let id, let request, _, let caller, _):
+                forget(id)
+                watches[id] = Watch(id: id, keys: request.keys, caller: caller)
+            default: break
+            }
             watchers.take(input)
-            if case .end(let id) = input { forget(id) }
-            guard case .begin(let id, let request, _, let caller, _) = input else { continue }
-            forget(id)
-            watches[id] = (request.keys, caller)
         }
     }
 
-    /// Takes forbidden watches out of a turn's news, and ends them. If that takes more than `work`, a later call gives the news back.
+    /// Takes forbidden watches out of a turn's news, and ends them. Holds back the news that `work` is not enough to judge, and spends
+    /// as much again on held news.
     mutating func screen(_ news: inout [WatchNews], of watchers: inout Watchers, _ keyspace: borrowing Keyspace, work: Int) {
-        if !holdsNews {
-            guard !news.isEmpty else { return }
-            // Not for held news, which is older than any verdict about it: to judge again after each change of users might never end.
-            if generation != keyspace.authGeneration { (generation, allowed) = (keyspace.authGeneration, []) }
-            swap(&held, &news)
+        guard !news.isEmpty || holdsNews else { return }
+        if generation != keyspace.authGeneration { (generation, allowed) = (keyspace.authGeneration, []) }
+        if allowed.count < watches.count {
+            var left = work
+            news = news.flatMap { screen($0, of: &watchers, keyspace, work: &left) }
+            left = work
+            while left > 0, let watch = waiting.popFirst() {
+                let waited = held.removeValue(forKey: watch.id) ?? []
+                news += judge(watch, of: &watchers, keyspace, work: &left).map { [$0] } ?? waited
+                // A listener that is still busy says so again when it hears this news.
+                watchers.take(.ready(watch.id))
+            }
         }
-        let isJudged = allowed.count == watches.count || judgeHeld(of: &watchers, keyspace, work: work, endings: &news)
-        // An answer about the progress of a whole stream must not wait: the stream may begin another watch meanwhile.
-        if !isJudged { held.removeAll(where: \.isCommon) }
-        if !gone.isEmpty {
-            for place in held.indices { held[place].watchers.removeAll { gone.contains($0) } }
-            held.removeAll { $0.watchers.isEmpty }
-            gone = []
-        }
-        guard isJudged else { return }
-        held += news
-        news = []
-        swap(&held, &news)
         for news in news where news.ending != nil { for id in news.watchers { forget(id) } }
     }
 
-    /// False when `work` was not enough.
-    private mutating func judgeHeld(of watchers: inout Watchers, _ keyspace: borrowing Keyspace, work: Int, endings: inout [WatchNews])
-        -> Bool
+    /// What may be told of `news` now, and the endings of its forbidden watches.
+    private mutating func screen(_ news: WatchNews, of watchers: inout Watchers, _ keyspace: borrowing Keyspace, work: inout Int)
+        -> [WatchNews]
     {
-        var left = work
-        for id in held.flatMap(\.watchers) where !allowed.contains(id) && !gone.contains(id) {
-            guard let watch = watches[id] else { continue }
-            guard left > 0 else { return false }
-            var lookups = Lookups()
-            if let refusal = keyspace.refusal(to: watch.caller, lookups: &lookups, unless: { $0(.read(watch.keys)) }) {
-                forget(id)
-                watchers.take(.end(id))
-                endings.append(WatchNews(watchers: [id], revision: 0, ending: .forbidden(refusal)))
-            } else {
-                allowed.insert(id)
-            }
-            left -= lookups.work
+        // This answer speaks for all watches of a stream. As in etcd, there is none while one of them may be behind.
+        if news.isCommon, let watch = watches[news.watchers[0]], waiting.hasElement(of: keyspace.auth.userID(of: watch.caller)) {
+            return []
         }
-        return true
+        var endings: [WatchNews] = []
+        for id in news.watchers where !allowed.contains(id) {
+            guard let watch = watches[id] else { continue }
+            if work > 0, held[id] == nil {
+                if let ending = judge(watch, of: &watchers, keyspace, work: &work) { endings.append(ending) }
+            } else if !news.isCommon {
+                if held[id] == nil { waiting.append(watch, of: keyspace.auth.userID(of: watch.caller)) }
+                held[id, default: []].append(news.told(to: [id]))
+                watchers.take(.busy(id))
+            }
+        }
+        let rest = news.watchers.filter(allowed.contains)
+        return rest.isEmpty ? endings : [news.told(to: rest)] + endings
+    }
+
+    /// Returns the news that ends the watch, when it is forbidden.
+    private mutating func judge(_ watch: Watch, of watchers: inout Watchers, _ keyspace: borrowing Keyspace, work: inout Int) -> WatchNews?
+    {
+        var lookups = Lookups()
+        defer { work -= lookups.work }
+        guard let refusal = keyspace.refusal(to: watch.caller, lookups: &lookups, unless: { $0(.read(watch.keys)) }) else {
+            allowed.insert(watch.id)
+            return nil
+        }
+        forget(watch.id)
+        watchers.take(.end(watch.id))
+        return WatchNews(watchers: [watch.id], revision: 0, ending: .forbidden(refusal))
     }
 
     private mutating func forget(_ id: WatchID) {
         watches[id] = nil
         allowed.remove(id)
-        if holdsNews { gone.insert(id) }
+        if held.removeValue(forKey: id) != nil { _ = waiting.remove(id) }
+    }
+}
+
+extension WatchNews {
+    fileprivate func told(to watchers: [WatchID]) -> WatchNews {
+        var news = self
+        news.watchers = watchers
+        return news
     }
 }

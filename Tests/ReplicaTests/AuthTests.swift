@@ -20,6 +20,29 @@ private let beginning: [AuthChange] = [
     .user("bob", .add(hash: "")), .enable,
 ]
 
+/// The watches of a member whose turn has time to judge two of them, and two that waited.
+private struct Screened: ~Copyable {
+    var keyspace: Keyspace
+    var rights = WatchRights()
+    private var watchers = Watchers()
+
+    init() throws { keyspace = try Keyspace(after: beginning) }
+
+    mutating func turn(_ inputs: [WatchInput] = []) -> [WatchNews] {
+        var news: [WatchNews] = []
+        rights.pass(inputs, to: &watchers)
+        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
+        rights.screen(&news, of: &watchers, keyspace, work: 2)
+        return news
+    }
+}
+
+extension WatchInput {
+    fileprivate static func watch(_ id: UInt64, _ prefix: Bytes, by caller: Caller) -> WatchInput {
+        .begin(WatchID(id), WatchRequest(.prefix(prefix)), from: 2, by: caller)
+    }
+}
+
 extension VirtualCluster {
     fileprivate static func withUsers(_ changes: [AuthChange] = beginning) -> (cluster: VirtualCluster, leader: Int, follower: Int) {
         let cluster = VirtualCluster(3)
@@ -135,23 +158,35 @@ struct AuthTests {
 
     @Test("news waits while its watches are judged over several turns, and changes of users do not make it wait for ever")
     func heldNews() throws {
-        var keyspace = try Keyspace(after: beginning)
-        var (rights, watchers, news, turns) = (WatchRights(), Watchers(), [WatchNews](), 0)
-        rights.pass((0..<10).map { .begin(WatchID($0), WatchRequest(.prefix($0 == 1 ? "b/" : "a/")), from: 2, by: ann) }, to: &watchers)
-        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
-        var told: [WatchNews] = []
-        repeat {
-            rights.screen(&news, of: &watchers, keyspace, work: 2)
-            (told, news, turns) = (told + news, [], turns + 1)
-            try keyspace.apply(.auth, AuthChange.role(Bytes(utf8: "r\(turns)"), .add).encode())
-            // Its number is in use again before the old news is told.
-            if turns == 1 {
-                rights.pass([.end(WatchID(0)), .begin(WatchID(0), WatchRequest(.prefix("b/")), from: 2, by: ann)], to: &watchers)
-            }
-        } while rights.holdsNews && turns < 100
-        #expect(turns == 5)
-        #expect(told.filter { $0.ending == nil }.flatMap(\.watchers) == (2..<10).map { WatchID($0) })
-        #expect(told.filter { $0.ending == .forbidden(.denied) }.flatMap(\.watchers) == [WatchID(1)])
+        var member = try Screened()
+        var told = member.turn((0..<10).map { .watch($0, $0 == 7 ? "b/" : "a/", by: ann) })
+        // Its number is in use again before the old news is told.
+        told += member.turn([.end(WatchID(9)), .watch(9, "b/", by: ann)])
+        for number in 0..<10 {
+            try member.keyspace.apply(.auth, AuthChange.role(Bytes(utf8: "r\(number)"), .add).encode())
+            told += member.turn()
+        }
+        #expect(!member.rights.holdsNews)
+        #expect(told.filter { $0.ending == nil }.flatMap(\.watchers).sorted() == [0, 1, 2, 3, 4, 5, 6, 8].map { WatchID($0) })
+        #expect(told.filter { $0.ending == .forbidden(.denied) }.flatMap(\.watchers).sorted() == [WatchID(7), WatchID(9)])
+    }
+
+    @Test("a user's watches that wait for their verdicts hold up no other user, and miss no change")
+    func heldNewsOfOneUser() throws {
+        var member = try Screened()
+        try member.keyspace.apply(.auth, AuthChange.user("bob", .grant(role: "app")).encode())
+        var told = member.turn((0..<20).map { .watch($0, "a/", by: ann) } + [.watch(20, "a/", by: bob)])
+        for _ in 0..<3 {
+            try member.keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
+            told += member.turn([.ready(WatchID(19))])
+        }
+        func revisions(_ id: UInt64) -> [UInt64] { told.filter { $0.watchers.contains(WatchID(id)) }.flatMap(\.changes).map(\.revision) }
+        #expect(revisions(20).count == 3 && revisions(19).isEmpty)
+        let answers = member.turn([.progress(of: [WatchID(0)]), .progress(of: [WatchID(20)])])
+        #expect(answers.filter(\.isCommon).map(\.watchers) == [[WatchID(20)]])
+        told += answers
+        for _ in 0..<20 { told += member.turn() }
+        #expect((0..<20).allSatisfy { revisions($0) == revisions(20) })
     }
 
     @Test("a lookup in each of a user's roles counts as work, though it never makes a request too intricate")
