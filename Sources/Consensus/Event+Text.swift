@@ -29,6 +29,7 @@ extension Event {
         case .awaitsHolder(let through): "waits for a leader that holds the entries up to \(through)"
         case .diskFull: "has a full disk"
         case .spaceReturned: "has space on its disk again"
+        case .snapshotLacksSpace(let index): "has no space for a snapshot at \(index)"
         case .committed(let through): "commits \(through)"
         case .conflict(let at, let term): term == 0 ? "lacks \(at)" : "has \(at) in term \(term)"
         case .probing(let peer, let next): "probes \(name(peer)) from \(next)"

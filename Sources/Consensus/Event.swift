@@ -25,6 +25,8 @@ public enum Event: Sendable, Equatable {
     /// This member's disk has no room for more of the log.
     case diskFull
     case spaceReturned
+    /// This member's disk had no room for its own snapshot. The log may still have room.
+    case snapshotLacksSpace(index: Index)
     /// This member's disk gave back other bytes than were written, at this place.
     case damageFound(String)
     case damageMended

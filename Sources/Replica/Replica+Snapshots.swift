@@ -169,6 +169,7 @@ extension Replica {
         if pastWhenFailed == 0 { makingRoomUntil = .zero }
         snapshotRetryAt = now + limits.snapshotRetry
         if snapshotting?.point.index == index {
+            if isWatched { effects.events.append(.snapshotLacksSpace(index: index)) }
             snapshotting = nil
         } else if let needed = incoming?.index {
             if isWatched, !isDiskFull { effects.events.append(.diskFull) }

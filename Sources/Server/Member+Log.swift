@@ -79,6 +79,10 @@ extension Member {
                 "the disk is full: this member takes no writes and falls behind until there is space again, and then goes on by itself")
         case .spaceReturned:
             log.notice("the disk has space again")
+        case .snapshotLacksSpace(let index):
+            log.warning(
+                "the disk has no space for a snapshot, so the log cannot be cut and will fill it. Free space: the member tries again",
+                metadata: ["index": "\(index)"])
         case .diskHangs:
             log.error(
                 "the disk has finished no write for \(options.parameters.diskPatience.nanoseconds / 1_000_000) ms, and another member's has"

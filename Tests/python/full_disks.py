@@ -99,6 +99,15 @@ def check_a_disk_that_is_filled_at_one_stroke_is_given_back_the_log_before_a_wri
             revision = member.kv.Set(request, timeout=20).revision
 
 
+def check_a_member_says_that_a_snapshot_has_no_space(options):
+    with Store(options.binaries, 1, "--snapshot-after", "25MiB") as store, small_disk(store, store["n1"]) as foreign:
+        foreign.write_bytes(bytes(shutil.disk_usage(foreign.parent).free - 50_000_000))
+        store.start()
+        store.write("k", 30, size=1_000_000)
+        says(store["n1"], "no space for a snapshot")
+        store.verify()
+
+
 def check_the_leader_keeps_no_more_past_than_a_followers_small_disk_holds(options):
     with Store(options.binaries, 3) as store, small_disk(store, store["n3"]):
         store.start()
