@@ -50,6 +50,7 @@ struct WatchRights: Sendable {
             left = work
             while left > 0, let watch = waiting.popFirst() {
                 let waited = held.removeValue(forKey: watch.id) ?? []
+                for news in waited { left -= news.workToTell }
                 news += judge(watch, of: &watchers, keyspace, work: &left).map { [$0] } ?? waited
                 // A listener that is still busy says so again when it hears this news.
                 watchers.take(.ready(watch.id))
@@ -103,6 +104,9 @@ struct WatchRights: Sendable {
 }
 
 extension WatchNews {
+    /// Held news is encoded for each watch. A turn's work then covers 2,000 messages, or 3 MB.
+    fileprivate var workToTell: Int { 25 + changes.reduce(0) { $0 + $1.size } / 64 }
+
     fileprivate func told(to watchers: [WatchID]) -> WatchNews {
         var news = self
         news.watchers = watchers

@@ -20,7 +20,7 @@ private let beginning: [AuthChange] = [
     .user("bob", .add(hash: "")), .enable,
 ]
 
-/// The watches of a member whose turn has time to judge two of them, and two that waited.
+/// The watches of a member whose turns have little time: to judge a watch is one unit of `work`.
 private struct Screened: ~Copyable {
     var keyspace: Keyspace
     var rights = WatchRights()
@@ -28,11 +28,11 @@ private struct Screened: ~Copyable {
 
     init() throws { keyspace = try Keyspace(after: beginning) }
 
-    mutating func turn(_ inputs: [WatchInput] = []) -> [WatchNews] {
+    mutating func turn(_ inputs: [WatchInput] = [], work: Int = 2) -> [WatchNews] {
         var news: [WatchNews] = []
         rights.pass(inputs, to: &watchers)
         watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
-        rights.screen(&news, of: &watchers, keyspace, work: 2)
+        rights.screen(&news, of: &watchers, keyspace, work: work)
         return news
     }
 }
@@ -187,6 +187,17 @@ struct AuthTests {
         told += answers
         for _ in 0..<20 { told += member.turn() }
         #expect((0..<20).allSatisfy { revisions($0) == revisions(20) })
+    }
+
+    @Test("a turn tells little held news, though its watches are quickly judged", arguments: [(1, 40), (64_000, 1)])
+    func heldNewsInSlices(valueSize: Int, told: Int) throws {
+        var member = try Screened()
+        _ = member.turn((0..<100).map { .watch($0, "a/", by: ann) }, work: 1_000)
+        try member.keyspace.apply(.auth, AuthChange.role("other", .add).encode())
+        try member.keyspace.apply(
+            .command, Command.single(.set(key: "a/1", value: .data(Bytes(Array(repeating: 0, count: valueSize))))).encode())
+        #expect(member.turn(work: 0).isEmpty)
+        #expect(member.turn(work: 1_000).count <= told && member.rights.holdsNews)
     }
 
     @Test("a lookup in each of a user's roles counts as work, though it never makes a request too intricate")
