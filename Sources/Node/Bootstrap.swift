@@ -33,6 +33,7 @@ public struct Bootstrap: Sendable {
         public let address: HostPort
         /// From its last answer, if that will do.
         var id: MemberID?
+        var metAt = Instant.zero
         /// `.never` while it is being asked.
         var askAt = Instant.zero
         var complaint = ""
@@ -45,6 +46,8 @@ public struct Bootstrap: Sendable {
     /// How long a founder waits for the others before it says why they do not answer.
     private static let patience = Interval.seconds(5)
     private var patientUntil = Instant.never
+    /// Since when all founders are met.
+    private var completeAt = Instant.never
 
     private let identity: Identity
     private let address: HostPort
@@ -60,7 +63,7 @@ public struct Bootstrap: Sendable {
         self.version = version
         self.founders = Founders(founders.isEmpty ? [NamedAddress(name: identity.name, address: address)] : founders)
         contacts = founders.filter { $0.name != identity.name }.map { Contact(name: $0.name, address: $0.address) }
-        _ = finish()
+        finish(now: .zero)
     }
 
     /// For one that joins the cluster of the member at `other`.
@@ -89,7 +92,11 @@ public struct Bootstrap: Sendable {
     /// Takes an answer. Gives what is wrong with it, for the log, unless it was so before.
     public mutating func heard(_ answer: Result<Hello, CallFailure>, from place: Int, now: Instant) -> String? {
         guard result == nil else { return nil }
-        defer { contacts[place].askAt = now + (contacts[place].id == nil ? Self.pause : Self.pauseOnceMet) }
+        defer {
+            if case .success = answer { contacts[place].metAt = now }
+            contacts[place].askAt = now + (contacts[place].id == nil ? Self.pause : Self.pauseOnceMet)
+            if result == nil { finish(now: now) }
+        }
         patientUntil = min(patientUntil, now + Self.patience)
         // That others start a little later is no news. A wrong address or certificate looks the same, and lasts.
         if case .failure(let failure) = answer, failure.isUndone, contacts[place].name != nil, now < patientUntil { return nil }
@@ -133,7 +140,7 @@ public struct Bootstrap: Sendable {
         // The cluster has begun, with this member in it: whoever else was to be met may be gone for good.
         if let known = hello.configuration { return join(hello.cluster, known) }
         contacts[place].id = hello.from
-        return finish()
+        return nil
     }
 
     private static func complaint(about known: Configuration, without name: String) -> String {
@@ -160,9 +167,17 @@ public struct Bootstrap: Sendable {
         return founders.difference(from: theirs, there: hello.name)
     }
 
-    /// The cluster is complete when all have been met.
-    private mutating func finish() -> String? {
-        guard contacts.allSatisfy({ $0.id != nil }) else { return nil }
+    /// The cluster is complete when all have been met. Founders that were met a while ago must answer once more: with an id that
+    /// one of them has lost since, this member would begin another cluster than the rest.
+    private mutating func finish(now: Instant) {
+        completeAt = contacts.allSatisfy { $0.id != nil } ? min(completeAt, now) : .never
+        guard completeAt != .never else { return }
+        let stale = contacts.indices.filter { contacts[$0].metAt + Self.pause < completeAt }
+        for place in stale where contacts[place].askAt != .never { contacts[place].askAt = min(contacts[place].askAt, now + Self.pause) }
+        if stale.isEmpty { _ = begin() }
+    }
+
+    private mutating func begin() -> String? {
         let members = founders.members.map { founder in
             let id = contacts.first { $0.name == founder.name }?.id ?? identity.member
             return Configuration.Member(id: id, name: founder.name, address: founder.address.description)

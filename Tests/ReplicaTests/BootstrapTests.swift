@@ -57,6 +57,21 @@ struct BootstrapTests {
         #expect(try three.result?.get().cluster == begun.cluster)
     }
 
+    @Test("waits for another answer of a founder that it met a while ago, and so takes its new id")
+    func wipedMeanwhile() throws {
+        var one = member(1)
+        let later = Instant.zero + .milliseconds(500)
+        _ = one.questions(now: .zero)
+        _ = one.heard(.success(member(2).hello(to: 0)), from: 0, now: .zero)
+        _ = one.heard(.success(member(3).hello(to: 0)), from: 1, now: later)
+        let asked = one.questions(now: later + Bootstrap.pause)
+        _ = one.heard(.failure(CallFailure("no answer", isUndone: true)), from: 0, now: later + Bootstrap.pause)
+        #expect(one.result == nil && asked == [0])
+        let wiped = Bootstrap(Identity(member: 9, name: "n2"), at: Self.founders[1].address, with: Self.founders)
+        _ = one.heard(.success(wiped.hello(to: 0)), from: 0, now: later + .seconds(1))
+        #expect(try one.result?.get().configuration[name: "n2"]?.id == 9)
+    }
+
     @Test("does not begin one with those who were told of other members, and says once how they differ")
     func otherFounders() throws {
         var one = member(1)
