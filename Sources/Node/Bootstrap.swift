@@ -46,7 +46,7 @@ public struct Bootstrap: Sendable {
     /// How long a founder waits for the others before it says why they do not answer.
     private static let patience = Interval.seconds(5)
     private var patientUntil = Instant.never
-    /// Since when all founders are met.
+    /// When the last founder was met; `.never` while one is missing.
     private var completeAt = Instant.never
 
     private let identity: Identity
@@ -167,8 +167,8 @@ public struct Bootstrap: Sendable {
         return founders.difference(from: theirs, there: hello.name)
     }
 
-    /// The cluster is complete when all have been met. Founders that were met a while ago must answer once more: with an id that
-    /// one of them has lost since, this member would begin another cluster than the rest.
+    /// The cluster is complete when all have been met. Founders that were met a while ago must answer once more. A wiped
+    /// founder has a new id, and with its old one this member would begin a different cluster than the others.
     private mutating func finish(now: Instant) {
         completeAt = contacts.allSatisfy { $0.id != nil } ? min(completeAt, now) : .never
         guard completeAt != .never else { return }

@@ -9,7 +9,7 @@ extension Replica {
     public var isAuthOn: Bool { keyspace.isAuthOn }
     public func refusal(of right: Right, to caller: Caller) -> AuthRefusal? { keyspace.refusal(of: right, to: caller) }
 
-    /// False also when it takes many lookups to find out.
+    /// True when a few lookups show that the caller has the right. False does not mean a refusal.
     public func plainlyGrants(_ right: Right, to caller: Caller) -> Bool {
         var lookups = Lookups(upTo: limits.simpleLookups)
         return keyspace.refusal(to: caller, lookups: &lookups) { $0(right) } == nil

@@ -19,7 +19,7 @@ struct WatchRights: Sendable {
     private var generation: UInt64 = 0
     /// Watches whose news waits for their verdict. Users take turns.
     private var waiting = FairLine<Caller, Watch>()
-    /// Their news. It stays short, as `Watchers` takes them for busy.
+    /// The news of those watches. They are marked busy, so `Watchers` finds no more news for them meanwhile.
     private var held: [WatchID: [WatchNews]] = [:]
 
     var holdsNews: Bool { !held.isEmpty }
@@ -59,7 +59,7 @@ struct WatchRights: Sendable {
         for news in news where news.ending != nil { for id in news.watchers { forget(id) } }
     }
 
-    /// What may be told of `news` now, and the endings of its forbidden watches.
+    /// Returns `news` for its allowed watches, and an ending for each forbidden one. Holds it for the others.
     private mutating func screen(_ news: WatchNews, of watchers: inout Watchers, _ keyspace: borrowing Keyspace, work: inout Int)
         -> [WatchNews]
     {

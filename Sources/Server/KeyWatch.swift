@@ -61,7 +61,7 @@ extension Member {
         return watch
     }
 
-    /// Hundreds of watches may begin together, each with many permissions to look up: those wait for a turn with time.
+    /// Hundreds of watches may begin together, so a check that needs many lookups is postponed.
     private func refusal(of right: Right, to caller: Caller) async -> AuthRefusal? {
         if node.replica.plainlyGrants(right, to: caller) { return nil }
         return await withCheckedContinuation { judged in

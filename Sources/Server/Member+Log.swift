@@ -81,7 +81,7 @@ extension Member {
             log.notice("the disk has space again")
         case .snapshotLacksSpace(let index):
             log.warning(
-                "the disk has no space for a snapshot, so the log cannot be cut and will fill it. Free space: the member tries again",
+                "the disk has no space for a snapshot, so the log keeps growing. Make room on the disk: the member will try again",
                 metadata: ["index": "\(index)"])
         case .diskHangs:
             log.error(
