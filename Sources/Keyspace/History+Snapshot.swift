@@ -26,8 +26,8 @@ extension History {
         return 96 + (walk.offset.map { pieces[walk.piece].chunk.change(at: $0).bodyLength } ?? 0)
     }
 
-    /// Writes the head of the next piece, or the next change.
-    func write(_ walk: inout Walk, into writer: inout ByteWriter) {
+    /// Writes the head of the next piece, or the next change. Releases a piece after its last change.
+    mutating func write(_ walk: inout Walk, into writer: inout ByteWriter) {
         let piece = pieces[walk.piece]
         guard let offset = walk.offset else {
             walk.offset = 0
@@ -36,7 +36,13 @@ extension History {
             return
         }
         let change = piece.chunk.change(at: offset)
-        walk = offset + change.size == piece.end ? Walk(piece: walk.piece + 1) : Walk(piece: walk.piece, offset: offset + change.size)
+        defer {
+            walk.offset = offset + change.size
+            if walk.offset == piece.end {
+                release(piece: walk.piece)
+                walk = Walk(piece: walk.piece + 1)
+            }
+        }
         if change.flags.contains(.creates) {
             writer.write(Code.creation)
             writer.writeVarint(change.revision)
@@ -57,9 +63,7 @@ extension History {
 
     /// How many bytes of a large value the change before has, too.
     private func knownLength(of change: PastChange) -> Int {
-        guard change.flags.contains(.isHeld), let before = self.change(at: change.previous),
-            before.flags.isSuperset(of: [.isHeld, .extends])
-        else { return 0 }
+        guard change.flags.contains(.isHeld), let before = growth(at: change.previous) else { return 0 }
         return Int(before.valueLength)
     }
 

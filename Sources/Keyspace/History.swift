@@ -8,7 +8,7 @@ import Base
 /// What it answers depends on the entries applied alone; when the memory of a past that is over is given back does not.
 struct History: Sendable {
     struct Piece {
-        let chunk: HistoryChunk
+        var chunk: HistoryChunk
         /// Bytes of the chunk that are written.
         var end = 0
         /// Bytes that it counts against the limit: those, and what its changes hold beside them.
@@ -16,6 +16,8 @@ struct History: Sendable {
         /// Of its last change.
         var revision: UInt64 = 0
         var timeMs: UInt64 = 0
+        /// Some large value in it was appended to. A snapshot looks back at such a change when it writes the key's next one.
+        var hasGrowth = false
 
         /// Large values are given back in small portions, too.
         var hasRoom: Bool { fitsAnother && cost < 1 << 20 }
@@ -44,6 +46,8 @@ struct History: Sendable {
     private(set) var pieces: [Piece] = []
     private(set) var firstNumber: UInt64 = 1
     private(set) var first = 0
+    /// So many of the pieces that are over have given their memory back.
+    private var swept = 0
     /// Of the pieces that are not over.
     private(set) var cost = 0
 
@@ -196,6 +200,7 @@ extension History {
         body(chunk, chunk.write(change, at: offset))
         pieces[last].end += change.size
         pieces[last].revision = change.revision
+        if change.isGrowth { pieces[last].hasGrowth = true }
         return position
     }
 
@@ -244,14 +249,19 @@ extension History {
     var middle: UInt64 { first < pieces.count ? pieces[(first + pieces.count) / 2].revision : compacted }
 
     /// Whether there is memory to be given back.
-    var hasWaste: Bool { first > 0 }
+    var hasWaste: Bool { first > swept }
 
     /// Gives back the memory of one piece that is over: up to a millisecond of work.
     mutating func sweep() {
-        guard first > 0 else { return }
-        let piece = pieces.removeFirst()
-        first -= 1
-        firstNumber += 1
+        guard hasWaste else { return }
+        let piece = pieces[swept]
+        pieces[swept].chunk = .empty
+        swept += 1
+        // Removing each piece by itself would move all others each time.
+        if 2 * swept >= pieces.count {
+            pieces.removeFirst(swept)
+            (first, firstNumber, swept) = (first - swept, firstNumber + UInt64(swept), 0)
+        }
         var offset = 0
         while offset < piece.end, deleted.count > 0 {
             let change = piece.chunk.change(at: offset)
@@ -265,8 +275,20 @@ extension History {
     }
 }
 
-// From a snapshot.
+// To and from a snapshot.
 extension History {
+    /// Lets go of a piece that an encoder has written. Otherwise a frozen version would keep all that the history drops meanwhile.
+    mutating func release(piece: Int) {
+        if !pieces[piece].hasGrowth { pieces[piece].chunk = .empty }
+    }
+
+    /// The change at a position, if it appended to a large value. Released pieces have none.
+    func growth(at position: UInt64) -> PastChange? {
+        guard let (piece, offset) = place(of: position), pieces[piece].hasGrowth else { return nil }
+        let change = pieces[piece].chunk.change(at: offset)
+        return change.isGrowth ? change : nil
+    }
+
     mutating func beginPiece(capacity: Int, timeMs: UInt64, cost: Int) {
         pieces.append(Piece(chunk: HistoryChunk(capacity: capacity), cost: cost, timeMs: timeMs))
         self.cost += cost
@@ -287,4 +309,8 @@ extension History {
     mutating func setTombstone(_ key: Bytes, revision: UInt64, last: UInt64) {
         deleted.update(key) { _ in Record(tombstone: key, revision: revision, last: last) }
     }
+}
+
+extension PastChange {
+    fileprivate var isGrowth: Bool { flags.isSuperset(of: [.isHeld, .extends]) }
 }

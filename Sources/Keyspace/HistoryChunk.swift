@@ -9,6 +9,8 @@ final class HistoryChunk: @unchecked Sendable {
     /// What changes hold that are too large to be copied here.
     private var held: [HeldBytes] = []
 
+    static let empty = HistoryChunk(capacity: 0)
+
     init(capacity: Int) {
         self.capacity = capacity
         start = .allocate(byteCount: capacity, alignment: 8)

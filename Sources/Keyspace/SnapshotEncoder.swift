@@ -1,7 +1,7 @@
 @_spi(Sabotage) import Base
 
 /// Writes a frozen version of the keyspace as a snapshot, a chunk at a time, on any thread and at any pace: what it keeps
-/// between two chunks is what is left of the tree. `SnapshotFormat` has the bytes.
+/// between two chunks is what is left of the tree and of the history. `SnapshotFormat` has the bytes.
 public struct SnapshotEncoder: Sendable {
     public let head: SnapshotHead
     /// How many bytes were given so far.
@@ -18,7 +18,7 @@ public struct SnapshotEncoder: Sendable {
     private var leases: LeaseTable
     /// The last lease that is written.
     private var lease: UInt64 = 0
-    private let history: History
+    private var history: History
     private var walk: History.Walk
     private let chunkBytes: Int
     private var stage = SnapshotFormat.ChunkKind.head

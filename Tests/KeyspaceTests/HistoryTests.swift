@@ -169,6 +169,20 @@ import Testing
         }
     }
 
+    @Test("A snapshot lets go of the past that it has written")
+    func snapshotReleasesPast() throws {
+        var store = try Remembering(seed: 3, HistoryLimits(bytes: 1 << 20))
+        for _ in 0..<1_000 { try store.run(.single(.set(key: "k", value: .data("some value")))) }
+        weak let oldest = store.space.contents.history.pieces.first?.chunk
+        var encoder = SnapshotEncoder(store.space.frozen(), term: 1, configurationIndex: 1, configuration: Bytes(), chunkBytes: 1_000)
+        store.space.contents.history.compact(to: store.space.revision)
+        store.space.contents.history.sweep()
+        #expect(oldest != nil)
+        for _ in 0..<6 { _ = encoder.next() }
+        #expect(oldest == nil)
+        #expect(encoder.next() != nil)
+    }
+
     @Test("Ten thousand changes of one key cost a read of the past little")
     func hotKey() throws {
         var store = Keyspace()
