@@ -29,6 +29,20 @@ struct SnapshotDraft {
 
     /// Where it is written.
     let file: DiskFile
+
+    /// Removes the first `size` bytes that wait.
+    mutating func take(_ size: Int) -> [Bytes] {
+        var slices: [Bytes] = []
+        var left = size
+        while left > 0, let chunk = chunks.popFirst() {
+            let count = min(left, chunk.count)
+            slices.append(chunk[0..<count])
+            if count < chunk.count { chunks.prepend(chunk[count..<chunk.count]) }
+            left -= count
+        }
+        waiting -= size
+        return slices
+    }
 }
 
 /// A snapshot's file, whole, and its size.
@@ -67,8 +81,8 @@ extension Storage {
     public var isWritingSnapshot: Bool { draft != nil }
     /// Bytes of log written since the newest snapshot began.
     public var logBytesSinceSnapshot: Int { writtenBytes - writtenBeforeSnapshot }
-    /// Content handed in and not yet written.
-    public var snapshotBacklogBytes: Int { draft?.waiting ?? 0 }
+    /// Content that waits for the disk. Less than a block does not count: it waits for more content.
+    public var snapshotBacklogBytes: Int { (draft?.waiting ?? 0) / limits.snapshotWriteUnit * limits.snapshotWriteUnit }
 
     /// Older snapshots go, but those in `kept`: somebody is being sent them. The last of them stays until the next one is
     /// written, in its place.
@@ -126,7 +140,7 @@ extension Storage {
             if !draft.isCreated { create(&draft, &steps) }
             // Should the older one's file not be had, then nothing else is lost.
             if !draft.isRecycling { write(&draft, &steps) }
-            if draft.isComplete, draft.chunks.isEmpty, !draft.isRecycling {
+            if draft.isComplete, draft.waiting == 0, !draft.isRecycling {
                 draft.isNaming = true
                 let header = SnapshotHeader(index: draft.index, term: draft.term, member: member, length: draft.written)
                 steps.append(.write(draft.file, offset: 0, slices: [header.encode()]))
@@ -170,15 +184,11 @@ extension Storage {
 
     /// Some of what waits, so that nothing else waits for long behind it; a sync now and then keeps the last one short.
     private func write(_ draft: inout SnapshotDraft, _ steps: inout [DiskStep]) {
-        var slices: [Bytes] = []
-        var size = 0
-        while size < limits.snapshotWriteBytes, let chunk = draft.chunks.popFirst() {
-            slices.append(chunk)
-            size += chunk.count
-        }
+        var size = min(draft.waiting, limits.snapshotWriteBytes)
+        if !draft.isComplete || size < draft.waiting { size -= size % limits.snapshotWriteUnit }
         guard size > 0 else { return }
+        let slices = draft.take(size)
         steps.append(.write(draft.file, offset: SnapshotHeader.contentStart + draft.written, slices: slices))
-        draft.waiting -= size
         draft.written += size
         draft.unsynced += size
         if draft.unsynced >= limits.snapshotSyncBytes, limits.sabotage != .snapshotNotSynced {

@@ -26,6 +26,8 @@ public struct StorageLimits: Sendable {
     public var maxReads = 4
     /// Bytes of a snapshot that are written in one operation, and after how many of them a sync is due.
     public var snapshotWriteBytes = 1 << 20
+    /// All but the last of those writes are multiples of this. The kernel must read a block before it can write a part of it.
+    var snapshotWriteUnit: Int { min(Format.blockBytes, snapshotWriteBytes / 16) }
     public var snapshotSyncBytes = 4 << 20
     /// How long a full disk is left alone before the next try.
     public var spaceRetry = Interval.seconds(1)

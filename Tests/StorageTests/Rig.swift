@@ -127,6 +127,9 @@ final class Rig {
         storage.finishSnapshot()
     }
 
+    func beginSnapshot(_ index: Index, term: Term) { storage.beginSnapshot(index: index, term: term) }
+    func appendToSnapshot(_ chunk: Bytes) { storage.appendToSnapshot(chunk) }
+    func finishSnapshot() { storage.finishSnapshot() }
     func abandonSnapshot() { storage.abandonSnapshot() }
     func compact(_ index: Index) { storage.compact(through: index) }
     func removeSnapshots(except kept: [Index] = []) { storage.removeSnapshots(except: kept) }

@@ -49,6 +49,22 @@ import VirtualDisk
         #expect(pieces.count == 2 && pieces[0].1 == Array(chunks(1).flatMap(\.array)[100..<150]) && pieces[1].1 == nil)
     }
 
+    @Test("A snapshot is written in whole blocks, but for its end")
+    func wholeBlocks() throws {
+        let rig = try Rig()
+        rig.commit(Turn(token: 1, hardState: HardState(term: 2), entries: entries(1...1, term: 2)))
+        let content = chunks(1, count: 40)
+        rig.beginSnapshot(1, term: 2)
+        for chunk in content {
+            rig.appendToSnapshot(chunk)
+            rig.settle()
+            #expect(rig.disk.content(.snapshotDraft(1)).count.isMultiple(of: Format.blockBytes))
+        }
+        rig.finishSnapshot()
+        rig.settle()
+        #expect(try rig.content(of: #require(rig.snapshot)) == content.flatMap(\.array))
+    }
+
     @Test("The segments behind a snapshot go, the oldest first, and their space is used again")
     func compaction() throws {
         let rig = try rig(120, size: 400)
