@@ -67,12 +67,13 @@ struct DirectFile {
     }
 }
 
-/// Memory at an address that is a multiple of `alignment`.
+/// Zeroed memory at an address that is a multiple of `alignment`.
 private final class AlignedMemory: @unchecked Sendable {
     let bytes: UnsafeMutableRawBufferPointer
 
     init(size: Int, alignment: Int) {
         bytes = .allocate(byteCount: size, alignment: alignment)
+        bytes.initializeMemory(as: UInt8.self, repeating: 0)
     }
 
     deinit { bytes.deallocate() }

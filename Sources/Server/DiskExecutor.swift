@@ -15,7 +15,8 @@ public final class DiskExecutor: Sendable {
     private let directory: Descriptor
     private let files = Mutex<[DiskFile: Descriptor]>([:])
     private let directWriter = DirectWriter()
-    private let zeroWriter = DirectWriter(bytesAtOnce: zeroBytes)
+    /// Its memory holds only zeros.
+    private let zeroWriter = Mutex(DirectFile(memoryBytes: zeroBytes))
     private let segmentWriter = SegmentWriter()
     private let directReader = DirectReader()
     /// Descriptors kept open; past this many all are closed, and opened again when needed.
@@ -114,7 +115,7 @@ public final class DiskExecutor: Sendable {
     private func forget(_ names: [DiskFile]) {
         files.withLock { files in for name in names { files[name] = nil } }
         directWriter.forget(names)
-        zeroWriter.forget(names)
+        zeroWriter.withLock { _ = $0.forget(names) }
         segmentWriter.forget(names)
         directReader.forget(names)
     }
@@ -164,7 +165,6 @@ extension DiskExecutor {
 
     /// Bytes of zeros that are written and synced at a time: the log's own syncs pass in between.
     private static let zeroBytes = 1 << 20
-    private static let zeros = Format.zeros(zeroBytes)
 
     private func create(_ file: DiskFile, size: Int) throws(DiskError) {
         let descriptor = try open(file, creating: true)
@@ -190,10 +190,22 @@ extension DiskExecutor {
         var offset = 0
         while offset < size {
             let count = min(Self.zeroBytes, size - offset)
-            try write([Self.zeros[0..<count]], to: file, at: offset)
+            try writeZeros(count, to: descriptor, of: file, at: offset)
             offset += count
             guard offset < size else { return }
             guard fdatasync(descriptor.number) == 0 else { throw failure("fdatasync", file) }
+        }
+    }
+
+    /// Whole blocks of a segment go past the page cache. `offset` is the start of a block.
+    private func writeZeros(_ count: Int, to descriptor: Descriptor, of file: DiskFile, at offset: Int) throws(DiskError) {
+        try zeroWriter.withLock { (direct) throws(DiskError) in
+            var done = 0
+            if case .segmentDraft = file.kind {
+                direct.turn(to: file) { openDirectly(file, O_WRONLY) }
+                done = try direct.write(0..<count - count % Format.blockBytes, at: offset)
+            }
+            try write(UnsafeRawBufferPointer(rebasing: direct.memory()[done..<count]), to: descriptor, of: file, at: offset + done)
         }
     }
 
@@ -201,9 +213,8 @@ extension DiskExecutor {
         let descriptor = try open(file)
         let isLarge = slices.count > 1 || slices.first.map { $0.count > Format.blockBytes } ?? false
         switch file.kind {
-        case .snapshotDraft where isLarge, .segmentDraft where isLarge:
-            let writer = if case .snapshotDraft = file.kind { directWriter } else { zeroWriter }
-            return try writer.write(slices, to: file, at: offset, opened: { openDirectly(file, O_WRONLY) }) {
+        case .snapshotDraft where isLarge:
+            return try directWriter.write(slices, to: file, at: offset, opened: { openDirectly(file, O_WRONLY) }) {
                 (bytes, offset) throws(DiskError) in
                 try write(bytes, to: descriptor, of: file, at: offset)
             }
