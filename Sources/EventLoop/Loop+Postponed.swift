@@ -1,15 +1,14 @@
 public import Base
-import DequeModule
 
 extension Loop {
     /// How long one turn works on what was postponed.
     public static let postponedTime = Interval.milliseconds(2)
 
-    /// Calls `work` when there is time for it, after all that was postponed before: a little of it is done in each turn. So clients
-    /// wait for each other, however much they ask for at once, and nobody waits for them all.
-    public func postpone(_ work: @escaping () -> Void) {
+    /// Calls `work` when there is time for it: each turn does a little of what was postponed. Clients take turns, so a client that asks
+    /// for much at once mostly waits for itself.
+    public func postpone(for client: some Hashable, _ work: @escaping () -> Void) {
         mustBeCurrent()
-        postponed.append(work)
+        postponed.append(work, to: client.hashValue)
     }
 
     func doPostponed() {

@@ -43,7 +43,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var handshakes = HandshakeQueue<String?, TCPConnection>()
     var closedHandshakes = 0
     /// See `postpone`.
-    var postponed = Deque<() -> Void>()
+    var postponed = RoundRobin<Int, () -> Void>()
     /// How long the loop was busy at a time, from waking up to waiting again, by the clock. Loop's thread only.
     public internal(set) var turnTimes = Durations()
     /// When the last turn ended, and how long the loop had waited in all until then.
@@ -149,7 +149,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
         uv_close(UnsafeMutableRawPointer(prepare).assumingMemoryBound(to: uv_handle_t.self), nil)
         turnEnds.forEach { $0.cancel() }
         turnEnds = []
-        postponed = []
+        postponed = RoundRobin()
         handshakes = HandshakeQueue()
         parked = []
         while uv_run(uv, UV_RUN_DEFAULT) != 0 {}

@@ -147,7 +147,7 @@ final class SessionLink: SessionCarrier {
         }
         if !rest.isEmpty {
             tcp.pauseReading()
-            tcp.loop.postpone { [self] in feedRest() }
+            tcp.loop.postpone(for: ObjectIdentifier(tcp)) { [self] in feedRest() }
         }
     }
 

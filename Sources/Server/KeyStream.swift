@@ -78,7 +78,7 @@ final class KeyStream: @unchecked Sendable {
                 self.member.assumeIsolated { goOn($0) }
             }
         }
-        member.loop.postpone { [self] in
+        member.postpone(for: call) { [self] in
             isPostponed = false
             self.member.assumeIsolated { member in
                 sendSlice(member)

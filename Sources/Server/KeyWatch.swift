@@ -65,7 +65,7 @@ extension Member {
     private func refusal(of right: Right, to caller: Caller) async -> AuthRefusal? {
         if node.replica.plainlyGrants(right, to: caller) { return nil }
         return await withCheckedContinuation { judged in
-            loop.postpone { [self] in judged.resume(returning: node.replica.refusal(of: right, to: caller)) }
+            postpone(for: caller) { [self] in judged.resume(returning: node.replica.refusal(of: right, to: caller)) }
         }
     }
 

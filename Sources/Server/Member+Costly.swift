@@ -97,6 +97,13 @@ extension Member {
             Request(id: calls.add(barrier), deadline: deadline, caller: .member, body: .read(.single(.ping), freshness)))
     }
 
+    /// Users take turns at postponed work. Without authentication, connections do.
+    func postpone(for call: ServerCall, _ work: @escaping () -> Void) {
+        if node.replica.isAuthOn { postpone(for: call.caller, work) } else { loop.postpone(for: call.peerAddress, work) }
+    }
+
+    func postpone(for caller: Caller, _ work: @escaping () -> Void) { loop.postpone(for: node.replica.auth.userID(of: caller), work) }
+
     /// Lends a version of the store to `work`, on a thread where nobody waits for it. `goOn` is called once.
     func scan<Found: Sendable>(
         for call: ServerCall, _ right: Right, _ freshness: Freshness = .linearizable,

@@ -77,7 +77,7 @@ extension Member {
         guard node.replica.refusal(of: .read(request.keys), to: caller) != nil else { return begin(id, request, from: revision) }
         catchUp { [self] _ in
             // Thousands may have waited together, each with many permissions to look up.
-            loop.postpone { [self] in
+            postpone(for: caller) { [self] in
                 // Before it reads the history: the time of that would tell how much has changed.
                 if let refusal = node.replica.refusal(of: .read(request.keys), to: caller) { return end(id, Status(refusal.failure)) }
                 begin(id, request, from: revision)

@@ -22,6 +22,22 @@ struct LoopTests {
         }
     }
 
+    @Test("lets clients take turns at postponed work, and keeps the order of each")
+    func postponedWork() async throws {
+        try await withTestLoop { test in
+            let seen: [Int] = try await test.until { loop, done in
+                var numbers: [Int] = []
+                for (client, number) in [("a", 1), ("a", 2), ("a", 3), ("b", 4)] {
+                    loop.postpone(for: client) {
+                        numbers.append(number)
+                        if numbers.count == 4 { done(numbers) }
+                    }
+                }
+            }
+            #expect(seen == [1, 4, 2, 3])
+        }
+    }
+
     @Test("loses nothing that many threads give it, and keeps each thread's order")
     func manyThreads() async throws {
         try await withTestLoop { test in

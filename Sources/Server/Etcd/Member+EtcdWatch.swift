@@ -52,7 +52,7 @@ extension Member {
         let waiter = PendingCalls.Waiter.then { [self] answer in
             // Without a leader it is what this member knows, as from etcd.
             let revision = (try? answer.outcome.get().revision) ?? node.replica.revision
-            loop.postpone { [self] in obeyRequests(of: stream, at: revision) }
+            postpone(for: stream.call) { [self] in obeyRequests(of: stream, at: revision) }
         }
         ask(Self.presentRevision, deadline: nil, as: .member, for: waiter)
     }
@@ -141,7 +141,9 @@ extension Member {
         stream.watches = [:]
         for first in stride(from: 0, to: watches.count, by: 1_000) {
             // Their stream must outlive them.
-            loop.postpone { [self] in withExtendedLifetime(stream) { for id in watches[first...].prefix(1_000) { leave(id) } } }
+            postpone(for: stream.call) { [self] in
+                withExtendedLifetime(stream) { for id in watches[first...].prefix(1_000) { leave(id) } }
+            }
         }
     }
 
