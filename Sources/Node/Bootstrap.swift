@@ -138,8 +138,7 @@ public struct Bootstrap: Sendable {
             return "was given another --initial-cluster: \(difference). \(advice)"
         }
         // The cluster has begun, with this member in it: whoever else was to be met may be gone for good.
-        if let known = hello.configuration { return join(hello.cluster, known) }
-        contacts[place].id = hello.from
+        if let known = hello.configuration { join(hello.cluster, known) } else { contacts[place].id = hello.from }
         return nil
     }
 
@@ -174,19 +173,20 @@ public struct Bootstrap: Sendable {
         guard completeAt != .never else { return }
         let stale = contacts.indices.filter { contacts[$0].metAt + Self.pause < completeAt }
         for place in stale where contacts[place].askAt != .never { contacts[place].askAt = min(contacts[place].askAt, now + Self.pause) }
-        if stale.isEmpty { _ = begin() }
+        if stale.isEmpty { begin() }
     }
 
-    private mutating func begin() -> String? {
+    private mutating func begin() {
         let members = founders.members.map { founder in
             let id = contacts.first { $0.name == founder.name }?.id ?? identity.member
             return Configuration.Member(id: id, name: founder.name, address: founder.address.description)
         }
         guard Set(members.map(\.id)).count == members.count else {
-            return refuse(.usage("two names of --initial-cluster lead to the same member: check its addresses"))
+            result = .failure(.usage("two names of --initial-cluster lead to the same member: check its addresses"))
+            return
         }
         let configuration = Configuration(members: members)
-        return find(configuration.clusterID, configuration)
+        find(configuration.clusterID, configuration)
     }
 
     // MARK: Joining one
@@ -211,23 +211,23 @@ public struct Bootstrap: Sendable {
                     swiftwater replace-server \(identity.name) ADDRESS-OF-THE-NEW-ONE
                     """))
         }
-        return join(hello.cluster, hello.configuration)
+        join(hello.cluster, hello.configuration)
+        return nil
     }
 
     /// The first configuration stands in no log: a founder that comes late takes it from here. All others are in the log.
-    private mutating func join(_ cluster: ClusterID, _ known: PlacedConfiguration?) -> String? {
+    private mutating func join(_ cluster: ClusterID, _ known: PlacedConfiguration?) {
         guard let known, known.index == 0, known.configuration[identity.member] != nil else {
             return find(cluster, Configuration(members: []))
         }
-        return find(cluster, known.configuration)
+        find(cluster, known.configuration)
     }
 
-    private mutating func find(_ cluster: ClusterID, _ configuration: Configuration) -> String? {
+    private mutating func find(_ cluster: ClusterID, _ configuration: Configuration) {
         var identity = identity
         identity.cluster = cluster
         identity.configuration = configuration.encode()
         result = .success(Found(cluster: cluster, configuration: configuration, identity: identity))
-        return nil
     }
 
     private mutating func refuse(_ refusal: Refusal) -> String? {
