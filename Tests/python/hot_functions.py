@@ -70,4 +70,5 @@ def main():
     print(f"{LIST.relative_to(bench.ROOT)}: {len(names)} functions; remove .build/release/swiftwaterd to link it again")
 
 
-main()
+if __name__ == "__main__":
+    main()
