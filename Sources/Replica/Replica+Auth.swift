@@ -11,8 +11,7 @@ extension Replica {
 
     /// True when a few lookups show that the caller has the right. False does not mean a refusal.
     public func plainlyGrants(_ right: Right, to caller: Caller) -> Bool {
-        var lookups = Lookups(upTo: limits.simpleLookups)
-        return keyspace.refusal(to: caller, lookups: &lookups) { $0(right) } == nil
+        keyspace.grants(right, to: caller, within: limits.simpleLookups)
     }
 
     public func needsRenewal(_ caller: Caller) -> Bool { keyspace.needsRenewal(caller) }
@@ -26,11 +25,12 @@ extension Replica {
     /// Judges a request that becomes no entry, at the moment when it is answered. True when it was refused, or postponed as a read.
     mutating func forbids(_ request: Request, mayWait: Bool = false, into effects: inout ReplicaEffects) -> Bool {
         guard keyspace.isAuthOn || request.caller.isStranger else { return false }
-        var lookups = mayWait ? lookupsOfTurn : Lookups()
+        let hasTime = !mayWait || readWork < limits.workPerTurn
+        var lookups = lookups(hasTime: hasTime)
         let refusal = keyspace.refusal(to: request.caller, lookups: &lookups, unless: request.body.allRights)
         readWork += lookups.work
         guard let refusal else { return false }
-        if lookups.isOverLimit {
+        if lookups.isOverLimit, !hasTime {
             postpone(request)
         } else {
             answer(request.id, size: 0, .failed(refusal.failure), into: &effects)
@@ -39,19 +39,20 @@ extension Replica {
     }
 
     /// What a proposal would come to because of its caller, if it were applied now. This turn may have no time to find out:
-    /// the entry is then judged only when it is applied.
+    /// a short entry is then judged only when it is applied.
     mutating func judgeCaller(of proposal: Proposal) -> (refusal: Outcome?, isJudged: Bool) {
         guard keyspace.isAuthOn else { return (nil, true) }
-        var lookups = lookupsOfTurn
+        let hasTime = judgingWork < limits.workPerTurn
+        var lookups = lookups(hasTime: hasTime)
         let refusal = keyspace.refusal(
             of: proposal.kind, proposal.data, version: proposal.version, session: proposal.sessionID, sequence: proposal.sequence,
             to: proposal.caller, lookups: &lookups)
-        readWork += lookups.work
-        return lookups.isOverLimit ? (nil, false) : (refusal, true)
+        judgingWork += lookups.work
+        return lookups.isOverLimit && !hasTime ? (nil, false) : (refusal, true)
     }
 
     /// A turn that has used up its budget still judges requests whose rights are simple.
-    private var lookupsOfTurn: Lookups { Lookups(upTo: readWork < limits.workPerTurn ? .max : limits.simpleLookups) }
+    private func lookups(hasTime: Bool) -> Lookups { Lookups(upTo: hasTime ? limits.mostLookups : limits.simpleLookups) }
 }
 
 extension Request.Body {

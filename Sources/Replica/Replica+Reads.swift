@@ -109,13 +109,15 @@ extension Replica {
     var age: LocalAge { LocalAge(appliedIndex: keyspace.appliedIndex, leaderHeard: leaderHeard) }
 
     mutating func answerRead(_ request: Request, age: LocalAge? = nil, into effects: inout ReplicaEffects) {
+        // As of before its rights are judged: they may cost a whole turn's work, and the read would then wait for ever.
+        let hasTime = readWork < limits.workPerTurn
         guard !forbids(request, mayWait: true, into: &effects) else { return }
         switch request.body {
         case .read(let command, _):
             // A transaction of half a million reads would hold up the loop as long as an election takes.
             if let refusal = keyspace.refusal(for: command, limits: limits.keyspace) {
                 answer(request.id, size: 0, .failed(refusal), into: &effects)
-            } else if (command.isLookup ? lookupWork : readWork) >= limits.workPerTurn {
+            } else if command.isLookup ? lookupWork >= limits.workPerTurn : !hasTime {
                 postpone(request)
             } else {
                 let outcome = command.isLookup ? keyspace.read(command, work: &lookupWork) : keyspace.read(command, work: &readWork)

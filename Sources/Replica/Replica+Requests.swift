@@ -89,7 +89,7 @@ extension Replica {
                 // It stays out of the log. But a new leader may not have applied a right that was granted: then the write waits.
                 guard raft.term(at: keyspace.appliedIndex) == raft.term else { return retry(request, until: expiry) }
                 answer(request.id, size: request.body.size, .outcome(refusal), into: &effects)
-            } else if isSnapshotShortOfRoom {
+            } else if isSnapshotShortOfRoom || !isJudged && proposal.data.count > limits.unjudgedWriteBytes {
                 retry(request, until: expiry)
             } else if let failure = judge(proposal) {
                 // The failure may tell of keys that the caller may not read.

@@ -65,6 +65,8 @@ public struct Replica: ~Copyable {
     var readWork = 0
     var lookupWork = 0
     var workBefore = 0
+    /// Permissions looked up for this turn's writes, before they are proposed.
+    var judgingWork = 0
 
     /// Reads of the log that are under way on the disk.
     var diskReads: [UInt64: DiskRead] = [:]
@@ -99,7 +101,7 @@ public struct Replica: ~Copyable {
     var restsUntil = Instant.zero
 
     var watchers: Watchers
-    var watchRights = WatchRights()
+    var watchRights: WatchRights
     /// A leader's alone.
     var leases = LeaseDeadlines()
 
@@ -214,6 +216,7 @@ public struct Replica: ~Copyable {
         self.storage = storage
         self.limits = limits
         watchers = Watchers(limits)
+        watchRights = WatchRights(limits)
         self.now = now
         input = Input(now: now)
         // The start has read everything.
@@ -233,7 +236,7 @@ public struct Replica: ~Copyable {
         input.now = now
         input.wallMs = turn.wallMs
         input.uncallable = turn.uncallable
-        (readWork, lookupWork) = (0, 0)
+        (readWork, lookupWork, judgingWork) = (0, 0, 0)
         workBefore = effort
         answerPostponedReads(into: &effects)
         hear(log, into: &effects)

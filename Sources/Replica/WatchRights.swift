@@ -22,6 +22,12 @@ struct WatchRights: Sendable {
     /// The news of those watches. They are marked busy, so `Watchers` finds no more news for them meanwhile.
     private var held: [WatchID: [WatchNews]] = [:]
 
+    private let limits: ReplicaLimits
+    /// Bytes of changes that are encoded and sent in the time of one lookup.
+    private static let bytesPerWork = 64
+
+    init(_ limits: ReplicaLimits) { self.limits = limits }
+
     var holdsNews: Bool { !held.isEmpty }
 
     /// Passes the inputs of a turn on to `watchers`.
@@ -50,7 +56,7 @@ struct WatchRights: Sendable {
             left = work
             while left > 0, let watch = waiting.popFirst() {
                 let waited = held.removeValue(forKey: watch.id) ?? []
-                for news in waited { left -= news.workToTell }
+                for news in waited { left -= workToTell(news) }
                 news += judge(watch, of: &watchers, keyspace, work: &left).map { [$0] } ?? waited
                 // A listener that is still busy says so again when it hears this news.
                 watchers.take(.ready(watch.id))
@@ -72,7 +78,9 @@ struct WatchRights: Sendable {
             guard let watch = watches[id] else { continue }
             if work > 0, held[id] == nil {
                 if let ending = judge(watch, of: &watchers, keyspace, work: &work) { endings.append(ending) }
-            } else if !news.isCommon {
+            } else if news.isCommon {
+                if keyspace.grants(.read(watch.keys), to: watch.caller, within: limits.simpleLookups) { allowed.insert(id) }
+            } else {
                 if held[id] == nil { waiting.append(watch, of: keyspace.auth.userID(of: watch.caller)) }
                 held[id, default: []].append(news.told(to: [id]))
                 watchers.take(.busy(id))
@@ -96,6 +104,11 @@ struct WatchRights: Sendable {
         return WatchNews(watchers: [watch.id], revision: 0, ending: .forbidden(refusal))
     }
 
+    /// Held news is encoded for each watch. A turn's work covers as many messages as the outbox sends in a turn.
+    private func workToTell(_ news: WatchNews) -> Int {
+        limits.workPerTurn / limits.watchMessagesPerTurn + news.changes.reduce(0) { $0 + $1.size } / Self.bytesPerWork
+    }
+
     private mutating func forget(_ id: WatchID) {
         watches[id] = nil
         allowed.remove(id)
@@ -104,9 +117,6 @@ struct WatchRights: Sendable {
 }
 
 extension WatchNews {
-    /// Held news is encoded for each watch. A turn's work then covers 2,000 messages, or 3 MB.
-    fileprivate var workToTell: Int { 25 + changes.reduce(0) { $0 + $1.size } / 64 }
-
     fileprivate func told(to watchers: [WatchID]) -> WatchNews {
         var news = self
         news.watchers = watchers

@@ -23,7 +23,7 @@ private let beginning: [AuthChange] = [
 /// The watches of a member whose turns have little time: to judge a watch is one unit of `work`.
 private struct Screened: ~Copyable {
     var keyspace: Keyspace
-    var rights = WatchRights()
+    var rights = WatchRights(ReplicaLimits())
     private var watchers = Watchers()
 
     init() throws { keyspace = try Keyspace(after: beginning) }
@@ -127,7 +127,7 @@ struct AuthTests {
     @Test("a watch ends before it hears of a write that is applied in the same turn as the loss of its right")
     func watches() throws {
         var keyspace = try Keyspace(after: beginning)
-        var (rights, watchers, news) = (WatchRights(), Watchers(), [WatchNews]())
+        var (rights, watchers, news) = (WatchRights(ReplicaLimits()), Watchers(), [WatchNews]())
         rights.pass([.begin(WatchID(1), WatchRequest(.prefix("a/")), from: 2, by: ann)], to: &watchers)
         watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
         rights.screen(&news, of: &watchers, keyspace, work: 100)
@@ -200,7 +200,38 @@ struct AuthTests {
         #expect(member.turn(work: 1_000).count <= told && member.rights.holdsNews)
     }
 
-    @Test("a lookup in each of a user's roles counts as work, though it never makes a request too intricate")
+    @Test("a turn without time to judge answers a question for progress, if simple rights allow it")
+    func progressWithoutTime() throws {
+        var member = try Screened()
+        try member.keyspace.apply(.auth, AuthChange.user("bob", .grant(role: "app")).encode())
+        _ = member.turn([.watch(1, "a/", by: ann), .watch(2, "a/", by: bob)])
+        try member.keyspace.apply(.auth, AuthChange.user("bob", .revoke(role: "app")).encode())
+        let answers = member.turn([.progress(of: [WatchID(1)]), .progress(of: [WatchID(2)])], work: 0)
+        #expect(answers.map(\.watchers) == [[WatchID(1)]])
+    }
+
+    @Test("a request that needs too many lookups is refused and never proposed, also in a turn without time", arguments: [false, true])
+    func tooManyLookups(writes: Bool) {
+        let roles = (0..<99).map { Bytes(utf8: "a\($0)") }
+        let (cluster, leader, _) = VirtualCluster.withUsers(
+            beginning + roles.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] })
+        let before = cluster[leader].replica!.replica.revision
+        let asked = [1_000, 1_001, 1_001, 1_000].map { count in
+            let step: Operation = writes ? .set(key: "a/1", value: .data("v")) : .get(key: "a/1")
+            let command = Command.transaction(Transaction(Array(repeating: step, count: count)))
+            return cluster.ask(leader, writes ? .write(command.encode(), session: 0, sequence: 0) : .read(command, .linearizable), by: ann)
+        }
+        let refused = asked.map { id in
+            switch cluster.answer(to: id, at: leader) {
+            case .failed(let failure)?: failure == AuthRefusal.tooIntricate.failure
+            case let answer: answer?.outcome?.result == .refused(.tooIntricate)
+            }
+        }
+        #expect(refused == [false, true, true, false])
+        #expect(cluster[leader].replica!.replica.revision == before + (writes ? 2 : 0))
+    }
+
+    @Test("a lookup in each of a user's roles counts as work, though it never makes an entry too intricate")
     func manyRoles() throws {
         let roles = (0..<99).map { Bytes(utf8: "a\($0)") }
         let keyspace = try Keyspace(after: beginning + roles.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] })

@@ -13,6 +13,12 @@ extension Keyspace {
         return refusal(to: caller, lookups: &lookups) { $0(right) }
     }
 
+    /// True when so many lookups show that the caller has the right. False does not mean a refusal.
+    public borrowing func grants(_ right: Right, to caller: Caller, within most: Int) -> Bool {
+        var lookups = Lookups(upTo: most)
+        return refusal(to: caller, lookups: &lookups) { $0(right) } == nil
+    }
+
     /// Nil when `isAllowed` holds.
     public borrowing func refusal(
         to caller: Caller, lookups: inout Lookups, unless isAllowed: (_ isGranted: (Right) -> Bool) -> Bool
