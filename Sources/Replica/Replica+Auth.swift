@@ -38,8 +38,7 @@ extension Replica {
         return true
     }
 
-    /// What a proposal would come to because of its caller, if it were applied now. This turn may have no time to find out:
-    /// a short entry is then judged only when it is applied.
+    /// What a proposal would come to because of its caller, if it were applied now. This turn may have no time to find out.
     mutating func judgeCaller(of proposal: Proposal) -> (refusal: Outcome?, isJudged: Bool) {
         guard keyspace.isAuthOn else { return (nil, true) }
         let hasTime = judgingWork < limits.workPerTurn
@@ -49,6 +48,20 @@ extension Replica {
             to: proposal.caller, lookups: &lookups)
         judgingWork += lookups.work
         return lookups.isOverLimit && !hasTime ? (nil, false) : (refusal, true)
+    }
+
+    /// Goes on with the writes that earlier turns had no time to judge.
+    mutating func dispatchPostponedWrites(into effects: inout ReplicaEffects) {
+        while judgingWork < limits.workPerTurn, let request = postponedWrites.popFirst() {
+            let expiry = min(request.deadline, now + limits.leaderWait)
+            if request.deadline > now {
+                dispatchWrite(request, request.body.proposal, expiry, hasWaited: true, into: &effects)
+            } else {
+                refuse(HeldRequest(request: request, expiry: expiry), .tooManyWaiting, into: &effects)
+            }
+            // Its command was decoded.
+            judgingWork += limits.simpleLookups + request.body.size / 8
+        }
     }
 
     /// A turn that has used up its budget still judges requests whose rights are simple.

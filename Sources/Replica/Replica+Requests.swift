@@ -65,8 +65,9 @@ extension Replica {
         }
     }
 
-    private mutating func dispatchWrite(
-        _ request: Request, _ proposal: Proposal, _ expiry: Instant, into effects: inout ReplicaEffects
+    /// `hasWaited`: it comes from `postponedWrites`.
+    mutating func dispatchWrite(
+        _ request: Request, _ proposal: Proposal, _ expiry: Instant, hasWaited: Bool = false, into effects: inout ReplicaEffects
     ) {
         // A member that has just started or joined may not have applied the cluster's feature level: it catches up as for a read.
         if isAwaitedUnknown(proposal) { return gather(request, expiry) }
@@ -89,11 +90,16 @@ extension Replica {
                 // It stays out of the log. But a new leader may not have applied a right that was granted: then the write waits.
                 guard raft.term(at: keyspace.appliedIndex) == raft.term else { return retry(request, until: expiry) }
                 answer(request.id, size: request.body.size, .outcome(refusal), into: &effects)
-            } else if isSnapshotShortOfRoom || !isJudged && proposal.data.count > limits.unjudgedWriteBytes {
+            } else if !isJudged || !hasWaited && postponedWrites.holdsWrite(of: proposal.sessionID) {
+                postponedWrites.append(request, of: keyspace.auth.userID(of: proposal.caller))
+            } else if keyspace.isAuthOn, keyspace.remembers(proposal.sequence, in: proposal.sessionID),
+                let first = firstAnswer(to: request.body)
+            {
+                // A repeat needs no rights, so its command must not be compared with the store: that could tell a value's length.
+                answer(request.id, size: request.body.size, first, into: &effects)
+            } else if isSnapshotShortOfRoom {
                 retry(request, until: expiry)
             } else if let failure = judge(proposal) {
-                // The failure may tell of keys that the caller may not read.
-                guard isJudged else { return retry(request, until: expiry) }
                 refuse(HeldRequest(request: request, expiry: expiry), failure, into: &effects)
             } else {
                 gathered.append(HeldRequest(request: request, expiry: expiry))

@@ -60,6 +60,7 @@ public struct Replica: ~Copyable {
     var lastReadToken: UInt64 = 0
     /// Long reads that may be answered, and wait for a turn that has time for them. Users take turns.
     var postponedReads = FairLine<Caller, Request>()
+    var postponedWrites = PostponedWrites()
     /// What this turn's reads have cost so far, and `effort` when it began. Reads of one key have a budget of their own, so they do
     /// not wait behind scans.
     var readWork = 0
@@ -261,6 +262,7 @@ public struct Replica: ~Copyable {
         take(&turn.snapshotChunks, into: &effects)
         settle(&turn.forwardResults, into: &effects)
         redispatchHeld(into: &effects)
+        dispatchPostponedWrites(into: &effects)
         if limits.sabotage == .comparesOnArrival {
             for place in turn.requests.indices { turn.requests[place].body = compared(turn.requests[place].body) }
         }
@@ -333,7 +335,7 @@ public struct Replica: ~Copyable {
             || !gathered.isEmpty && issued == durable && writableAt <= now
             || keyspace.hasWaste || watchers.hasMore || watchRights.holdsNews || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
-            || !postponedReads.isEmpty || hasUndecodedPiece
+            || !postponedReads.isEmpty || !postponedWrites.isEmpty || hasUndecodedPiece
     }
 
     /// Whether somebody listens to `ReplicaEffects.events`; they are built only then.

@@ -28,8 +28,6 @@ public struct ReplicaLimits: Sendable {
     public var simpleLookups = 200
     /// Permissions that one request may look up at all, in some 20 ms. A request that needs more is refused.
     public var mostLookups = 100_000
-    /// A longer write is never proposed without being judged: it may need more than `mostLookups`.
-    public var unjudgedWriteBytes = 1 << 10
     /// A follower that takes longer to apply a committed entry counts as replaying, until it has caught up.
     public var backlogPatience = Interval.seconds(1)
     /// A leader's longest pause in applying, so that a replaying follower can catch up.

@@ -231,6 +231,40 @@ struct AuthTests {
         #expect(cluster[leader].replica!.replica.revision == before + (writes ? 2 : 0))
     }
 
+    @Test("a user's costly writes hold up no other user's, and those of a session keep their order")
+    func postponedWrites() throws {
+        let roles = (0..<99).map { Bytes(utf8: "a\($0)") }
+        let (cluster, leader, _) = VirtualCluster.withUsers(
+            beginning + roles.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] } + [.user("bob", .grant(role: "app"))])
+        guard case .session(let session)? = cluster.outcome(.openSession(), by: ann, at: leader) else {
+            Issue.record("no session was opened")
+            return
+        }
+        func ask(steps: Int, by caller: Caller, session: UInt64 = 0, sequence: UInt64 = 0) -> RequestID {
+            let command = Command.transaction(Transaction(Array(repeating: .set(key: "a/1", value: .data("v")), count: steps)))
+            return cluster.ask(leader, .write(command.encode(), session: session, sequence: sequence), by: caller)
+        }
+        let costly = (1...50).map { ask(steps: 600, by: ann, session: session, sequence: $0) }
+        let cheap = ask(steps: 1, by: ann, session: session, sequence: 51)
+        let other = ask(steps: 300, by: bob)
+        let revisions = try (costly + [cheap, other]).map { try #require(cluster.answer(to: $0, at: leader)?.outcome).revision }
+        #expect(revisions.dropLast().sorted() == revisions.dropLast() && Set(revisions).count == 52)
+        #expect(revisions[51] < revisions[3])
+    }
+
+    @Test("a repeat gets its first answer without an entry, so its command tells nothing about other keys")
+    func repeatIsNotProposed() {
+        let (cluster, leader, _) = VirtualCluster.withUsers()
+        guard case .session(let session)? = cluster.outcome(.openSession(), by: ann, at: leader) else {
+            Issue.record("no session was opened")
+            return
+        }
+        let first = cluster.outcome(setting("a/1", session: session), by: ann, at: leader)
+        let applied = cluster[leader].replica!.replica.appliedIndex
+        #expect(cluster.outcome(setting("secret", session: session), by: ann, at: leader) == first)
+        #expect(cluster[leader].replica!.replica.appliedIndex == applied)
+    }
+
     @Test("a lookup in each of a user's roles counts as work, though it never makes an entry too intricate")
     func manyRoles() throws {
         let roles = (0..<99).map { Bytes(utf8: "a\($0)") }

@@ -37,9 +37,14 @@ extension Keyspace {
             guard contents.sessions.owner(of: session) == contents.auth.userID(of: caller) else {
                 return contents.failure(.sessionExpired(session: session))
             }
-            if kind == .command, contents.sessions.remembered(sequence, in: session) != nil { return nil }
+            if kind == .command, remembers(sequence, in: session) { return nil }
         }
         return refusal(to: caller, lookups: &lookups) { kind.allRights(data, version: version, $0) }.map { contents.failure(.auth($0)) }
+    }
+
+    /// Whether a request of a session would be a repeat.
+    public borrowing func remembers(_ sequence: UInt64, in session: UInt64) -> Bool {
+        session != 0 && contents.sessions.remembered(sequence, in: session) != nil
     }
 
     /// Judges the caller of the next entry, and counts the lookups as work.
