@@ -110,6 +110,10 @@ extension Bytes {
         }
     }
 
+    /// False after an `appending` that had to copy.
+    @inlinable
+    public func sharesMemory(with other: Bytes) -> Bool { storage === other.storage }
+
     /// Undoes an `appending` whose result, `longer`, nobody will read again: its room can be appended to once more.
     public func takeBackRoom(of longer: Bytes) {
         guard let storage, storage === longer.storage, start == longer.start, storage.claimed == Int(start) + longer.count else { return }

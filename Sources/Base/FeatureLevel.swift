@@ -33,8 +33,10 @@ public struct FeatureLevel: Number {
     public static let boundedPast: FeatureLevel = 12
     /// A full table of tokens makes room at the cost of the user who has the most. Watches end with a token that gives way.
     public static let fairTokens: FeatureLevel = 13
+    /// The past counts the key of each append: a snapshot repeats it.
+    public static let countedKeys: FeatureLevel = 14
     /// What this program can.
-    public static let newest = fairTokens
+    public static let newest = countedKeys
 }
 
 extension Entry {

@@ -10,7 +10,7 @@ extension Loop {
     var isCrowded: Bool { !parked.isEmpty || readBudget.count >= Self.mostPolledInVain }
 
     /// By how much to divide what one read may cost. It grows with the connections that wait, so that a round through all of them stays short.
-    public var crowding: Int { max(1, (readBudget.count + parked.count + postponed.count) / 32) }
+    public var crowding: Int { max(1, (readBudget.count + parked.count + postponed.laneCount) / 32) }
 
     /// Between two turns: when all that had a place are read, the connections that were parked first get one.
     func unpark() {

@@ -6,22 +6,20 @@ public struct RoundRobin<Lane: Hashable, Element> {
     /// Invariant: has an element for each of `turns`, and no other lane.
     private var waiting: [Lane: Deque<Element>] = [:]
 
-    public private(set) var count = 0
-
     public init() {}
 
     public var isEmpty: Bool { turns.isEmpty }
+    /// How many lanes have elements.
+    public var laneCount: Int { turns.count }
 
     public mutating func append(_ element: Element, to lane: Lane) {
         if waiting[lane] == nil { turns.append(lane) }
         waiting[lane, default: []].append(element)
-        count += 1
     }
 
     public mutating func popFirst() -> Element? {
         guard let lane = turns.popFirst(), let first = waiting[lane]?.popFirst() else { return nil }
         if waiting[lane]?.isEmpty == true { waiting[lane] = nil } else { turns.append(lane) }
-        count -= 1
         return first
     }
 
@@ -37,7 +35,6 @@ public struct RoundRobin<Lane: Hashable, Element> {
             waiting[lane] = nil
             turns.removeAll { $0 == lane }
         }
-        count -= removed.count
         return removed
     }
 }

@@ -32,6 +32,8 @@ struct History: Sendable {
     /// versions that share one long value, and a snapshot writes each of them out.
     private static let mostExcessBytes = 512 << 20
     private var mostExcess = Int.max
+    /// False below `FeatureLevel.countedKeys`.
+    private var countsKeysOfAppends = false
     private(set) var limits = HistoryLimits()
     /// The earliest revision that can be read; changes after it are known.
     private(set) var compacted: UInt64 = 0 { didSet { knowsCompacted = false } }
@@ -73,6 +75,7 @@ struct History: Sendable {
         if !isOn { compacted = revision }
         isOn = true
         shortensCreations = level >= .ranges
+        countsKeysOfAppends = level >= .countedKeys
         if level >= .boundedPast { mostExcess = Self.mostExcessBytes }
     }
 }
@@ -158,7 +161,8 @@ extension History {
         if change.bodyLength > PastChange.mostCopied {
             change.flags.insert(.isHeld)
             let cell = before?.holding.pointee.cell ?? Bytes(copying: key)
-            position = append(change, timeMs: timeMs, heldCost: grownBy ?? cell.count) { $0.hold(cell, at: $1) }
+            let cost = grownBy.map { $0 + (countsKeysOfAppends ? key.count : 0) } ?? cell.count
+            position = append(change, timeMs: timeMs, heldCost: cost) { $0.hold(cell, at: $1) }
         } else if let holding = before?.holding {
             position = append(change, timeMs: timeMs) { _, body in holding.pointee.cell.withUnsafeBytes { body.copyMemory(from: $0) } }
         } else {

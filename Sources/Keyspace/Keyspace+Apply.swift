@@ -272,6 +272,7 @@ extension KeyspaceContents {
         let (next, hasHistory) = (revision + 1, history.isOn)
         var length: UInt64 = 0
         var size = first.size
+        var copied = 0
         let old = try map.update(key) { (old) throws(OperationFailure) -> Record in
             guard (old?.cell.count ?? key.count) + first.size <= Value.sizeCeiling else {
                 throw .tooLarge(key, number)
@@ -284,6 +285,7 @@ extension KeyspaceContents {
                 throw OperationFailure(operation: number, reason: .wrongKind(key: key, holds: record.kind))
             }
             extend(&record.holding)
+            if let old, !record.cell.sharesMemory(with: old.cell) { copied = old.cell.count }
             record.lineage.version = record.nextVersion(by: next, hasHistory)
             record.holding.modified = next
             length = record.length
@@ -291,6 +293,7 @@ extension KeyspaceContents {
             return record
         }
         bytesWritten += size + Self.nodeBytes
+        work += copied / 128
         changes.append(Change(key: key, previous: old, grownBy: old.map { _ in first.size }, lease: old?.lease ?? 0))
         return .appended(length: length)
     }

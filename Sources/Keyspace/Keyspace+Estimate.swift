@@ -25,6 +25,7 @@ extension KeyspaceContents {
         case .past(_, let inner): estimate(inner, &left)
         case .keys(let prefix, _, let limit): left -= size(of: .prefix(prefix), limit: limit)
         case .deleteRange(let keys, _): left -= size(of: keys)
+        case .append(let key, _), .appendItem(let key, _): left -= (map.record(for: key)?.valueSize ?? 0) / 512
         case .range(let query) where query.keys.only == nil:
             if query.content != .count { left -= size(of: query.keys, limit: query.order == nil && !query.isFiltered ? query.limit : 0) }
             // A count in the past looks at every change since then.

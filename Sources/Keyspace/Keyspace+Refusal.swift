@@ -39,7 +39,14 @@ extension Keyspace {
                 return Failure(
                     .resourceExhausted, "the transaction's reads of the past would pass too many deleted keys: read them one by one")
             }
-            if transaction.appends { sizes = [:] }
+            var seen: Set<Bytes> = []
+            let appended = transaction.keysAppendedTo.reduce(0) { $0 + (seen.insert($1).inserted ? size(of: $1) : 0) }
+            guard appended <= limits.appendedBytes || seen.count == 1 else {
+                return Failure(
+                    .resourceExhausted,
+                    "the transaction appends to values of \(appended) bytes; at most \(limits.appendedBytes) are allowed: split it")
+            }
+            if !seen.isEmpty { sizes = [:] }
             return refusal(for: transaction, limits, &sizes)
         case .single(let operation):
             return refusal(for: operation, limits, &sizes)

@@ -61,12 +61,12 @@ public enum Operation: Hashable, Sendable {
         }
     }
 
-    /// Whether it may append to a value.
-    var appends: Bool {
+    /// Every key that it may append to.
+    var keysAppendedTo: [Bytes] {
         switch self {
-        case .append, .appendItem: true
-        case .transact(let transaction): transaction.appends
-        default: false
+        case .append(let key, _), .appendItem(let key, _): [key]
+        case .transact(let transaction): transaction.keysAppendedTo
+        default: []
         }
     }
 

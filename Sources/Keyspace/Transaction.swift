@@ -36,8 +36,8 @@ public struct Transaction: Hashable, Sendable {
     /// The highest of both branches: see `Operation.neededLevel`.
     var neededLevel: FeatureLevel { steps.reduce(.first) { max($0, $1.neededLevel) } }
 
-    /// Whether either branch may append to a value.
-    var appends: Bool { steps.contains(where: \.appends) }
+    /// Every key that either branch may append to.
+    var keysAppendedTo: [Bytes] { steps.flatMap(\.keysAppendedTo) }
 
     /// Comparisons and operations of both branches, those of transactions within it included.
     public var stepCount: Int {

@@ -72,9 +72,9 @@ extension Member {
         }
     }
 
-    /// A right that the caller seems to lack may be newer than what this member has applied.
+    /// A right that the caller seems to lack may be newer than what this member has applied, or take many lookups to find.
     private func resume(_ id: WatchID, _ request: WatchRequest, from revision: UInt64, by caller: Caller) {
-        guard node.replica.refusal(of: .read(request.keys), to: caller) != nil else { return begin(id, request, from: revision) }
+        guard !node.replica.plainlyGrants(.read(request.keys), to: caller) else { return begin(id, request, from: revision) }
         catchUp { [self] _ in
             // Thousands may have waited together, each with many permissions to look up.
             postpone(for: caller) { [self] in

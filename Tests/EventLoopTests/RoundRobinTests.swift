@@ -22,6 +22,6 @@ struct RoundRobinTests {
         #expect(queue.remove(from: "b") { _ in true } == [4])
         #expect(queue.remove(from: "d") { _ in true } == [])
         queue.append(7, to: "b")
-        #expect(queue.count == 4 && drain() == [2, 5, 7, 6])
+        #expect(queue.laneCount == 3 && drain() == [2, 5, 7, 6])
     }
 }

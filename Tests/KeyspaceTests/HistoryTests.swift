@@ -183,6 +183,37 @@ import Testing
         #expect(encoder.next() != nil)
     }
 
+    @Test("Appends to a long key stay within the limit of the past, in a snapshot too", arguments: [.fairTokens, FeatureLevel.countedKeys])
+    func appendsToLongKey(level: FeatureLevel) throws {
+        var store = try Remembering(seed: 1, HistoryLimits(bytes: 1 << 20))
+        try store.apply(.featureLevel, level.encode())
+        let append = Command.single(.append(key: Bytes(repeatElement(1, count: 10_000)), suffix: "x")).encode()
+        for number in 0..<1_000 as Range<UInt64> { try store.apply(.command, append, timeMs: number * 100) }
+        var encoder = SnapshotEncoder(store.space.frozen(), term: 1, configurationIndex: 1, configuration: Bytes())
+        while encoder.next() != nil {}
+        #expect((encoder.byteCount < 3 << 20) == (level == .countedKeys))
+    }
+
+    @Test("A transaction may append to only so many stored bytes, and their copies count as work")
+    func appendsToLargeValues() throws {
+        var store = try Remembering(seed: 1)
+        let keys: [Bytes] = ["a", "b", "c"]
+        for key in keys { try store.run(.single(.set(key: key, value: .data(Bytes(repeatElement(1, count: 1 << 20)))))) }
+        var limits = Limits()
+        limits.appendedBytes = 2 << 20
+        func appending(_ keys: [Bytes]) -> Command {
+            .transaction(Transaction(keys.map { .append(key: $0, suffix: "x") } + keys.map { .delete(key: $0) }))
+        }
+        #expect(store.space.refusal(for: appending(keys), limits: limits)?.code == .resourceExhausted)
+        #expect(store.space.refusal(for: appending(["a", "b", "a", "b"]), limits: limits) == nil)
+        let work = try (0..<2).map { _ in
+            let before = store.space.work
+            try store.apply(.command, Command.single(.append(key: "a", suffix: "x")).encode())
+            return store.space.work - before
+        }
+        #expect(work[0] > 5_000 && work[1] < 100)
+    }
+
     @Test("Ten thousand changes of one key cost a read of the past little")
     func hotKey() throws {
         var store = Keyspace()
