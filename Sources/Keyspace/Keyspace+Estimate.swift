@@ -2,6 +2,7 @@ import Base
 
 extension Keyspace {
     /// How many keys a command would look at in the store as it is, counted up to `most`. An estimate, in O(log n) for each range.
+    /// Each 512 bytes of a value that is read or appended to by its key count as one.
     public borrowing func keys(seenBy command: Command, most: Int) -> Int {
         var left = most
         switch command {
@@ -25,14 +26,17 @@ extension KeyspaceContents {
         case .past(_, let inner): estimate(inner, &left)
         case .keys(let prefix, _, let limit): left -= size(of: .prefix(prefix), limit: limit)
         case .deleteRange(let keys, _): left -= size(of: keys)
-        case .append(let key, _), .appendItem(let key, _): left -= (map.record(for: key)?.valueSize ?? 0) / 512
+        case .get(let key), .append(let key, _), .appendItem(let key, _): left -= weight(ofValueOf: key)
         case .range(let query) where query.keys.only == nil:
             if query.content != .count { left -= size(of: query.keys, limit: query.order == nil && !query.isFiltered ? query.limit : 0) }
             // A count in the past looks at every change since then.
             if query.revision > 0, query.revision < revision { left -= Int(revision - query.revision) }
+        case .range(let query) where query.content == .values: left -= query.keys.only.map(weight) ?? 0
         default: break
         }
     }
+
+    private func weight(ofValueOf key: Bytes) -> Int { (map.record(for: key)?.valueSize ?? 0) / 512 }
 
     /// How many deleted keys the operation's scans of the past may walk over. Compacted ones count towards no budget (`KeyScan.next`).
     func tombstones(seenBy operation: Operation) -> Int {

@@ -70,7 +70,8 @@ extension Member {
     /// Answers a read. A client that asked for more than it reads gets the rest as it reads: what was found is not kept for it, but
     /// looked up again.
     func reply(to call: ServerCall, _ command: Command, _ freshness: Freshness, _ answer: Answer) {
-        if call.hasRoom { return reply(to: call, answer.result, answer.age) }
+        // A costly read is done as a local one, but only a read that was asked so tells its age.
+        if call.hasRoom { return reply(to: call, answer.result, freshness == .local ? answer.age : nil) }
         call.whenRoom { [unowned self] in read(command, freshness, for: call) }
     }
 

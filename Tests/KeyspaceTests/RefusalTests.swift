@@ -89,6 +89,15 @@ import Testing
             refusal?.message.contains("may list up to 7000000 keys; at most 100000 are allowed: give each 'keys' a smaller limit") == true)
     }
 
+    @Test("a large value makes the read of its key costly")
+    func largeValue() throws {
+        var space = Keyspace()
+        try space.run(.set(key: "large", value: data(200 << 10)))
+        try space.run(.set(key: "small", value: data(100)))
+        let reads: [Operation] = [.get(key: "large"), .range(RangeQuery(.key("large"))), .strlen(key: "large"), .get(key: "small")]
+        #expect(reads.map { space.keys(seenBy: .single($0), most: 1_000) } == [400, 400, 0, 0])
+    }
+
     @Test("what transactions cost is counted, and is no part of the state")
     func work() throws {
         var space = Keyspace()
