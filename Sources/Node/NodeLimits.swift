@@ -20,7 +20,8 @@ public struct NodeLimits: Sendable {
     public var enrolmentPause = Interval.milliseconds(300)
     /// Between two rounds of a repair.
     public var repairPause = Interval.milliseconds(200)
-    /// A repair waits so long for better answers before it trusts the end of its own log, and before it gives up.
+    /// A repair waits so long for better answers before it trusts the end of its own log, before it gives up, and before it
+    /// reports a slow member.
     public var repairPatience = Interval.seconds(3)
     /// From a snapshot to its comparison with the others' snapshots.
     public var comparisonPause = Interval.seconds(5)

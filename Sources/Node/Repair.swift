@@ -32,7 +32,7 @@ public struct Repair {
 
     /// Set at the end. After a success the member starts as usual.
     public internal(set) var result: Result<Report, RecoveryFailure>?
-    /// Why the last round came to nothing, for the operator.
+    /// Why the last round came to nothing, or why this one waits, for the operator.
     public private(set) var obstacle: String?
 
     var remains: Remains
@@ -53,6 +53,7 @@ public struct Repair {
     private var unsent: [Question] = []
     private var unanswered: [Question] = []
     private var lastCall: CallID = 0
+    private var lastCallAt = Instant.zero
     /// The end of the first leader that answered. It stays good enough, so a repair need not outrun a busy leader.
     private var leadersEnd: LogPosition?
     /// When rounds first and last found that nobody has these records.
@@ -126,6 +127,9 @@ public struct Repair {
             for peer in peers { ask(peer, .holdings(own.configuration)) }
             if peers.isEmpty { decide() }
         }
+        if case .copying = phase, let slow = unanswered.first?.peer, now >= lastCallAt + limits.repairPatience {
+            obstacle = "waiting for records from \(slow.name): its disk or the network is slow"
+        }
         defer { unsent = [] }
         return unsent
     }
@@ -145,6 +149,7 @@ public struct Repair {
 
     mutating func ask(_ peer: Configuration.Member, _ fetch: Fetch) {
         lastCall += 1
+        lastCallAt = now
         unsent.append(Question(call: lastCall, peer: peer, fetch: fetch))
         unanswered.append(unsent[unsent.count - 1])
     }

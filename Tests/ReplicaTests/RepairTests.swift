@@ -67,6 +67,18 @@ import VirtualDisk
         #expect(terms(on: own) == [1, 1, 1])
     }
 
+    @Test("A repair names the member whose records it waits for")
+    func slowSource() throws {
+        let failure = RecoveryFailure.damaged(Damage(.segment(1), at: 0, ""))
+        var repair = try Repair(failure, in: try disk(1, [1, 1], committed: 2, damaged: [2]), storageLimits: limits, now: .zero)
+        for question in repair.questions(now: .zero) {
+            var other = try Repair(failure, in: try disk(question.peer.id, [1, 1], committed: 2), storageLimits: limits, now: .zero)
+            repair.heard(try other.answer(question.fetch), to: question.call, now: .zero)
+        }
+        #expect(repair.questions(now: .zero + .seconds(1)).map(\.peer.name) == ["n2"] && repair.obstacle == nil)
+        #expect(repair.questions(now: .zero + .seconds(3)).isEmpty && repair.obstacle?.contains("records from n2") == true)
+    }
+
     @Test("A removed member that gets no records says that it was removed")
     func removed() throws {
         let failure = RecoveryFailure.damaged(Damage(.segment(1), at: 0, ""))
