@@ -1,13 +1,26 @@
 import Base
+import DequeModule
 import GRPC
 import Keyspace
 import Replica
 
-/// Lets a few costly calls run at a time. Connections take turns, so a client that asks for much mostly waits for itself, and nothing
-/// is done for a call that ended while it waited.
+/// Lets a few costly calls run at a time. Parties take turns, and so do the connections of a party: a client that asks for much mostly
+/// waits for itself. Nothing is done for a call that ended while it waited.
 ///
 /// Confined to the member's loop.
 final class CallQueue {
+    /// A user; without authentication, a host.
+    enum Party: Hashable {
+        case user(Caller)
+        case host(Substring)
+    }
+
+    struct Client {
+        let party: Party
+        /// HOST:PORT.
+        let connection: String
+    }
+
     /// A session as a caller names it. Whether it is that caller's is not checked yet.
     struct Session: Hashable {
         let id: UInt64
@@ -22,10 +35,11 @@ final class CallQueue {
 
     private final class Waiting: Identifiable, @unchecked Sendable {
         let ticket: Ticket
+        let client: Client
         /// Nil once the call has ended: it holds the request.
         var work: (() -> Void)?
 
-        init(_ ticket: Ticket) { self.ticket = ticket }
+        init(_ ticket: Ticket, of client: Client) { (self.ticket, self.client) = (ticket, client) }
     }
 
     /// One more is refused. Their connections may all close in one turn, and each call then takes up to 15 µs.
@@ -33,9 +47,12 @@ final class CallQueue {
 
     /// Below zero when the last call took more than were left.
     private var freePlaces: Int
-    private var line = FairLine<String, Waiting>()
+    /// Invariant: each party with a line stands once in `turns`. A line may be empty.
+    private var lines: [Party: FairLine<String, Waiting>] = [:]
+    private var turns = Deque<Party>()
+    private var count = 0
     /// The calls of a session keep their order: all wait in the line of the connection that brought the first.
-    private var sessions: [Session: (client: String, waiting: Int)] = [:]
+    private var sessions: [Session: (client: Client, waiting: Int)] = [:]
 
     init(places: Int) { freePlaces = places }
 
@@ -43,13 +60,13 @@ final class CallQueue {
 
     /// Calls `dropped` or `work`. `work` must lead to a `leave`, in a later turn.
     func enter(
-        _ call: ServerCall, with ticket: Ticket = Ticket(), refusal: Failure = .tooManyWaiting,
+        _ call: ServerCall, of client: Client, with ticket: Ticket = Ticket(), refusal: Failure = .tooManyWaiting,
         dropped: @escaping () -> Void = {}, work: @escaping () -> Void
     ) {
-        if !call.mayTakePlace(taken: line.count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
+        if !call.mayTakePlace(taken: count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
         guard !call.isClosed else { return dropped() }
         call.countRequest()
-        let (waiting, onCancel) = (Waiting(ticket), call.onCancel)
+        let (waiting, onCancel) = (makeWaiting(ticket, of: client), call.onCancel)
         waiting.work = {
             call.onCancel = onCancel
             work()
@@ -59,15 +76,15 @@ final class CallQueue {
             dropped()
             onCancel?()
         }
-        append(waiting, of: call.visit?.peer ?? call.peerAddress)
+        append(waiting)
     }
 
     /// Queues a request of the gateway, which bounds its requests itself.
-    func enter(_ call: LocalCall, of client: String, with ticket: Ticket = Ticket(), work: @escaping () -> Void) {
-        let waiting = Waiting(ticket)
+    func enter(_ call: LocalCall, of client: Client, with ticket: Ticket = Ticket(), work: @escaping () -> Void) {
+        let waiting = makeWaiting(ticket, of: client)
         waiting.work = work
         call.onAnswer = { [self] in remove(waiting) }
-        append(waiting, of: client)
+        append(waiting)
     }
 
     func leave(places: Int = 1) {
@@ -75,27 +92,40 @@ final class CallQueue {
         admit()
     }
 
-    private func append(_ waiting: Waiting, of client: String) {
+    private func makeWaiting(_ ticket: Ticket, of client: Client) -> Waiting {
+        Waiting(ticket, of: ticket.session.flatMap { sessions[$0]?.client } ?? client)
+    }
+
+    private func append(_ waiting: Waiting) {
+        let client = waiting.client
         if let session = waiting.ticket.session { sessions[session, default: (client, 0)].waiting += 1 }
-        line.append(waiting, of: waiting.ticket.session.flatMap { sessions[$0]?.client } ?? client)
+        if lines[client.party] == nil { turns.append(client.party) }
+        lines[client.party, default: FairLine()].append(waiting, of: client.connection)
+        count += 1
         admit()
     }
 
     private func remove(_ waiting: Waiting) {
         waiting.work = nil
-        if line.remove(waiting.id) != nil { forget(waiting) }
+        if lines[waiting.client.party]?.remove(waiting.id) != nil { forget(waiting) }
     }
 
     private func forget(_ waiting: Waiting) {
-        guard let session = waiting.ticket.session, let (client, count) = sessions[session] else { return }
-        sessions[session] = count == 1 ? nil : (client, count - 1)
+        count -= 1
+        guard let session = waiting.ticket.session, let (client, left) = sessions[session] else { return }
+        sessions[session] = left == 1 ? nil : (client, left - 1)
     }
 
     private func admit() {
-        while freePlaces > 0, let next = line.popFirst(), let work = next.work.take() {
+        while freePlaces > 0, let party = turns.popFirst() {
+            guard let next = lines[party]?.popFirst() else {
+                lines[party] = nil
+                continue
+            }
+            turns.append(party)
             forget(next)
             freePlaces -= next.ticket.places
-            work()
+            next.work.take()?()
         }
     }
 }

@@ -44,7 +44,8 @@ final class LogStream: @unchecked Sendable {
         isReading = true
         member.assumeIsolated { [self] member in
             let slice = Request.Body.log(from: next, maxBytes: Self.sliceBytes)
-            member.logReads.enter(call, work: { [self] in member.ask(slice, by: call, for: .queued(member.logReads, .log(self))) })
+            let work = { [self] in member.ask(slice, by: call, for: .queued(member.logReads, .log(self))) }
+            member.logReads.enter(call, of: member.client(of: call), work: work)
         }
     }
 

@@ -19,7 +19,8 @@ extension Member {
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
         guard isCostly(read: command) else { return ask(.read(command, freshness), by: call, for: waiter) }
         becomeFresh(freshness, for: call, orTell: waiter) { [self] in
-            costlyReads.enter(call, work: { [self] in ask(.read(command, .local), by: call, for: .queued(costlyReads, waiter)) })
+            let work = { [self] in ask(.read(command, .local), by: call, for: .queued(costlyReads, waiter)) }
+            costlyReads.enter(call, of: client(of: call), work: work)
         }
     }
 
@@ -30,7 +31,7 @@ extension Member {
         // The call may repeat a write that was applied.
         if ticket.session != nil { refusal.notApplied = false }
         let work = queued(ticket, waiter) { [self] in ask(body, by: call, sendBy: $0, for: $1) }
-        costlyWrites.enter(call, with: ticket, refusal: refusal, work: work)
+        costlyWrites.enter(call, of: client(of: call), with: ticket, refusal: refusal, work: work)
     }
 
     /// A request of the gateway takes the same turns.
@@ -40,13 +41,13 @@ extension Member {
             let waiter: PendingCalls.Waiter =
                 freshness == .local ? .local(call) : .then { call.answer(Answer(id: RequestID(0), result: $0)) }
             becomeFresh(freshness, by: deadline, orTell: waiter) { [self] in
-                costlyReads.enter(call, of: visit?.peer ?? "") { [self] in
+                costlyReads.enter(call, of: client(of: visit)) { [self] in
                     ask(.read(command, .local), of: visit, deadline: deadline, for: .queued(costlyReads, waiter))
                 }
             }
         } else if let ticket = ticket(for: body, command, of: visit?.caller ?? .anonymous) {
             let work = queued(ticket, .local(call)) { [self] in ask(body, of: visit, deadline: min(deadline, $0), for: $1) }
-            costlyWrites.enter(call, of: visit?.peer ?? "", with: ticket, work: work)
+            costlyWrites.enter(call, of: client(of: visit), with: ticket, work: work)
         } else {
             ask(body, of: visit, deadline: deadline, for: .local(call))
         }
@@ -55,6 +56,14 @@ extension Member {
     private func ask(_ body: Request.Body, of visit: Visit?, deadline: Instant, for waiter: PendingCalls.Waiter) {
         let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
         tracer?.traceparents[id] = visit?.trace?.traceparent
+    }
+
+    func client(of call: ServerCall) -> CallQueue.Client { client(call.caller, at: call.visit?.peer ?? call.peerAddress) }
+
+    private func client(of visit: Visit?) -> CallQueue.Client { client(visit?.caller ?? .anonymous, at: visit?.peer ?? "") }
+
+    private func client(_ caller: Caller, at peer: String) -> CallQueue.Client {
+        .init(party: node.replica.isAuthOn ? .user(node.replica.auth.userID(of: caller)) : .host(peer.withoutPort), connection: peer)
     }
 
     private func isCostly(read command: Command) -> Bool { node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead }
@@ -123,7 +132,7 @@ extension Member {
         }
         let refused = PendingCalls.Waiter.then { if case .failed(let failure) = $0 { goOn(.failure(failure)) } }
         becomeFresh(freshness, for: call, orTell: refused) { [self] in
-            scans.enter(call) {
+            scans.enter(call, of: client(of: call)) {
                 goOn(.failure(.callEnded))
             } work: { [self] in
                 ask(.freeze(.local, for: right), by: call, for: waiter)

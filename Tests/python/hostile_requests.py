@@ -76,8 +76,8 @@ def status_of(cluster):
     return cluster_pb2.StatusResponse.FromString(ask(cluster, "Cluster/Status", cluster_pb2.StatusRequest())[0])
 
 
-def reading_nothing(cluster):
-    connection = socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20)
+def reading_nothing(cluster, source="127.0.0.1"):
+    connection = socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20, (source, 0))
     connection.sendall(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0)))
     return connection
 
@@ -101,9 +101,9 @@ def costly(*operations, times=19, **fields):
     return pb.TransactRequest(compare=[{"prefix": b"k", "relation": "GREATER", "version": 0}] * times, operations=operations, **fields)
 
 
-def sent_together(cluster, *batches):
+def sent_together(cluster, *batches, last_source="127.0.0.1"):
     """Sends each batch of (path, message) on a connection of its own while the member is stopped. Returns the connections."""
-    connections = [reading_nothing(cluster) for _ in batches]
+    connections = [reading_nothing(cluster) for _ in batches[1:]] + [reading_nothing(cluster, last_source)]
     status_of(cluster)
     cluster.processes[0].send_signal(signal.SIGSTOP)
     try:
@@ -160,6 +160,18 @@ def check_a_connection_gets_no_more_turns_for_having_many_sessions(cluster):
             stack.enter_context(connection)
         place = value_of_length(73, cluster, b"order").index(b"!")
     true(place < 60, f"the other client's write came after {place}")
+
+
+def check_a_host_gets_no_more_turns_for_having_many_connections(cluster):
+    fill(cluster, 5_000)
+
+    def write(suffix):
+        return b"/swiftwater.v1.KV/Transact", costly({"append": {"key": b"order", "suffix": suffix}}).SerializeToString()
+    with contextlib.ExitStack() as stack:
+        for connection in sent_together(cluster, *[[write(b"c")] * 5] * 20, [write(b"o")] * 5 + [write(b"!")], last_source="127.0.0.2"):
+            stack.enter_context(connection)
+        place = value_of_length(106, cluster, b"order").index(b"!")
+    true(place < 60, f"the other host's write came after {place}")
 
 
 def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
@@ -380,6 +392,29 @@ def check_a_greeting_with_names_of_combining_marks_costs_little(cluster):
     hello = raft_pb2.HelloRequest(configuration={"members": [{"id": number, "name": f"a{marks(number)}{number}"} for number in range(1, 120)]})
     with costing_less_than(0.3, cluster):
         true(isinstance(ask_large(cluster, "/swiftwater.v1.Raft/Hello", hello.SerializeToString()), bytes), "it is answered")
+
+
+def check_a_follower_is_not_ready_while_it_works_off_a_backlog(_):
+    with Cluster(sys.argv[1]) as cluster:
+        for endpoint in cluster.endpoints:
+            wait_until_ready(endpoint)
+        fill(cluster, 5_000)
+        place = 2 if status_of(cluster).leader == "n2" else 1
+        cluster.processes[place].send_signal(signal.SIGSTOP)
+        try:
+            enough = loop_seconds(cluster) + 3
+            while loop_seconds(cluster) < enough:
+                ask(cluster, "KV/Transact", *[costly({"delete": {"key": b"a"}})] * 50)
+        finally:
+            cluster.processes[place].send_signal(signal.SIGCONT)
+
+        def readiness():
+            with contextlib.closing(http.client.HTTPConnection(cluster.endpoints[place], timeout=20)) as client:
+                client.request("GET", "/readyz")
+                answer = client.getresponse()
+                return answer.status, answer.read()
+        eventually(lambda: b"behind in applying" in readiness()[1], "it tells of its backlog", 20)
+        eventually(lambda: readiness()[0] == 200, "it is ready again", 60)
 
 
 def main():
