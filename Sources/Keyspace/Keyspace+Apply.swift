@@ -293,7 +293,7 @@ extension KeyspaceContents {
             return record
         }
         bytesWritten += size + Self.nodeBytes
-        work += copied / 128
+        work += copied / Keyspace.copiedBytesPerWork
         changes.append(Change(key: key, previous: old, grownBy: old.map { _ in first.size }, lease: old?.lease ?? 0))
         return .appended(length: length)
     }

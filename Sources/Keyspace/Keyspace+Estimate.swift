@@ -1,6 +1,12 @@
 import Base
 
 extension Keyspace {
+    /// Comparing or sending so many bytes is one unit of `work`, as listing one key is. Entries are refused by this number, so
+    /// another value needs another feature level.
+    static let bytesPerWork = 512
+    /// Copying costs more, as it takes fresh memory.
+    static let copiedBytesPerWork = 128
+
     /// How many keys a command would look at in the store as it is, counted up to `most`. An estimate, in O(log n) for each range.
     /// Each 512 bytes of a value that is read or appended to by its key count as one.
     public borrowing func keys(seenBy command: Command, most: Int) -> Int {
@@ -36,7 +42,7 @@ extension KeyspaceContents {
         }
     }
 
-    private func weight(ofValueOf key: Bytes) -> Int { (map.record(for: key)?.valueSize ?? 0) / 512 }
+    private func weight(ofValueOf key: Bytes) -> Int { (map.record(for: key)?.valueSize ?? 0) / Keyspace.bytesPerWork }
 
     /// How many deleted keys the operation's scans of the past may walk over. Compacted ones count towards no budget (`KeyScan.next`).
     func tombstones(seenBy operation: Operation) -> Int {
@@ -59,5 +65,5 @@ extension KeyspaceContents {
 
 extension FeatureLevel {
     /// What it costs beyond one to compare a key of so many bytes. Entries of earlier levels were applied without it.
-    func surcharge(ofKey bytes: Int) -> Int { self >= .successions ? bytes / 512 : 0 }
+    func surcharge(ofKey bytes: Int) -> Int { self >= .successions ? bytes / Keyspace.bytesPerWork : 0 }
 }

@@ -202,7 +202,7 @@ extension KeyspaceContents {
 extension Condition {
     fileprivate func cost(of record: Record?) -> Int {
         guard case .value(let value) = target, let record else { return 1 }
-        return 1 + min(value.size, record.valueSize) / 512
+        return 1 + min(value.size, record.valueSize) / Keyspace.bytesPerWork
     }
 
     func holds(for record: Record?) -> Bool {

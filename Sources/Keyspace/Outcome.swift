@@ -79,11 +79,11 @@ extension OperationResult {
     var work: Int {
         switch self {
         case .keys(let keys): 10 + keys.count
-        case .value(let value, _, _, _, _), .deleted(let value): 10 + size / 512 + (value?.listWork ?? 0)
-        case .put(let before): 10 + size / 512 + (before?.value.listWork ?? 0)
+        case .value(let value, _, _, _, _), .deleted(let value): 10 + size / Keyspace.bytesPerWork + (value?.listWork ?? 0)
+        case .put(let before): 10 + size / Keyspace.bytesPerWork + (before?.value.listWork ?? 0)
         case .pong, .set, .length, .appended: 10
         case .transaction: 0
-        case .range(let page): 10 + page.entries.count + page.size / 512 + page.listWork
+        case .range(let page): 10 + page.entries.count + page.size / Keyspace.bytesPerWork + page.listWork
         // Removing a key changes the map and the history.
         case .rangeDeleted(let page): 10 + Int(page.count) * 50 + page.listWork
         }

@@ -177,7 +177,9 @@ extension KeyPage {
     fileprivate func costOfSorting(_ query: RangeQuery) -> Int {
         guard let target = query.order?.target, entries.count > 1 else { return 0 }
         let bytes = entries.reduce(0) { $0 + (target == .key ? $1.key.count : target == .value ? $1.value.size : 0) }
-        return query.limit == 1 ? bytes / 512 : (entries.count / 4 + bytes / 512) * (Int.bitWidth - entries.count.leadingZeroBitCount)
+        return query.limit == 1
+            ? bytes / Keyspace.bytesPerWork
+            : (entries.count / 4 + bytes / Keyspace.bytesPerWork) * (Int.bitWidth - entries.count.leadingZeroBitCount)
     }
 
     /// Sorts, cuts and strips what was found.
