@@ -20,17 +20,26 @@ public struct FairLine<Client: Hashable & Sendable, Element: Identifiable & Send
         clients[element.id] = client
     }
 
+    /// The next element of the client whose turn it is. That ends the client's turn.
     public mutating func popFirst() -> Element? {
-        while let client = turns.popFirst() {
-            guard let first = lines[client]?.popFirst() else {
-                lines[client] = nil
-                continue
+        defer { endTurn() }
+        return popWithinTurn()
+    }
+
+    /// Takes the elements of one client until `endTurn`, or until it has no more.
+    mutating func popWithinTurn() -> Element? {
+        while let client = turns.first {
+            if let first = lines[client]?.popFirst() {
+                clients[first.id] = nil
+                return first
             }
-            turns.append(client)
-            clients[first.id] = nil
-            return first
+            lines[turns.removeFirst()] = nil
         }
         return nil
+    }
+
+    mutating func endTurn() {
+        if let client = turns.popFirst() { turns.append(client) }
     }
 
     public mutating func remove(_ id: Element.ID) -> Element? {

@@ -20,11 +20,13 @@ struct PostponedWrites: Sendable {
         count(write, 1)
     }
 
-    mutating func popFirst() -> Request? {
-        guard !isEmpty, let write = line.popFirst() else { return nil }
+    mutating func popWithinTurn() -> Request? {
+        guard let write = line.popWithinTurn() else { return nil }
         count(write, -1)
         return write
     }
+
+    mutating func endTurn() { line.endTurn() }
 
     private mutating func count(_ write: Request, _ more: Int) {
         let session = write.body.proposal.sessionID

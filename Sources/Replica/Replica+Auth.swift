@@ -38,6 +38,31 @@ extension Replica {
         return true
     }
 
+    /// True when a leader may go on with the write. Otherwise the write was answered, or waits.
+    mutating func authorize(
+        _ request: Request, _ proposal: Proposal, _ expiry: Instant, hasWaited: Bool, into effects: inout ReplicaEffects
+    ) -> Bool {
+        let (refusal, isJudged) = judgeCaller(of: proposal)
+        if let refusal {
+            // It stays out of the log. But a new leader may not have applied a right that was granted: then the write waits.
+            if raft.term(at: keyspace.appliedIndex) == raft.term {
+                answer(request.id, size: request.body.size, .outcome(refusal), into: &effects)
+            } else {
+                retry(request, until: expiry)
+            }
+            return false
+        }
+        if !isJudged || !hasWaited && postponedWrites.holdsWrite(of: proposal.sessionID) {
+            postponedWrites.append(request, of: keyspace.auth.userID(of: proposal.caller))
+            return false
+        }
+        // A repeat needs no rights, so its command must not be compared with the store: that could tell a value's length.
+        guard keyspace.isAuthOn, keyspace.remembers(proposal.sequence, in: proposal.sessionID), let first = firstAnswer(to: request.body)
+        else { return true }
+        answer(request.id, size: request.body.size, first, into: &effects)
+        return false
+    }
+
     /// What a proposal would come to because of its caller, if it were applied now. This turn may have no time to find out.
     mutating func judgeCaller(of proposal: Proposal) -> (refusal: Outcome?, isJudged: Bool) {
         guard keyspace.isAuthOn else { return (nil, true) }
@@ -50,22 +75,26 @@ extension Replica {
         return lookups.isOverLimit && !hasTime ? (nil, false) : (refusal, true)
     }
 
-    /// Goes on with the writes that earlier turns had no time to judge.
+    /// Goes on with the writes that earlier turns had no time to judge. Users take turns as in `answerPostponedReads`.
     mutating func dispatchPostponedWrites(into effects: inout ReplicaEffects) {
-        while judgingWork < limits.workPerTurn, let request = postponedWrites.popFirst() {
+        guard judgingWork < limits.workPerTurn else { return }
+        defer { postponedWrites.endTurn() }
+        while judgingWork < limits.workPerTurn, let request = postponedWrites.popWithinTurn() {
             let expiry = min(request.deadline, now + limits.leaderWait)
             if request.deadline > now {
                 dispatchWrite(request, request.body.proposal, expiry, hasWaited: true, into: &effects)
             } else {
                 refuse(HeldRequest(request: request, expiry: expiry), .tooManyWaiting, into: &effects)
             }
-            // Its command was decoded.
-            judgingWork += limits.simpleLookups + request.body.size / 8
+            judgingWork += limits.simpleLookups + request.body.size / Self.decodedBytesPerWork
         }
     }
 
+    /// Decoding so many bytes of a command takes about as long as one lookup.
+    private static let decodedBytesPerWork = 8
+
     /// A turn that has used up its budget still judges requests whose rights are simple.
-    private func lookups(hasTime: Bool) -> Lookups { Lookups(upTo: hasTime ? limits.mostLookups : limits.simpleLookups) }
+    private func lookups(hasTime: Bool) -> Lookups { Lookups(upTo: hasTime ? Lookups.mostWork : limits.simpleLookups) }
 }
 
 extension Request.Body {

@@ -90,8 +90,10 @@ extension Replica {
     mutating func postpone(_ read: Request) { postponedReads.append(read, of: keyspace.auth.userID(of: read.caller)) }
 
     /// Reads for which the last turn had no time. That the state is newer by now does no harm to any of them.
+    /// A user keeps its turn until the budget is spent. Otherwise it would get one cheap read for each costly read of another user.
     mutating func answerPostponedReads(into effects: inout ReplicaEffects) {
-        while max(readWork, lookupWork) < limits.workPerTurn, let request = postponedReads.popFirst() {
+        defer { postponedReads.endTurn() }
+        while max(readWork, lookupWork) < limits.workPerTurn, let request = postponedReads.popWithinTurn() {
             guard request.deadline > now else {
                 answer(request.id, size: 0, .failed(.tooManyWaiting), into: &effects)
                 continue

@@ -85,29 +85,22 @@ extension Replica {
             return answer(request.id, size: request.body.size, .failed(failure), into: &effects)
         }
         if raft.role == .leader {
-            let (refusal, isJudged) = judgeCaller(of: proposal)
-            if let refusal {
-                // It stays out of the log. But a new leader may not have applied a right that was granted: then the write waits.
-                guard raft.term(at: keyspace.appliedIndex) == raft.term else { return retry(request, until: expiry) }
-                answer(request.id, size: request.body.size, .outcome(refusal), into: &effects)
-            } else if !isJudged || !hasWaited && postponedWrites.holdsWrite(of: proposal.sessionID) {
-                postponedWrites.append(request, of: keyspace.auth.userID(of: proposal.caller))
-            } else if keyspace.isAuthOn, keyspace.remembers(proposal.sequence, in: proposal.sessionID),
-                let first = firstAnswer(to: request.body)
-            {
-                // A repeat needs no rights, so its command must not be compared with the store: that could tell a value's length.
-                answer(request.id, size: request.body.size, first, into: &effects)
-            } else if isSnapshotShortOfRoom {
-                retry(request, until: expiry)
-            } else if let failure = judge(proposal) {
-                refuse(HeldRequest(request: request, expiry: expiry), failure, into: &effects)
-            } else {
-                gathered.append(HeldRequest(request: request, expiry: expiry))
-            }
+            guard authorize(request, proposal, expiry, hasWaited: hasWaited, into: &effects) else { return }
+            gatherWrite(request, proposal, expiry, into: &effects)
         } else if request.body.isForwarded {
             answer(request.id, size: request.body.size, .failed(.notLeader), into: &effects)
         } else {
             forward(proposal, of: request, expiry, into: &effects)
+        }
+    }
+
+    private mutating func gatherWrite(_ request: Request, _ proposal: Proposal, _ expiry: Instant, into effects: inout ReplicaEffects) {
+        if isSnapshotShortOfRoom {
+            retry(request, until: expiry)
+        } else if let failure = judge(proposal) {
+            refuse(HeldRequest(request: request, expiry: expiry), failure, into: &effects)
+        } else {
+            gathered.append(HeldRequest(request: request, expiry: expiry))
         }
     }
 
@@ -190,7 +183,7 @@ extension Replica {
     }
 
     /// Dispatches a request again after a pause.
-    private mutating func retry(_ request: Request, until expiry: Instant) {
+    mutating func retry(_ request: Request, until expiry: Instant) {
         pauseDispatch()
         hold(request, until: expiry)
     }

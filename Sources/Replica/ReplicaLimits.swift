@@ -26,8 +26,6 @@ public struct ReplicaLimits: Sendable {
     /// Permissions that one request may still look up in a turn that has used up `workPerTurn`: enough to read and write a key,
     /// with any number of roles.
     public var simpleLookups = 200
-    /// Permissions that one request may look up at all, in some 20 ms. A request that needs more is refused.
-    public var mostLookups = 100_000
     /// A follower that takes longer to apply a committed entry counts as replaying, until it has caught up.
     public var backlogPatience = Interval.seconds(1)
     /// A leader's longest pause in applying, so that a replaying follower can catch up.

@@ -5,20 +5,9 @@ import Testing
 @testable import Keyspace
 @testable import Replica
 
-private let root = Caller(name: "root")
-private let ann = Caller(name: "ann")
-private let bob = Caller(name: "bob")
-
 private func setting(_ key: Bytes, session: UInt64 = 0) -> Request.Body {
     .write(Command.single(.set(key: key, value: .data("v"))).encode(), session: session, sequence: session == 0 ? 0 : 1)
 }
-
-/// Ann may read and write below a/; Bob has no role.
-private let beginning: [AuthChange] = [
-    .user("root", .add(hash: "r")), .user("root", .grant(role: "root")), .role("app", .add),
-    .role("app", .grant(Permission(.readWrite, .prefix("a/")))), .user("ann", .add(hash: "a")), .user("ann", .grant(role: "app")),
-    .user("bob", .add(hash: "")), .enable,
-]
 
 /// The watches of a member whose turns have little time: to judge a watch is one unit of `work`.
 private struct Screened: ~Copyable {
@@ -40,37 +29,6 @@ private struct Screened: ~Copyable {
 extension WatchInput {
     fileprivate static func watch(_ id: UInt64, _ prefix: Bytes, by caller: Caller) -> WatchInput {
         .begin(WatchID(id), WatchRequest(.prefix(prefix)), from: 2, by: caller)
-    }
-}
-
-extension VirtualCluster {
-    fileprivate static func withUsers(_ changes: [AuthChange] = beginning) -> (cluster: VirtualCluster, leader: Int, follower: Int) {
-        let cluster = VirtualCluster(3)
-        let leader = cluster.electLeader().number
-        #expect(cluster.run { cluster.members.allSatisfy { $0.replica!.replica.featureLevel == .newest } })
-        for change in changes { #expect(cluster.outcome(.change(change), by: root, at: leader) == Outcome.Result.none) }
-        return (cluster, leader, leader % 3 + 1)
-    }
-
-    fileprivate func outcome(_ body: Request.Body, by caller: Caller, at number: Int) -> Outcome.Result? {
-        answer(to: ask(number, body, by: caller), at: number)?.outcome?.result
-    }
-}
-
-extension Outcome.Result {
-    fileprivate static func refused(_ refusal: AuthRefusal) -> Self { .failed(OperationFailure(operation: 0, reason: .auth(refusal))) }
-}
-
-extension Keyspace {
-    fileprivate init(after changes: [AuthChange]) throws {
-        self.init()
-        try apply(.featureLevel, FeatureLevel.newest.encode())
-        for change in changes { try apply(.auth, change.encode()) }
-    }
-
-    fileprivate mutating func apply(_ kind: Entry.Kind, _ data: Bytes = Bytes(), by caller: Caller = .member, hour: UInt64 = 1) throws {
-        let entry = Entry(term: 1, index: appliedIndex.next, kind: kind, timeMs: hour * 3_600_000, caller: caller, data: data)
-        if case .failed(let failure) = try apply(Entry(unpacking: entry.packed), wantsResult: true).result { throw failure }
     }
 }
 
@@ -210,48 +168,6 @@ struct AuthTests {
         #expect(answers.map(\.watchers) == [[WatchID(1)]])
     }
 
-    @Test("a request that needs too many lookups is refused and never proposed, also in a turn without time", arguments: [false, true])
-    func tooManyLookups(writes: Bool) {
-        let roles = (0..<99).map { Bytes(utf8: "a\($0)") }
-        let (cluster, leader, _) = VirtualCluster.withUsers(
-            beginning + roles.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] })
-        let before = cluster[leader].replica!.replica.revision
-        let asked = [1_000, 1_001, 1_001, 1_000].map { count in
-            let step: Operation = writes ? .set(key: "a/1", value: .data("v")) : .get(key: "a/1")
-            let command = Command.transaction(Transaction(Array(repeating: step, count: count)))
-            return cluster.ask(leader, writes ? .write(command.encode(), session: 0, sequence: 0) : .read(command, .linearizable), by: ann)
-        }
-        let refused = asked.map { id in
-            switch cluster.answer(to: id, at: leader) {
-            case .failed(let failure)?: failure == AuthRefusal.tooIntricate.failure
-            case let answer: answer?.outcome?.result == .refused(.tooIntricate)
-            }
-        }
-        #expect(refused == [false, true, true, false])
-        #expect(cluster[leader].replica!.replica.revision == before + (writes ? 2 : 0))
-    }
-
-    @Test("a user's costly writes hold up no other user's, and those of a session keep their order")
-    func postponedWrites() throws {
-        let roles = (0..<99).map { Bytes(utf8: "a\($0)") }
-        let (cluster, leader, _) = VirtualCluster.withUsers(
-            beginning + roles.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] } + [.user("bob", .grant(role: "app"))])
-        guard case .session(let session)? = cluster.outcome(.openSession(), by: ann, at: leader) else {
-            Issue.record("no session was opened")
-            return
-        }
-        func ask(steps: Int, by caller: Caller, session: UInt64 = 0, sequence: UInt64 = 0) -> RequestID {
-            let command = Command.transaction(Transaction(Array(repeating: .set(key: "a/1", value: .data("v")), count: steps)))
-            return cluster.ask(leader, .write(command.encode(), session: session, sequence: sequence), by: caller)
-        }
-        let costly = (1...50).map { ask(steps: 600, by: ann, session: session, sequence: $0) }
-        let cheap = ask(steps: 1, by: ann, session: session, sequence: 51)
-        let other = ask(steps: 300, by: bob)
-        let revisions = try (costly + [cheap, other]).map { try #require(cluster.answer(to: $0, at: leader)?.outcome).revision }
-        #expect(revisions.dropLast().sorted() == revisions.dropLast() && Set(revisions).count == 52)
-        #expect(revisions[51] < revisions[3])
-    }
-
     @Test("a repeat gets its first answer without an entry, so its command tells nothing about other keys")
     func repeatIsNotProposed() {
         let (cluster, leader, _) = VirtualCluster.withUsers()
@@ -267,8 +183,7 @@ struct AuthTests {
 
     @Test("a lookup in each of a user's roles counts as work, though it never makes an entry too intricate")
     func manyRoles() throws {
-        let roles = (0..<99).map { Bytes(utf8: "a\($0)") }
-        let keyspace = try Keyspace(after: beginning + roles.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] })
+        let keyspace = try Keyspace(after: beginning + hundredRoles)
         let command = Command.transaction(Transaction(Array(repeating: .get(key: "a/1"), count: 1_000)))
         var (all, some) = (Lookups(), Lookups(upTo: 200))
         #expect(keyspace.refusal(to: ann, lookups: &all, unless: command.allRights) == nil && all.work == 100_000)

@@ -47,9 +47,10 @@ extension Keyspace {
         session != 0 && contents.sessions.remembered(sequence, in: session) != nil
     }
 
-    /// Judges the caller of the next entry, and counts the lookups as work.
+    /// Judges the caller of the next entry, and counts the lookups as work. The leader has bounded them, but by an earlier state: the
+    /// entry's leases may have gained keys since.
     mutating func judge(_ entry: Entry) -> Outcome? {
-        var lookups = Lookups()
+        var lookups = Lookups(upTo: contents.featureLevel >= .boundedLookups ? Lookups.mostWork : .max)
         defer { contents.work += lookups.work }
         return refusal(
             of: entry.kind, entry.data, version: entry.version, session: entry.sessionID, sequence: entry.sequence, to: entry.caller,

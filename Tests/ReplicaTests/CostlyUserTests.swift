@@ -1,0 +1,72 @@
+import Base
+import Consensus
+import Testing
+
+@testable import Keyspace
+@testable import Replica
+
+@Suite("A user whose requests are costly")
+struct CostlyUserTests {
+    @Test("a request that needs too many lookups is refused and never proposed, also in a turn without time", arguments: [false, true])
+    func tooManyLookups(writes: Bool) {
+        let (cluster, leader, _) = VirtualCluster.withUsers(beginning + hundredRoles)
+        let before = cluster[leader].replica!.replica.revision
+        let asked = [1_000, 1_001, 1_001, 1_000].map { count in
+            let step: Operation = writes ? .set(key: "a/1", value: .data("v")) : .get(key: "a/1")
+            let command = Command.transaction(Transaction(Array(repeating: step, count: count)))
+            return cluster.ask(leader, writes ? .write(command.encode(), session: 0, sequence: 0) : .read(command, .linearizable), by: ann)
+        }
+        let refused = asked.map { id in
+            switch cluster.answer(to: id, at: leader) {
+            case .failed(let failure)?: failure == AuthRefusal.tooIntricate.failure
+            case let answer: answer?.outcome?.result == .refused(.tooIntricate)
+            }
+        }
+        #expect(refused == [false, true, true, false])
+        #expect(cluster[leader].replica!.replica.revision == before + (writes ? 2 : 0))
+    }
+
+    @Test("a user's costly writes hold up no other user's, and those of a session keep their order")
+    func postponedWrites() throws {
+        let (cluster, leader, _) = VirtualCluster.withUsers(beginning + hundredRoles + [.user("bob", .grant(role: "app"))])
+        guard case .session(let session)? = cluster.outcome(.openSession(), by: ann, at: leader) else {
+            Issue.record("no session was opened")
+            return
+        }
+        func ask(steps: Int, by caller: Caller, session: UInt64 = 0, sequence: UInt64 = 0) -> RequestID {
+            let command = Command.transaction(Transaction(Array(repeating: .set(key: "a/1", value: .data("v")), count: steps)))
+            return cluster.ask(leader, .write(command.encode(), session: session, sequence: sequence), by: caller)
+        }
+        let costly = (1...50).map { ask(steps: 600, by: ann, session: session, sequence: $0) }
+        let cheap = ask(steps: 1, by: ann, session: session, sequence: 51)
+        let other = ask(steps: 300, by: bob)
+        let revisions = try (costly + [cheap, other]).map { try #require(cluster.answer(to: $0, at: leader)?.outcome).revision }
+        #expect(revisions.dropLast().sorted() == revisions.dropLast() && Set(revisions).count == 52)
+        #expect(revisions[51] < revisions[3])
+    }
+
+    @Test("another user's cheap requests do not get just one turn for each costly request", arguments: [false, true])
+    func cheapRequestsShareATurn(writes: Bool) {
+        let (cluster, leader, _) = VirtualCluster.withUsers(beginning + hundredRoles + [.user("bob", .grant(role: "app"))])
+        func ask(steps: Int, by caller: Caller) -> RequestID {
+            let step: Operation = writes ? .set(key: "a/1", value: .data("v")) : .get(key: "a/1")
+            let command = Command.transaction(Transaction(Array(repeating: step, count: steps)))
+            return cluster.ask(leader, writes ? .write(command.encode(), session: 0, sequence: 0) : .read(command, .local), by: caller)
+        }
+        cluster[leader].turnTime = .milliseconds(1)
+        let costly = (0..<40).map { _ in ask(steps: 600, by: ann) }
+        let cheap = (0..<30).map { _ in ask(steps: 210, by: bob) }
+        #expect(cluster.run { cheap.allSatisfy { cluster[leader].answers[$0]?.outcome != nil } })
+        #expect(costly.count { cluster[leader].answers[$0] != nil } < 15)
+    }
+
+    @Test("the bound on lookups also holds when the entry is applied", arguments: [.countedKeys, FeatureLevel.boundedLookups])
+    func boundWhenApplied(level: FeatureLevel) throws {
+        var keyspace = try Keyspace(after: beginning + hundredRoles, at: level)
+        let command = Command.transaction(Transaction(Array(repeating: .set(key: "a/1", value: .data("v")), count: 1_001)))
+        let entry = Entry(
+            term: 1, index: keyspace.appliedIndex.next, kind: .command, timeMs: 3_600_000, caller: ann, data: command.encode())
+        let result = try keyspace.apply(Entry(unpacking: entry.packed), wantsResult: true).result
+        #expect((result == .refused(.tooIntricate)) == (level == .boundedLookups))
+    }
+}
