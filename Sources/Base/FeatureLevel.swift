@@ -35,7 +35,8 @@ public struct FeatureLevel: Number {
     public static let fairTokens: FeatureLevel = 13
     /// The past counts the key of each append: a snapshot repeats it.
     public static let countedKeys: FeatureLevel = 14
-    /// An entry is refused when its caller's rights take too many lookups at the moment when it is applied.
+    /// An entry is refused when its caller's rights take too many lookups at the moment when it is applied. A mirror may correct the time to
+    /// live of a lease.
     public static let boundedLookups: FeatureLevel = 15
     /// What this program can.
     public static let newest = boundedLookups

@@ -67,8 +67,9 @@ extension Client {
     }
 
     /// Makes these changes, as one revision; gives it back. When an answer is lost they are made again.
-    public func changeEtcd(_ changes: [KeyChange]) async throws(ClientError) -> UInt64 {
-        let answer = try await call(Self.etcdTransactionPath, codec.encodeEtcdTransaction(changes), isSafe: true)
+    /// Nil, and nothing is changed, when the key of `claim` does not have its value.
+    public func changeEtcd(_ changes: [KeyChange], if claim: KeyEntry?) async throws(ClientError) -> UInt64? {
+        let answer = try await call(Self.etcdTransactionPath, codec.encodeEtcdTransaction(changes, if: claim), isSafe: true)
         return try read(answer, isWrite: true, codec.decodeEtcdTransactionRevision)
     }
 

@@ -42,7 +42,7 @@ extension KeyspaceContents {
         if lease.ttlMs == 0 {
             // Those of its keys that are left go with changes that are still to come.
             if leases.keys(of: lease.id, most: 1).isEmpty { leases.remove(lease.id) }
-        } else if leases.terms(of: lease.id) == nil {
+        } else if leases.terms(of: lease.id) == nil || featureLevel >= .boundedLookups {
             leases.set(lease.id, LeaseTable.Terms(ttlMs: lease.ttlMs))
         }
     }

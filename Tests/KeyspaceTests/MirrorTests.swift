@@ -81,6 +81,8 @@ struct MirrorTests {
         #expect([7, 8, 9].map { keyspace.timeToLive(of: $0) } == [5_000, 9_000, 60_000])
         #expect(try Self.apply(MirrorBatch(after: 16, leases: [Lease(id: 7)]), to: &keyspace) == 16)
         #expect(keyspace.timeToLive(of: 7) == nil)
+        #expect(try Self.apply(MirrorBatch(after: 16, leases: [Lease(id: 9, ttlMs: 3_600_000)]), to: &keyspace) == 16)
+        #expect(keyspace.timeToLive(of: 9) == 3_600_000)
         // One that comes too early.
         #expect(try Self.apply(MirrorBatch(after: 17, changes: [Self.set("c", "1", at: 18)]), to: &keyspace) == 16)
         #expect(keyspace.entry(for: "c") == nil)

@@ -24,6 +24,8 @@ from expect import equal, eventually, true
 from moving_clients import EVERYTHING, FORGOTTEN_LEASE, LONG_LEASE, SHORT_LEASE, Client, Keeper, Move, Moved, Watcher, Writer, rpc, services
 from runner import Runner
 
+REUSED_LEASE = 4714
+
 
 def entries(client, **options):
     return [(kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease)
@@ -143,6 +145,12 @@ def check_move(binaries, etcd, client, put):
                 mirror = ours.mirror()
             before = Client(ours.endpoints).read(key=b"a").header.revision
             eventually(lambda: Client(ours.endpoints).read(key=b"a").header.revision > before + 100, "it goes on following", 30)
+        for name, request in [("LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE, TTL=5)), ("LeaseRevoke", rpc.LeaseRevokeRequest(ID=REUSED_LEASE)),
+                              ("LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE, TTL=3_600))]:
+            client.ask(services.LeaseStub, name, request)
+            if name == "LeaseGrant":
+                revision = put(b"reused", b"", lease=REUSED_LEASE).header.revision
+                eventually(lambda: Client(ours.endpoints).read(key=b"a").header.revision >= revision, "it has the lease", 30)
         done = ours.mirror("--switch-over")
         output, errors = outcome(done)
         equal((done.returncode, errors), (0, ""))
@@ -170,6 +178,7 @@ def check_move(binaries, etcd, client, put):
         true(start < last < end, "revisions on both sides of the switch-over")
         true(not keeper.lost, "the lease was kept alive through it all")
         equal(here.read(key=b"alive").kvs[0].lease, SHORT_LEASE)
+        equal(here.ask(services.LeaseStub, "LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=REUSED_LEASE)).grantedTTL, 3_600)
         print(f"      {len(revisions)} revisions, {last - start} of them etcd's; nobody wrote for {json.loads(output)['milliseconds']} ms")
         for writer in writers:
             # So many writes etcd takes, too.
@@ -194,22 +203,33 @@ def go_back(etcd, ours, move, writers):
         here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"meanwhile", value=str(before).encode()))
         here.ask(services.KVStub, "DeleteRange", rpc.DeleteRangeRequest(key=b"key/1", range_end=b"key/11"))
         mirror = ours.mirror(to="--to-etcd")
-    done = ours.mirror("--switch-over", to="--to-etcd")
-    output, errors = outcome(done)
-    equal((done.returncode, errors), (0, ""))
-    move.is_over = False
-    mirror.kill()
-    mirror.wait()
-    counts = [writer.count for writer in writers]
-    eventually(lambda: all(writer.count > count + 20 for writer, count in zip(writers, counts)), "writers go on in etcd", 30)
-    for writer in writers:
-        writer.stopped = True
-        writer.join()
+    eventually(lambda: there.read(key=b"meanwhile").kvs[0].value == str(before).encode(), "the last mirror writes", 30)
+    mirror.send_signal(signal.SIGSTOP)
+    try:
+        done = ours.mirror("--switch-over", to="--to-etcd")
+        output, errors = outcome(done)
+        equal((done.returncode, errors), (0, ""))
+        move.is_over = False
+        counts = [writer.count for writer in writers]
+        eventually(lambda: all(writer.count > count + 20 for writer, count in zip(writers, counts)), "writers go on in etcd", 30)
+        for writer in writers:
+            writer.stopped = True
+            writer.join()
+        # Neither a mirror that lags nor one that is started again overwrites what clients have written to etcd.
+        mirror.send_signal(signal.SIGCONT)
+        true("another mirror" in mirror.communicate(timeout=30)[0], "the first mirror ends")
+    finally:
+        mirror.kill()
+    for options in (), ("--switch-over",):
+        again = ours.mirror(*options, to="--to-etcd")
+        true("etcd may have newer data" in "".join(outcome(again)) and again.returncode == 2, "it is refused")
     equal([one.error for one in writers if one.error], [])
     last = json.loads(output)
     true(last["etcd_revision"] >= last["revision"], "etcd's revisions are not behind")
     content = lambda client: [(key, value, lease) for key, value, *_, lease in entries(client) if not key.startswith(b"writer")]  # noqa: E731
     equal(content(there), content(here))
+    modified = {key: revision for key, _, _, revision, *_ in entries(there)}
+    equal([key for key, _, _, revision, *_ in entries(here) if modified[key] < revision], [])
     equal([there.read(key=writer.key).kvs[0].value for writer in writers], [str(writer.count).encode() for writer in writers])
 
 

@@ -31,16 +31,15 @@ extension EtcdMirror {
         try await ask("etcd") { () throws(ClientError) in try await etcd.etcdExtent() }
     }
 
-    /// Those without keys stand in no change.
-    private func bringLeases() async throws(Failure) {
+    /// A lease without keys stands in no change. `comparingAll`: also corrects a lease whose id was granted again with another time to live.
+    private func bringLeases(comparingAll: Bool = false) async throws(Failure) {
         let theirs = Set(try await ask("etcd") { () throws(ClientError) in try await etcd.etcdLeaseIDs() })
-        let own = Set(try await ask("the store") { () throws(ClientError) in try await store.leases() }.map(\.id))
-        var changed = own.subtracting(theirs).map { Lease(id: $0) }
-        for id in theirs.subtracting(own) {
-            let lease = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdLease(id) }
-            if lease.ttlMs > 0 { changed.append(lease) }
-        }
-        leases = theirs.union(own)
+        let known = try await ask("the store") { () throws(ClientError) in try await store.leases() }
+        let own = Dictionary(known.map { ($0.id, $0.ttlMs) }) { first, _ in first }
+        let asked = try await etcdLeases(Array(comparingAll ? theirs : theirs.subtracting(own.keys)))
+        var changed =
+            own.keys.filter { !theirs.contains($0) }.map { Lease(id: $0) } + asked.filter { $0.ttlMs > 0 && $0.ttlMs != own[$0.id] }
+        leases = theirs.union(own.keys)
         while !changed.isEmpty {
             let batch = MirrorBatch(after: position, leases: Array(changed.prefix(Self.batchLeases)))
             changed.removeFirst(batch.leases.count)
@@ -48,6 +47,21 @@ extension EtcdMirror {
         }
     }
 
+    /// Asks for many at a time: nobody can write meanwhile.
+    private func etcdLeases(_ ids: [UInt64]) async throws(Failure) -> [Lease] {
+        var found: [Lease] = []
+        for first in stride(from: 0, to: ids.count, by: Self.leasesAtOnce) {
+            let calls = ids[first...].prefix(Self.leasesAtOnce).map { id in
+                Task { [etcd] () async -> Result<Lease, ClientError> in
+                    do throws(ClientError) { return .success(try await etcd.etcdLease(id)) } catch { return .failure(error) }
+                }
+            }
+            for call in calls { found.append(try await ask("etcd") { () throws(ClientError) in try await call.value.get() }) }
+        }
+        return found
+    }
+
+    private static let leasesAtOnce = 100
     private static let batchLeases = 5_000
     /// How far the store may be behind when etcd is closed.
     private static let mostBehind: UInt64 = 500
@@ -65,7 +79,7 @@ extension EtcdMirror {
             try await follow(to: last)
             if isOver { return printed("the store took writes already") }
             guard position == last else { throw Failure("it was ended at revision \(position) of \(last)", code: .noAnswer) }
-            try await bringLeases()
+            try await bringLeases(comparingAll: true)
             try await compareCounts("has etcd lost a change")
             try await endFollowing()
         } catch {

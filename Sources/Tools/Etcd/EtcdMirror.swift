@@ -164,6 +164,7 @@ actor EtcdMirror {
             }
             // Another one of these may have been faster.
             guard position == batch.last else { return false }
+            leases.formUnion(batch.changes.compactMap { $0.now?.lease })
         }
         return !Task.isCancelled
     }
@@ -171,7 +172,7 @@ actor EtcdMirror {
     /// Leases that these changes are the first to name.
     private func missingLeases(_ changes: [KeyChange]) async throws(ClientError) -> [Lease] {
         var found: [Lease] = []
-        for id in changes.compactMap({ $0.now?.lease }) where id != 0 && leases.insert(id).inserted {
+        for id in Set(changes.compactMap { $0.now?.lease }) where id != 0 && !leases.contains(id) {
             // One that has ended already gets a time to live from the store: its keys are about to go.
             let lease = try await etcd.etcdLease(id)
             if lease.ttlMs > 0 { found.append(lease) }

@@ -7,34 +7,43 @@ import Wire
 
 /// The way back: makes an etcd equal to the store, and keeps it so until it takes the store's place. How far it is, is noted nowhere: each start
 /// compares all keys.
+///
+/// Only the process that started last writes to etcd: each of its transactions compares `claim`. Otherwise one that lags would overwrite
+/// what clients write after the switch-over.
 actor EtcdReturn {
     let etcd: Client
     let store: Client
     private let runner: Runner
     /// The store's revision that etcd has, and the revision that etcd is at with it.
-    private var position: UInt64 = 0
-    private var revision: UInt64 = 0
+    var position: UInt64 = 0
+    var revision: UInt64 = 0
     /// When each lease was last kept alive in etcd.
     private var leases: [UInt64: Instant] = [:]
     /// A lease has ended in etcd alone, with keys that the store still has.
-    private var mustCompare = false
+    var mustCompare = false
     /// It was said that etcd's revisions cannot reach the store's.
-    private var isFarBehind = false
+    var isFarBehind = false
+
+    let claim = KeyEntry(
+        key: "swiftwater/mirror", value: .data(Bytes(utf8: "\(UInt64.random(in: 0 ... .max))")), created: 0, modified: 0, version: 0)
+    /// Another process has claimed etcd.
+    private var isReplaced = false
+    private var isReleasing = false
 
     // Of the comparison.
-    private var page: ArraySlice<KeyEntry> = []
-    private var hasMore = true
+    var page: ArraySlice<KeyEntry> = []
+    var hasMore = true
     /// What is looked at: from this key on, and before that one. etcd counts all between them for each page, so they stand close.
-    private var next = Bytes([0])
-    private var end = Bytes([0])
+    var next = Bytes([0])
+    var end = Bytes([0])
     private var open: [KeyChange] = []
     private var openBytes = 0
-    private var failure: Failure?
+    var failure: Failure?
 
     /// etcd takes 128 operations and 1.5 MiB at a time unless it is told otherwise.
     private static let mostChanges = 120
     private static let mostBytes = 1 << 20
-    private static let pageKeys = 500
+    static let pageKeys = 500
 
     init(etcd: Client, store: Client, runner: Runner) {
         (self.etcd, self.store, self.runner) = (etcd, store, runner)
@@ -42,19 +51,42 @@ actor EtcdReturn {
 
     func run(_ goal: EtcdMirror.Goal?) async -> Printed {
         do throws(Failure) {
+            try await claimEtcd(for: goal)
             try await takeOverLeases()
-            let keeper = Task { await keepOn() }
-            defer { keeper.cancel() }
-            try await compare()
-            guard goal != nil else {
-                try await follow(to: .max)
-                return printed("etcd has all up to revision \(position)")
-            }
-            try await follow(to: try await present())
-            if mustCompare { try await compare() }
-            return goal == .switchOver ? try await switchOver() : printed("etcd has all up to revision \(position)")
         } catch {
             return error.printed
+        }
+        // The keeper ends when it finds that this process was replaced. The first that ends, ends the other.
+        let result = await withTaskGroup(of: Result<Printed, Failure>?.self) { group in
+            group.addTask {
+                await self.keepOn()
+                return nil
+            }
+            group.addTask { await self.outcome(of: goal) }
+            var result: Result<Printed, Failure>?
+            for await ended in group {
+                result = result ?? ended
+                group.cancelAll()
+            }
+            return result
+        }
+        switch result {
+        case .success(let printed) where goal != nil || !isReplaced: return printed
+        case .failure(let failure) where !isReplaced: return failure.printed
+        default: return goal == nil ? printed(Self.replaced.message) : Self.replaced.printed
+        }
+    }
+
+    private func outcome(of goal: EtcdMirror.Goal?) async -> Result<Printed, Failure> {
+        do throws(Failure) {
+            try await compare()
+            try await follow(to: goal == nil ? .max : try await present())
+            if goal != nil, mustCompare { try await compare() }
+            if goal == .switchOver { return .success(try await switchOver()) }
+            if goal == .catchUp { try await releaseEtcd() }
+            return .success(printed("etcd has all up to revision \(position)"))
+        } catch {
+            return .failure(error)
         }
     }
 
@@ -64,7 +96,7 @@ actor EtcdReturn {
     }
 
     /// The store's revision.
-    private func present() async throws(Failure) -> UInt64 {
+    func present() async throws(Failure) -> UInt64 {
         try await ask("the store") { () throws(ClientError) in try await store.eachKey(limit: 1) { _ in false } }
     }
 
@@ -76,6 +108,7 @@ actor EtcdReturn {
             guard position == last else { throw Failure("it was ended at revision \(position) of \(last)", code: .noAnswer) }
             try await keepLeases()
             if mustCompare { try await compare() }
+            try await releaseEtcd()
         } catch {
             var failure = error
             failure.hint = "the store refuses writes by now: do this again, or go on there with swiftwater mirror --without-etcd"
@@ -87,6 +120,63 @@ actor EtcdReturn {
             switched over at revision \(position), which is revision \(revision) of etcd: the store refuses writes
             nobody could write for \(took) ms. Give all clients etcd's addresses
             """, [("milliseconds", took)])
+    }
+}
+
+// Who may write to etcd.
+extension EtcdReturn {
+    private static let replaced = Failure("another mirror writes to etcd now, or has switched over: this one ends")
+
+    /// A closed store without a claim in etcd has been switched over, and etcd holds the writes of clients.
+    private func claimEtcd(for goal: EtcdMirror.Goal?) async throws(Failure) {
+        let closed = Failure(
+            "the store refuses writes, so etcd may have newer data: nothing was changed",
+            hint: "finish an interrupted switch-over with --switch-over. To overwrite etcd, open the store with mirror --without-etcd")
+        let wasClosed = try await isStoreClosed()
+        if wasClosed {
+            guard goal == .switchOver, try await presentClaim() != nil else { throw closed }
+        }
+        let change = KeyChange(key: claim.key, revision: 0, now: claim)
+        revision = try await ask("etcd") { () throws(ClientError) in try await etcd.changeEtcd([change], if: nil) } ?? 0
+        if !wasClosed, try await isStoreClosed() { throw closed }
+    }
+
+    private func isStoreClosed() async throws(Failure) -> Bool {
+        try await ask("the store") { () throws(ClientError) in
+            do throws(ClientError) {
+                // Nothing is behind revision 0: this only asks.
+                _ = try await store.follow(MirrorBatch(after: 0))
+                return true
+            } catch {
+                guard case .rejected(let status) = error.kind, status.code == .failedPrecondition else { throw error }
+                return false
+            }
+        }
+    }
+
+    private func presentClaim() async throws(Failure) -> Value? {
+        try await ask("etcd") { () throws(ClientError) in
+            try await etcd.etcdPage(from: claim.key, before: claim.key.appending(Bytes([0])), limit: 1)
+        }.entries.first?.value
+    }
+
+    /// A repeat of the deletion finds no claim, so only a claim of another process counts as a failure.
+    private func releaseEtcd() async throws(Failure) {
+        isReleasing = true
+        let deletion = KeyChange(key: claim.key, revision: 0, now: nil)
+        if let last = try await ask("etcd", { () throws(ClientError) in try await etcd.changeEtcd([deletion], if: claim) }) {
+            revision = last
+        } else if try await presentClaim() != nil {
+            throw Self.replaced
+        }
+    }
+
+    func write(_ changes: [KeyChange]) async throws(ClientError) {
+        guard let written = try await etcd.changeEtcd(changes, if: claim) else {
+            isReplaced = true
+            throw ClientError(.cancelled(isCertain: true))
+        }
+        revision = max(revision, written)
     }
 }
 
@@ -116,7 +206,7 @@ extension EtcdReturn {
         for (place, change) in revisions.enumerated() where last[change.key] == place { try await add(change) }
         try await flush()
         position = revisions.last?.revision ?? position
-        try await raise()
+        try await raise(to: position)
     }
 
     /// Keeps the reason beside a client's error.
@@ -126,7 +216,8 @@ extension EtcdReturn {
     }
 
     /// Goes with others into one transaction.
-    private func add(_ change: KeyChange) async throws(Failure) {
+    func add(_ change: KeyChange) async throws(Failure) {
+        guard change.key != claim.key else { return }
         if open.count >= Self.mostChanges || openBytes + change.size > Self.mostBytes { try await flush() }
         var change = change
         if let lease = change.now?.lease, lease != 0, leases[lease] == nil {
@@ -138,12 +229,14 @@ extension EtcdReturn {
         openBytes += change.size
     }
 
-    private func flush() async throws(Failure) {
+    func flush() async throws(Failure) {
         guard !open.isEmpty else { return }
         let changes = open
         (open, openBytes) = ([], 0)
+        // A key's new value must not get a revision that an older value had in the store: a stale compare-and-set would succeed.
+        try await raise(to: changes.reduce(1) { max($0, $1.revision) } - 1)
         do throws(ClientError) {
-            revision = try await etcd.changeEtcd(changes)
+            try await write(changes)
         } catch {
             guard case .rejected(let status) = error.kind, status.message.contains("requested lease not found") else {
                 throw Failure("etcd: \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
@@ -182,122 +275,23 @@ extension EtcdReturn {
         for lease in all where leases[lease.id].map({ Loop.now - $0 > .milliseconds(lease.ttlMs / 3) }) ?? true { try await keep(lease) }
     }
 
+    /// Until it is cancelled or replaced.
     private func keepOn() async {
         while !Task.isCancelled {
             try? await Task.sleep(nanoseconds: Self.leasePause.nanoseconds)
             // When it fails it is tried again, and a lease that has ended meanwhile is found out then.
-            do throws(Failure) { try await keepLeases() } catch { if !Task.isCancelled { writeErrors("leases: \(error)\n") } }
+            do throws(Failure) {
+                let present = try await presentClaim()
+                guard present == claim.value || isReleasing else {
+                    isReplaced = true
+                    return
+                }
+                try await keepLeases()
+            } catch {
+                if !Task.isCancelled { writeErrors("leases: \(error)\n") }
+            }
         }
     }
 
     private static let leasePause = Interval.milliseconds(500)
-}
-
-// Comparing.
-extension EtcdReturn {
-    /// Makes etcd hold what the store does at one revision, whatever it held; and its revision no lower than the store's.
-    private func compare() async throws(Failure) {
-        mustCompare = false
-        (page, hasMore, next, failure) = ([], true, Bytes([0]), nil)
-        let moment = try await ask("the store") { () throws(ClientError) in
-            try await store.eachEntry(Wire.RangeRequest(.prefix(Bytes()), .values, at: 0, .linearizable)) { entries in
-                await self.compare(entries)
-            }
-        }
-        if let failure { throw failure }
-        // To the last key.
-        (end, hasMore) = (Bytes([0]), true)
-        while let theirs = try await their() { try await remove(theirs) }
-        try await flush()
-        position = moment
-        revision = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdExtent() }.revision
-        try await raise()
-    }
-
-    private func compare(_ entries: [KeyEntry]) async -> Bool {
-        do throws(Failure) {
-            if let last = entries.last { (end, hasMore) = (last.key.appending(Bytes([0])), true) }
-            for entry in entries {
-                while let theirs = try await their(), theirs.key < entry.key { try await remove(theirs) }
-                if let theirs = try await their(), theirs.key == entry.key {
-                    page.removeFirst()
-                    if theirs.value == entry.value, theirs.lease == entry.lease { continue }
-                }
-                try await add(KeyChange(key: entry.key, revision: entry.modified, now: entry))
-            }
-            return !Task.isCancelled
-        } catch {
-            failure = error
-            return false
-        }
-    }
-
-    /// The next key of etcd's that was not compared.
-    private func their() async throws(Failure) -> KeyEntry? {
-        if page.isEmpty, hasMore {
-            let (start, end) = (next, end)
-            let found = try await ask("etcd") { () throws(ClientError) in
-                try await etcd.etcdPage(from: start, before: end, limit: Self.pageKeys)
-            }
-            (page, hasMore) = (found.entries[...], found.hasMore)
-            next = hasMore ? page.last.map { $0.key.appending(Bytes([0])) } ?? end : end
-        }
-        return page.first
-    }
-
-    private func remove(_ theirs: KeyEntry) async throws(Failure) {
-        page.removeFirst()
-        try await add(KeyChange(key: theirs.key, revision: theirs.modified, now: nil))
-    }
-
-    /// Clients remember revisions of the store, and must never see a lower one: etcd gets as many as it lacks.
-    private func raise() async throws(Failure) {
-        guard revision < position else { return }
-        guard position - revision <= Self.mostRaised else {
-            guard !isFarBehind else { return }
-            isFarBehind = true
-            writeErrors(
-                "etcd is at revision \(revision), and the store at \(position): too far to go. Start all clients anew that remember revisions\n"
-            )
-            return
-        }
-        let etcd = etcd
-        let key: Bytes = "swiftwater/mirror"
-        let change = KeyChange(key: key, revision: 0, now: KeyEntry(key: key, value: .data(key), created: 0, modified: 0, version: 0))
-        while revision + 1 < position, !Task.isCancelled {
-            let count = min(position - revision - 1, Self.raisedAtOnce)
-            let problem = await withTaskGroup(of: ClientError?.self) { group in
-                for _ in 0..<count {
-                    group.addTask {
-                        do throws(ClientError) {
-                            _ = try await etcd.changeEtcd([change])
-                            return nil
-                        } catch {
-                            return error
-                        }
-                    }
-                }
-                return await group.reduce(nil) { $0 ?? $1 }
-            }
-            if let problem { throw Failure("etcd: \(problem)", code: .noAnswer) }
-            revision = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdExtent() }.revision
-        }
-        revision = try await ask("etcd") { () throws(ClientError) in
-            _ = try await etcd.changeEtcd([change])
-            return try await etcd.changeEtcd([KeyChange(key: key, revision: 0, now: nil)])
-        }
-    }
-
-    /// Some minutes' work.
-    private static let mostRaised: UInt64 = 10_000_000
-    private static let raisedAtOnce: UInt64 = 200
-}
-
-/// Asks one side, and tells which one it was when that fails.
-func ask<T: Sendable>(
-    _ side: String, isolation: isolated (any Actor)? = #isolation, _ question: () async throws(ClientError) -> T
-) async throws(Failure) -> T {
-    do { return try await question() } catch {
-        throw Failure("\(side): \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
-    }
 }

@@ -140,10 +140,18 @@ extension Wire.Codec {
         }
     }
 
-    /// All of these as one revision. A list is put as JSON.
-    public func encodeEtcdTransaction(_ changes: [KeyChange]) -> Bytes {
-        withExtendedLifetime(changes) {
+    /// All of these as one revision, if the key of `claim` has its value. A list is put as JSON.
+    public func encodeEtcdTransaction(_ changes: [KeyChange], if claim: KeyEntry?) -> Bytes {
+        withExtendedLifetime((changes, claim)) {
             let message = arena.make(etcdserverpb__txn_request__init)
+            if let claim {
+                let comparison = arena.make(etcdserverpb__compare__init)
+                comparison.pointee.key = ProtobufCBinaryData(borrowing: claim.key)
+                comparison.pointee.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE
+                comparison.pointee.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE
+                comparison.pointee.value = buildEtcd(claim.value)
+                (message.pointee.n_compare, message.pointee.compare) = build([comparison])
+            }
             (message.pointee.n_success, message.pointee.success) = build(
                 changes.map { change in
                     let part = arena.make(etcdserverpb__request_op__init)
@@ -165,11 +173,11 @@ extension Wire.Codec {
         }
     }
 
-    /// The revision that etcd has after it.
-    public func decodeEtcdTransactionRevision(_ span: RawSpan) throws(Wire.DecodeFailure) -> UInt64 {
+    /// The revision that etcd has after it; nil when its comparison failed.
+    public func decodeEtcdTransactionRevision(_ span: RawSpan) throws(Wire.DecodeFailure) -> UInt64? {
         try unpack(etcdserverpb__txn_response__unpack, "TxnResponse", span) { response throws(Wire.DecodeFailure) in
             guard let header = response.header else { throw .missing("header") }
-            return UInt64(bitPattern: header.pointee.revision)
+            return response.succeeded != 0 ? UInt64(bitPattern: header.pointee.revision) : nil
         }
     }
 

@@ -1,0 +1,109 @@
+import Base
+import Client
+import GRPC
+import Keyspace
+import Wire
+
+extension EtcdReturn {
+    /// Makes etcd hold what the store does at one revision, whatever it held; and its revision no lower than the store's.
+    func compare() async throws(Failure) {
+        mustCompare = false
+        (page, hasMore, next, failure) = ([], true, Bytes([0]), nil)
+        // Before the listing, which would not wait for minutes.
+        try await raise(to: try await present())
+        let moment = try await ask("the store") { () throws(ClientError) in
+            try await store.eachEntry(Wire.RangeRequest(.prefix(Bytes()), .values, at: 0, .linearizable)) { entries in
+                await self.compare(entries)
+            }
+        }
+        if let failure { throw failure }
+        // To the last key.
+        (end, hasMore) = (Bytes([0]), true)
+        while let theirs = try await their() { try await remove(theirs) }
+        try await flush()
+        position = moment
+        try await raise(to: position)
+    }
+
+    private func compare(_ entries: [KeyEntry]) async -> Bool {
+        do throws(Failure) {
+            if let last = entries.last { (end, hasMore) = (last.key.appending(Bytes([0])), true) }
+            for entry in entries {
+                while let theirs = try await their(), theirs.key < entry.key { try await remove(theirs) }
+                if let theirs = try await their(), theirs.key == entry.key {
+                    page.removeFirst()
+                    if theirs.value == entry.value, theirs.lease == entry.lease { continue }
+                }
+                try await add(KeyChange(key: entry.key, revision: entry.modified, now: entry))
+            }
+            return !Task.isCancelled
+        } catch {
+            failure = error
+            return false
+        }
+    }
+
+    /// The next key of etcd's that was not compared.
+    private func their() async throws(Failure) -> KeyEntry? {
+        if page.isEmpty, hasMore {
+            let (start, end) = (next, end)
+            let found = try await ask("etcd") { () throws(ClientError) in
+                try await etcd.etcdPage(from: start, before: end, limit: Self.pageKeys)
+            }
+            (page, hasMore) = (found.entries[...], found.hasMore)
+            next = hasMore ? page.last.map { $0.key.appending(Bytes([0])) } ?? end : end
+        }
+        return page.first
+    }
+
+    private func remove(_ theirs: KeyEntry) async throws(Failure) {
+        page.removeFirst()
+        try await add(KeyChange(key: theirs.key, revision: theirs.modified, now: nil))
+    }
+
+    /// Clients remember revisions of the store, and must never see a lower one: etcd gets as many as it lacks.
+    func raise(to target: UInt64) async throws(Failure) {
+        guard revision < target else { return }
+        guard target - revision <= Self.mostRaised else {
+            guard !isFarBehind else { return }
+            isFarBehind = true
+            writeErrors(
+                "etcd is at revision \(revision), and the store at \(target): too far to go. Start all clients anew that remember revisions\n"
+            )
+            return
+        }
+        let change = KeyChange(key: claim.key, revision: 0, now: claim)
+        while revision < target, !Task.isCancelled {
+            let count = min(target - revision, Self.raisedAtOnce)
+            let problem = await withTaskGroup(of: ClientError?.self) { group in
+                for _ in 0..<count {
+                    group.addTask {
+                        do throws(ClientError) {
+                            try await self.write([change])
+                            return nil
+                        } catch {
+                            return error
+                        }
+                    }
+                }
+                var first: ClientError?
+                for await problem in group { first = first ?? problem }
+                return first
+            }
+            if let problem { throw Failure("etcd: \(problem)", code: .noAnswer) }
+        }
+    }
+
+    /// Some minutes' work.
+    private static let mostRaised: UInt64 = 10_000_000
+    private static let raisedAtOnce: UInt64 = 200
+}
+
+/// Asks one side, and tells which one it was when that fails.
+func ask<T: Sendable>(
+    _ side: String, isolation: isolated (any Actor)? = #isolation, _ question: () async throws(ClientError) -> T
+) async throws(Failure) -> T {
+    do { return try await question() } catch {
+        throw Failure("\(side): \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
+    }
+}
