@@ -513,6 +513,11 @@ def check_unread_request_logs_do_not_fill_the_member(cluster, store):
     true(peak_mib(cluster) < 200, f"{peak_mib(cluster)} MiB")
 
 
+def check_the_name_of_a_lock_is_bounded(_, store):
+    store.locks.Lock(lock_pb2.LockRequest(name=b"n" * 1_024), timeout=20)
+    true("at most 1024 bytes" in store.locks.Lock.future(lock_pb2.LockRequest(name=b"n" * 1_025), timeout=20).details(), "it is refused")
+
+
 def check_a_lock_does_not_wait_behind_observers_of_a_long_queue(cluster, store):
     fill(store, b"v")
     name = field(1, store.prefix.rstrip(b"/"))

@@ -68,6 +68,7 @@ extension Member {
         toldRevision = max(toldRevision, outcome.revision)
         if case .compacted(let earliest) = outcome.result { toldCompaction = max(toldCompaction, earliest) }
         guard !call.isClosed else { return }
+        guard !outcome.hasTooManyLists else { return call.fail(EtcdStatus.tooManyLists(wasWritten: outcome.hasWritten)) }
         guard let message = codec.encodeEtcd(outcome.result, header) else { return call.fail(Status(etcd: .otherRequest)) }
         call.reply(message)
     }
@@ -78,6 +79,8 @@ extension Member {
         guard call.hasRoom else { return call.whenRoom { [unowned self] in read(command, freshness, for: call) } }
         guard case .outcome(let outcome) = result else { return reply(toEtcd: call, result) }
         switch (command, outcome.result) {
+        case (.single(.range(let query)), _) where outcome.hasTooManyLists: find(query, .local, for: call, asStream: false)
+        case _ where outcome.hasTooManyLists: reply(toEtcd: call, outcome)
         case (.single(.get(let key)), .single(.value(let value, let modified, let created, let version, let lease))):
             let header = etcdHeader(revision: outcome.revision)
             guard let value else { return call.reply(codec.encodeEtcdRange([], header)) }
@@ -122,7 +125,42 @@ extension RangeQuery {
     }
 }
 
+extension Outcome {
+    /// The loop writes lists as JSON in one piece, up to six times their size: this many bytes take a tenth of a second.
+    fileprivate static let mostListBytes = 4 << 20
+
+    fileprivate var hasTooManyLists: Bool { operationResult?.listBytes ?? 0 > Self.mostListBytes }
+    fileprivate var hasWritten: Bool { operationResult?.changesKeys == true }
+
+    private var operationResult: OperationResult? {
+        switch result {
+        case .single(let result): result
+        case .transaction(let results, let succeeded): .transaction(results, succeeded: succeeded)
+        case .none, .session, .compacted, .lease, .failed: nil
+        }
+    }
+}
+
+extension OperationResult {
+    fileprivate var listBytes: Int {
+        func bytes(_ value: Value?) -> Int { if case .list? = value { value?.size ?? 0 } else { 0 } }
+        return switch self {
+        case .value(let value, _, _, _, _), .deleted(let value): bytes(value)
+        case .put(let before): bytes(before?.value)
+        case .range(let page), .rangeDeleted(let page): page.entries.reduce(0) { $0 + bytes($1.value) }
+        case .transaction(let results, _): results.reduce(0) { $0 + $1.listBytes }
+        case .pong, .set, .length, .appended, .keys: 0
+        }
+    }
+}
+
 extension EtcdStatus {
+    /// RESOURCE_EXHAUSTED would tell a writer that nothing was applied.
+    fileprivate static func tooManyLists(wasWritten: Bool) -> Status {
+        let reason = "the answer has over \(Outcome.mostListBytes >> 20) MiB of lists: read them with Range"
+        return wasWritten ? Status(.unknown, "the write was applied, but \(reason)") : Status(.resourceExhausted, reason)
+    }
+
     fileprivate static func refusal(ofStream query: RangeQuery) -> Status? {
         if query.order != nil { return Status(.unimplemented, "RangeStream does not support custom sort orders") }
         return query.isFiltered ? Status(.unimplemented, "RangeStream does not support revision filters") : nil

@@ -93,9 +93,15 @@ extension Member {
         var isRepeat: Bool { created < revision }
     }
 
+    /// Each waiter compares the keys of its queue again and again: 9,000 waiters with 64 KiB kept other writes waiting for 12 s.
+    private static let longestLockName = 1 << 10
+
     /// Makes the key, unless it is there: one lease has one place. A repeat writes the key again, so that no earlier call can `leave`
     /// that place. A nil `value` keeps the key's value.
     func enter(_ name: Bytes, value: Bytes?, lease: UInt64, by deadline: Instant?) async throws(Status) -> EtcdPlace {
+        guard name.count <= Self.longestLockName else {
+            throw Status(.invalidArgument, "the name of a lock or an election has at most \(Self.longestLockName) bytes")
+        }
         var lease = lease
         if lease == 0 {
             let granted = try await etcdOutcome(.grantLease(ttlMs: Self.etcdSessionMs))
