@@ -19,13 +19,57 @@ extension Keyspace {
     }
 }
 
+extension Command {
+    /// Whether it may look at more keys than it names.
+    public var hasRange: Bool {
+        switch self {
+        case .single(let operation): operation.hasRange
+        case .transaction(let transaction): transaction.hasRange
+        }
+    }
+}
+
+extension Transaction {
+    public var hasRange: Bool {
+        conditions.contains { $0.keys.only == nil } || operations.contains(where: \.hasRange) || otherwise.contains(where: \.hasRange)
+    }
+}
+
+extension Operation {
+    fileprivate var hasRange: Bool {
+        switch self {
+        case .transact(let inner): inner.hasRange
+        case .past(_, let inner): inner.hasRange
+        case .keys: true
+        case .range(let query): query.keys.only == nil
+        case .deleteRange(let keys, _): keys.only == nil
+        case .ping, .get, .set, .setLeased, .strlen, .delete, .append, .appendItem, .put: false
+        }
+    }
+}
+
 extension KeyspaceContents {
     fileprivate func estimate(_ transaction: Transaction, _ left: inout Int) {
         for condition in transaction.conditions where left >= 0 { left -= size(of: condition.keys) }
-        for operation in transaction.operations where left >= 0 { estimate(operation, &left) }
-        for operation in transaction.otherwise where left >= 0 { estimate(operation, &left) }
+        for operation in transaction.operations where left >= 0 { weigh(operation, &left) }
+        for operation in transaction.otherwise where left >= 0 { weigh(operation, &left) }
     }
 
+    /// Sorting or deleting a key costs many times as much as passing it. A transaction that fails has deleted its keys for nothing, and
+    /// may do so again.
+    private func weigh(_ step: Operation, _ left: inout Int) {
+        let before = left
+        estimate(step, &left)
+        let weight =
+            switch step {
+            case .range(let query) where query.order != nil && query.limit != 1: 25
+            case .deleteRange: 25
+            default: 1
+            }
+        left = before - (before - left) * weight
+    }
+
+    /// A range is refused by this number, so it is the same in all versions.
     func estimate(_ operation: Operation, _ left: inout Int) {
         switch operation {
         case .transact(let inner): estimate(inner, &left)

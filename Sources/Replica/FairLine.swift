@@ -27,7 +27,7 @@ public struct FairLine<Client: Hashable & Sendable, Element: Identifiable & Send
     }
 
     /// Takes the elements of one client until `endTurn`, or until it has no more.
-    mutating func popWithinTurn() -> Element? {
+    public mutating func popWithinTurn() -> Element? {
         while let client = turns.first {
             if let first = lines[client]?.popFirst() {
                 clients[first.id] = nil
@@ -38,7 +38,7 @@ public struct FairLine<Client: Hashable & Sendable, Element: Identifiable & Send
         return nil
     }
 
-    mutating func endTurn() {
+    public mutating func endTurn() {
         if let client = turns.popFirst() { turns.append(client) }
     }
 

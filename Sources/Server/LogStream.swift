@@ -44,8 +44,8 @@ final class LogStream: @unchecked Sendable {
         isReading = true
         member.assumeIsolated { [self] member in
             let slice = Request.Body.log(from: next, maxBytes: Self.sliceBytes)
-            let work = { [self] in member.ask(slice, by: call, for: .queued(member.logReads, .log(self))) }
-            member.logReads.enter(call, of: member.client(of: call), work: work)
+            let waiter = PendingCalls.Waiter.queued(member.logReads, .log(self))
+            member.logReads.enter(call, of: member.client(of: call), work: { [call] _ in member.ask(slice, by: call, for: waiter) })
         }
     }
 

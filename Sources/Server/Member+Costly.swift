@@ -11,6 +11,9 @@ import Wire
 extension Member {
     /// From so many keys on a read is costly.
     private static let costlyRead = 200
+    private static let costlyWrite = 1_000
+    /// Looking up one key costs as much as passing ten.
+    private static let keysPerStep = 10
     /// A write takes a place for every so many keys, and keeps them until it is committed. So a slow disk holds back only the costliest.
     private static let keysPerPlace = 4_000
     static let mostPlacesOfWrite = 25
@@ -19,8 +22,8 @@ extension Member {
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
         guard isCostly(read: command) else { return ask(.read(command, freshness), by: call, for: waiter) }
         becomeFresh(freshness, for: call, orTell: waiter) { [self] in
-            let work = { [self] in ask(.read(command, .local), by: call, for: .queued(costlyReads, waiter)) }
-            costlyReads.enter(call, of: client(of: call), work: work)
+            let queued = PendingCalls.Waiter.queued(costlyReads, waiter)
+            costlyReads.enter(call, of: client(of: call), work: { [self] _ in ask(.read(command, .local), by: call, for: queued) })
         }
     }
 
@@ -30,7 +33,9 @@ extension Member {
         var refusal = Failure.tooManyWaiting
         // The call may repeat a write that was applied.
         if ticket.session != nil { refusal.notApplied = false }
-        let work = queued(ticket, waiter) { [self] in ask(body, by: call, sendBy: $0, for: $1) }
+        // The ticket keeps the command.
+        if case .transaction(let transaction) = command, transaction.hasRange { call.noteDecodedRequest(bytes: transaction.stepBytes) }
+        let work = queued(waiter) { [self] in ask(body, by: call, sendBy: $0, for: $1) }
         costlyWrites.enter(call, of: client(of: call), with: ticket, refusal: refusal, work: work)
     }
 
@@ -41,12 +46,12 @@ extension Member {
             let waiter: PendingCalls.Waiter =
                 freshness == .local ? .local(call) : .then { call.answer(Answer(id: RequestID(0), result: $0)) }
             becomeFresh(freshness, by: deadline, orTell: waiter) { [self] in
-                costlyReads.enter(call, of: client(of: visit)) { [self] in
+                costlyReads.enter(call, of: client(of: visit)) { [self] _ in
                     ask(.read(command, .local), of: visit, deadline: deadline, for: .queued(costlyReads, waiter))
                 }
             }
         } else if let ticket = ticket(for: body, command, of: visit?.caller ?? .anonymous) {
-            let work = queued(ticket, .local(call)) { [self] in ask(body, of: visit, deadline: min(deadline, $0), for: $1) }
+            let work = queued(.local(call)) { [self] in ask(body, of: visit, deadline: min(deadline, $0), for: $1) }
             costlyWrites.enter(call, of: client(of: visit), with: ticket, work: work)
         } else {
             ask(body, of: visit, deadline: deadline, for: .local(call))
@@ -68,24 +73,32 @@ extension Member {
 
     private func isCostly(read command: Command) -> Bool { node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead }
 
-    /// Nil when the write need not wait. A cheap write waits behind the costly ones of its session. Otherwise it would move the
-    /// session's window past them.
+    /// Nil when the write need not wait. A write with a range always takes a place: entries that are not applied yet may fill the range.
+    /// A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
     private func ticket(for body: Request.Body, _ command: Command?, of caller: @autoclosure () -> Caller) -> CallQueue.Ticket? {
-        let keys = command.map { node.replica.keys(seenBy: $0, most: Self.mostPlacesOfWrite * Self.keysPerPlace) } ?? 0
         let session = body.sessionID.map { CallQueue.Session(id: $0, caller: caller()) }
-        guard keys >= Self.keysPerPlace || costlyWrites.holdsCall(of: session) else { return nil }
-        return CallQueue.Ticket(places: keys / Self.keysPerPlace, session: session)
+        if let command, command.hasRange {
+            return CallQueue.Ticket(places: { [self] in max(1, countPlaces(of: command)) }, session: session)
+        }
+        let places = command.map(countPlaces) ?? 0
+        return places > 0 || costlyWrites.holdsCall(of: session) ? CallQueue.Ticket(places: { places }, session: session) : nil
+    }
+
+    private func countPlaces(of command: Command) -> Int {
+        var keys = node.replica.keys(seenBy: command, most: Self.mostPlacesOfWrite * Self.keysPerPlace)
+        if case .transaction(let transaction) = command { keys += transaction.stepCount * Self.keysPerStep }
+        return keys < Self.costlyWrite ? 0 : min(max(1, keys / Self.keysPerPlace), Self.mostPlacesOfWrite)
     }
 
     /// The work of a queued write. Its time in the queue without a leader counts as waiting for one. Otherwise queued writes would be
     /// refused a few at a time.
     private func queued(
-        _ ticket: CallQueue.Ticket, _ waiter: PendingCalls.Waiter, _ ask: @escaping (_ sendBy: Instant, PendingCalls.Waiter) -> Void
-    ) -> () -> Void {
+        _ waiter: PendingCalls.Waiter, _ ask: @escaping (_ sendBy: Instant, PendingCalls.Waiter) -> Void
+    ) -> (_ places: Int) -> Void {
         let arrival = loop.now
-        return { [self] in
+        return { [self] places in
             let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
-            ask(sendBy, .queued(costlyWrites, waiter, places: ticket.places))
+            ask(sendBy, .queued(costlyWrites, waiter, places: places))
         }
     }
 
@@ -134,7 +147,7 @@ extension Member {
         becomeFresh(freshness, for: call, orTell: refused) { [self] in
             scans.enter(call, of: client(of: call)) {
                 goOn(.failure(.callEnded))
-            } work: { [self] in
+            } work: { [self] _ in
                 ask(.freeze(.local, for: right), by: call, for: waiter)
             }
         }

@@ -1,6 +1,7 @@
 import Replica
 import Node
 import Base
+import Consensus
 import EventLoop
 import GRPC
 import Logging
@@ -17,7 +18,8 @@ extension Member {
         if input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
         if node.replica.leader == nil { return "no leader is known" }
         if node.replica.isWarmingUp { return "this member has not caught up since it started" }
-        if node.replica.hasBacklog { return "this member is over a second behind in applying its log" }
+        // No member is further than the leader, so a leader stays ready.
+        if node.replica.hasBacklog, node.replica.role != .leader { return "this member is over a second behind in applying its log" }
         return node.replica.isStalled ? "this member is behind its leader, and waits for entries or a snapshot" : nil
     }
 

@@ -30,6 +30,6 @@ extension Member {
             case .failure(let failure): call.fail(failure)
             }
         }
-        follows.enter(call, of: client(of: call), work: { [self] in ask(body, by: call, for: .queued(follows, waiter)) })
+        follows.enter(call, of: client(of: call), work: { [self] _ in ask(body, by: call, for: .queued(follows, waiter)) })
     }
 }

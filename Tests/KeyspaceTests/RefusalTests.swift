@@ -98,6 +98,16 @@ import Testing
         #expect(reads.map { space.keys(seenBy: .single($0), most: 1_000) } == [400, 400, 0, 0])
     }
 
+    @Test("a transaction that sorts or deletes keys is costlier than one that lists them")
+    func weights() throws {
+        var space = Keyspace()
+        for number in 0..<9 { try space.run(.set(key: Bytes(utf8: "k\(number)"), value: data(1))) }
+        var sorted = RangeQuery(.prefix("k"))
+        sorted.order = .init(by: .value)
+        let steps: [Operation] = [.range(RangeQuery(.prefix("k"))), .range(sorted), .deleteRange(.prefix("k"))]
+        #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 1_000) } == [10, 250, 250])
+    }
+
     @Test("what transactions cost is counted, and is no part of the state")
     func work() throws {
         var space = Keyspace()

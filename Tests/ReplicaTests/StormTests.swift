@@ -24,11 +24,11 @@ struct StormTests {
             beginning + hundredRoles + [.role("app", .grant(Permission(.readWrite, .key("log"))))], seed: seed)
         for member in cluster.members {
             member.limits.workPerTurn = 300
-            member.turnTime = .milliseconds(2)
+            member.turnTime = .milliseconds(3)
             cluster.restart(member.number, losing: .nothing)
         }
         var wasPostponed = false
-        storm(cluster, writesAtOnce: 4, seed) { append, member, _ in
+        storm(cluster, writesAtOnce: 10, seed) { append, member, _ in
             if cluster.members.contains(where: { $0.isUp && !$0.replica!.replica.postponedWrites.isEmpty }) { wasPostponed = true }
             let command = Command.transaction(Transaction([.delete(key: "a/1"), .delete(key: "a/2"), append]))
             return cluster.ask(member, .write(command.encode(), session: 0, sequence: 0), by: ann)

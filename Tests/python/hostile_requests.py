@@ -174,6 +174,44 @@ def check_a_host_gets_no_more_turns_for_having_many_connections(cluster):
     true(place < 60, f"the other host's write came after {place}")
 
 
+def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_log(cluster):
+    path = b"/swiftwater.v1.KV/Transact"
+    filling = pb.TransactRequest(operations=[{"set": put(b"k%05d" % number)} for number in range(1_000)]).SerializeToString()
+    write = costly({"delete": {"key": b"a"}}, times=20).SerializeToString()
+    before = status_of(cluster).commit_index
+    with sent_together(cluster, [(path, filling)] + [(path, write)] * 900)[0]:
+        while (status := status_of(cluster)).applied_index < before + 901:
+            true(status.commit_index - status.applied_index <= 200, f"{status.commit_index - status.applied_index} entries wait")
+
+
+def check_a_sessions_cheap_writes_do_not_get_one_turn_for_each_costly_write_of_another_client(cluster):
+    fill(cluster, 5_000)
+    session = open_sessions(cluster, 1)
+
+    def write(suffix, times, **fields):
+        return b"/swiftwater.v1.KV/Transact", costly({"append": {"key": b"order", "suffix": suffix}}, times=times, **fields).SerializeToString()
+    own = [write(b"s", 19 if number <= 10 else 0, request_id={"session_id": session, "sequence": number}) for number in range(1, 61)]
+    with contextlib.ExitStack() as stack:
+        for connection in sent_together(cluster, [write(b"o", 19)] * 60, own):
+            stack.enter_context(connection)
+        order = value_of_length(120, cluster, b"order")
+    true(b"s" * 45 in order, order)
+
+
+def check_a_host_that_fills_the_queue_of_costly_calls_keeps_no_other_host_out(cluster):
+    fill(cluster, 5_000)
+    path, write = b"/swiftwater.v1.KV/Transact", costly({"delete": {"key": b"a"}}).SerializeToString()
+    with contextlib.ExitStack() as stack:
+        for connection in sent_together(cluster, *[[(path, write)] * 125] * 120):
+            stack.enter_context(connection)
+        applied = status_of(cluster).applied_index
+        eventually(lambda: status_of(cluster).applied_index > applied + 200, "all calls have arrived", 60)
+        other = costly({"append": {"key": b"order", "suffix": b"!"}}).SerializeToString()
+        stack.enter_context(reading_nothing(cluster)).sendall(b"".join(call(2 * number + 1, path, write) for number in range(125)))
+        stack.enter_context(reading_nothing(cluster, "127.0.0.2")).sendall(b"".join(call(2 * number + 1, path, other) for number in range(90)))
+        value_of_length(90, cluster, b"order")
+
+
 def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
     """So a slow disk does not limit them to a few a second."""
     fill(cluster, 5_000)
@@ -211,6 +249,15 @@ def check_lists_cost_little_when_clients_of_etcd_read_them(cluster):
         connection.sendall(b"".join(
             call(stream, b"/etcdserverpb.KV/Range", field(1, b"list")) + frame(RST, 0, stream, struct.pack(">I", 8)) for stream in range(1, 400, 2)))
         equal(json.loads(parse(parse(ask_large(cluster, "/etcdserverpb.KV/Range", field(1, b"list")))[2])[5]), ["\1" * 1_000_000])
+
+
+def check_one_answer_to_a_client_of_etcd_has_a_bounded_size_of_lists(cluster):
+    for number in range(5):
+        ask_large(cluster, "/swiftwater.v1.KV/Set", pb.SetRequest(key=b"l%d" % number, value={"list": {"items": ["x" * 1_000_000]}}).SerializeToString())
+    lists = field(1, b"l") + field(2, b"m")
+    true("4 MiB of lists" in ask_large(cluster, "/etcdserverpb.KV/Txn", field(2, field(1, lists))), "the transaction is refused")
+    true(len(ask_large(cluster, "/etcdserverpb.KV/Range", lists)) > 5_000_000, "a Range has them all")
+    true("the write was applied" in ask_large(cluster, "/etcdserverpb.KV/DeleteRange", lists + field(3, 1)), "the deletion is reported")
 
 
 def check_a_member_with_very_many_addresses_is_refused_at_once(cluster):
