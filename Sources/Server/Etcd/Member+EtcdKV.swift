@@ -157,7 +157,7 @@ extension OperationResult {
 extension EtcdStatus {
     /// RESOURCE_EXHAUSTED would tell a writer that nothing was applied.
     fileprivate static func tooManyLists(wasWritten: Bool) -> Status {
-        let reason = "the answer has over \(Outcome.mostListBytes >> 20) MiB of lists: read them with Range"
+        let reason = "the answer has over \(Outcome.mostListBytes >> 20) MiB of lists: ask for fewer, or use the API of Swiftwater"
         return wasWritten ? Status(.unknown, "the write was applied, but \(reason)") : Status(.resourceExhausted, reason)
     }
 
