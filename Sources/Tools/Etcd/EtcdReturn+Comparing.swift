@@ -63,9 +63,8 @@ extension EtcdReturn {
 
     /// Clients remember revisions of the store, and must never see a lower one: etcd gets as many as it lacks.
     func raise(to target: UInt64) async throws(Failure) {
-        guard revision < target else { return }
+        guard revision < target, !isFarBehind else { return }
         guard target - revision <= Self.mostRaised else {
-            guard !isFarBehind else { return }
             isFarBehind = true
             writeErrors(
                 "etcd is at revision \(revision), and the store at \(target): too far to go. Start all clients anew that remember revisions\n"
