@@ -60,6 +60,20 @@ struct CostlyUserTests {
         #expect(costly.count { cluster[leader].answers[$0] != nil } < 15)
     }
 
+    @Test("writes that still wait to be judged when the leader changes go to the next leader, and are applied once")
+    func leaderChange() {
+        let (cluster, leader, follower) = VirtualCluster.withUsers(beginning + hundredRoles)
+        let before = cluster[leader].replica!.replica.revision
+        let command = Command.transaction(Transaction(Array(repeating: .set(key: "a/1", value: .data("v")), count: 600))).encode()
+        cluster[leader].turnTime = .milliseconds(2)
+        let writes = (0..<30).map { _ in cluster.ask(leader, .write(command, session: 0, sequence: 0), by: ann) }
+        cluster.ask(leader, .transferLeadership(to: cluster[follower].id), by: root)
+        #expect(cluster.run { cluster[leader].role != .leader })
+        #expect(cluster[leader].replica!.replica.postponedWrites.isEmpty == false)
+        #expect(writes.allSatisfy { cluster.answer(to: $0, at: leader)?.outcome != nil })
+        #expect(cluster[follower].replica!.replica.revision == before + 30)
+    }
+
     @Test("the bound on lookups also holds when the entry is applied", arguments: [.countedKeys, FeatureLevel.boundedLookups])
     func boundWhenApplied(level: FeatureLevel) throws {
         var keyspace = try Keyspace(after: beginning + hundredRoles, at: level)

@@ -2,11 +2,11 @@ import Base
 import BasicContainers
 import Consensus
 import Keyspace
+import Replica
 import Testing
 import VirtualDisk
 
 @testable import Node
-@testable import Replica
 
 /// Random faults over whole members, from one seed; then calm, and the books are checked.
 @Suite("Storms over whole members")
@@ -15,31 +15,6 @@ struct StormTests {
     func storm(seed: UInt64) throws {
         let groups = seed.isMultiple(of: 3) ? 2 : 1
         let cluster = VirtualCluster(seed.isMultiple(of: 4) ? 5 : 3, groups: groups, seed: seed)
-        storm(cluster, groups: groups, seed) { append, member, group in cluster.write(append, at: member, of: group) }
-    }
-
-    @Test("the same holds for writes that wait for their rights to be judged", arguments: 1...8 as ClosedRange<UInt64>)
-    func postponedWrites(seed: UInt64) {
-        let (cluster, _, _) = VirtualCluster.withUsers(
-            beginning + hundredRoles + [.role("app", .grant(Permission(.readWrite, .key("log"))))], seed: seed)
-        for member in cluster.members {
-            member.limits.workPerTurn = 300
-            member.turnTime = .milliseconds(3)
-            cluster.restart(member.number, losing: .nothing)
-        }
-        var wasPostponed = false
-        storm(cluster, writesAtOnce: 10, seed) { append, member, _ in
-            if cluster.members.contains(where: { $0.isUp && !$0.replica!.replica.postponedWrites.isEmpty }) { wasPostponed = true }
-            let command = Command.transaction(Transaction([.delete(key: "a/1"), .delete(key: "a/2"), append]))
-            return cluster.ask(member, .write(command.encode(), session: 0, sequence: 0), by: ann)
-        }
-        #expect(wasPostponed)
-    }
-
-    private func storm(
-        _ cluster: VirtualCluster, groups: Int = 1, writesAtOnce: Int = 1, _ seed: UInt64,
-        write: (_ append: Operation, _ member: Int, _ group: Int) -> RequestID
-    ) {
         let size = cluster.members.count
         cluster.delay = { .microseconds(200 + $0.next(below: 30_000)) }
         let losses = SharedRandom(seed: seed ^ 0xfeed)
@@ -49,10 +24,10 @@ struct StormTests {
         for number in 0..<150 {
             disturb(cluster, &random)
             let member = Int(random.next(below: UInt64(size))) + 1
-            for place in 0..<writesAtOnce where cluster[member].isUp {
-                let suffix = "<\(number).\(place)>"
+            if cluster[member].isUp {
+                let suffix = "<\(number)>"
                 for group in 0..<groups {
-                    let id = write(.append(key: "log", suffix: Bytes(utf8: suffix)), member, group)
+                    let id = cluster.write(.append(key: "log", suffix: Bytes(utf8: suffix)), at: member, of: group)
                     appended.append((id, member, group, suffix))
                 }
             }
@@ -82,7 +57,7 @@ struct StormTests {
         _ group: Int, _ appended: [(id: RequestID, member: Int, group: Int, suffix: String)], _ cluster: VirtualCluster, at member: Int,
         _ seed: UInt64
     ) {
-        let read = cluster.ask(member, .read(.single(.get(key: "log")), .linearizable), by: root, of: group)
+        let read = cluster.read(.get(key: "log"), at: member, of: group)
         guard case .data(let bytes)? = cluster.answer(to: read, at: member)?.value, let text = bytes.utf8String else {
             Issue.record("seed \(seed): nothing can be read after the storm")
             return

@@ -20,8 +20,8 @@ let beginning: [AuthChange] = [
 let hundredRoles: [AuthChange] = (0..<99).map { Bytes(utf8: "a\($0)") }.flatMap { [.role($0, .add), .user("ann", .grant(role: $0))] }
 
 extension VirtualCluster {
-    static func withUsers(_ changes: [AuthChange] = beginning, seed: UInt64 = 1) -> (cluster: VirtualCluster, leader: Int, follower: Int) {
-        let cluster = VirtualCluster(3, seed: seed)
+    static func withUsers(_ changes: [AuthChange] = beginning) -> (cluster: VirtualCluster, leader: Int, follower: Int) {
+        let cluster = VirtualCluster(3)
         let leader = cluster.electLeader().number
         #expect(cluster.run { cluster.members.allSatisfy { $0.replica!.replica.featureLevel == .newest } })
         for change in changes { #expect(cluster.outcome(.change(change), by: root, at: leader) == Outcome.Result.none) }

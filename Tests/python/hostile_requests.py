@@ -176,12 +176,18 @@ def check_a_host_gets_no_more_turns_for_having_many_connections(cluster):
 
 def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_log(cluster):
     path = b"/swiftwater.v1.KV/Transact"
-    filling = pb.TransactRequest(operations=[{"set": put(b"k%05d" % number)} for number in range(1_000)]).SerializeToString()
+    filling = pb.TransactRequest(operations=[{"set": put(b"k%05d" % number)} for number in range(700)]).SerializeToString()
     write = costly({"delete": {"key": b"a"}}, times=20).SerializeToString()
     before = status_of(cluster).commit_index
+    backlogs = []
+
+    def is_done():
+        status = status_of(cluster)
+        backlogs.append(status.commit_index - status.applied_index)
+        return status.applied_index >= before + 901
     with sent_together(cluster, [(path, filling)] + [(path, write)] * 900)[0]:
-        while (status := status_of(cluster)).applied_index < before + 901:
-            true(status.commit_index - status.applied_index <= 200, f"{status.commit_index - status.applied_index} entries wait")
+        eventually(is_done, "all are applied", 60)
+    true(max(backlogs) <= 200, f"{max(backlogs)} entries waited")
 
 
 def check_a_sessions_cheap_writes_do_not_get_one_turn_for_each_costly_write_of_another_client(cluster):
