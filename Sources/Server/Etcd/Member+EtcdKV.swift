@@ -142,8 +142,9 @@ extension Outcome {
 }
 
 extension OperationResult {
+    /// A sixth of the most that its lists can take as JSON. The two bytes around a packed item become three.
     fileprivate var listBytes: Int {
-        func bytes(_ value: Value?) -> Int { if case .list? = value { value?.size ?? 0 } else { 0 } }
+        func bytes(_ value: Value?) -> Int { if case .list(let items)? = value { items.packed.count - items.count * 3 / 2 } else { 0 } }
         return switch self {
         case .value(let value, _, _, _, _), .deleted(let value): bytes(value)
         case .put(let before): bytes(before?.value)
