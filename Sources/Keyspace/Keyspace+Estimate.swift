@@ -69,7 +69,7 @@ extension KeyspaceContents {
         left = before - (before - left) * weight
     }
 
-    /// A range is refused by this number, so it is the same in all versions.
+    /// `read` refuses a range by this estimate, so all versions must compute the same. `weigh` may change.
     func estimate(_ operation: Operation, _ left: inout Int) {
         switch operation {
         case .transact(let inner): estimate(inner, &left)

@@ -45,7 +45,7 @@ final class CallQueue {
 
     /// One more is refused. Their connections may all close in one turn, and each call then takes up to 15 µs.
     private static let mostWaiting = 10_000
-    /// A party with fewer calls may also use half as much room again: one party cannot keep the others out.
+    /// A party with fewer calls may exceed `mostWaiting` by half, so one party cannot keep the others out.
     private static let fewWaiting = 100
 
     /// Below zero when the last call took more than were left.

@@ -11,6 +11,7 @@ import Wire
 extension Member {
     /// From so many keys on a read is costly.
     private static let costlyRead = 200
+    /// The same for a write.
     private static let costlyWrite = 1_000
     /// Looking up one key costs as much as passing ten.
     private static let keysPerStep = 10

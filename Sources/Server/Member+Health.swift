@@ -18,7 +18,7 @@ extension Member {
         if input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
         if node.replica.leader == nil { return "no leader is known" }
         if node.replica.isWarmingUp { return "this member has not caught up since it started" }
-        // No member is further than the leader, so a leader stays ready.
+        // A leader stays ready. Otherwise all members could be unready at once.
         if node.replica.hasBacklog, node.replica.role != .leader { return "this member is over a second behind in applying its log" }
         return node.replica.isStalled ? "this member is behind its leader, and waits for entries or a snapshot" : nil
     }

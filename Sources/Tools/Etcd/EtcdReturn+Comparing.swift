@@ -9,7 +9,7 @@ extension EtcdReturn {
     func compare() async throws(Failure) {
         mustCompare = false
         (page, hasMore, next, failure) = ([], true, Bytes([0]), nil)
-        // Before the listing, which would not wait for minutes.
+        // This may take minutes, and the store would end a listing that is not read for so long.
         try await raise(to: try await present())
         let moment = try await ask("the store") { () throws(ClientError) in
             try await store.eachEntry(Wire.RangeRequest(.prefix(Bytes()), .values, at: 0, .linearizable)) { entries in

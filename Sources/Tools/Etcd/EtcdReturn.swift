@@ -28,6 +28,7 @@ actor EtcdReturn {
         key: "swiftwater/mirror", value: .data(Bytes(utf8: "\(UInt64.random(in: 0 ... .max))")), created: 0, modified: 0, version: 0)
     /// Another process has claimed etcd.
     private var isReplaced = false
+    /// This process deletes its claim, so a missing claim means no replacement.
     private var isReleasing = false
 
     // Of the comparison.
@@ -56,7 +57,7 @@ actor EtcdReturn {
         } catch {
             return error.printed
         }
-        // The keeper ends when it finds that this process was replaced. The first that ends, ends the other.
+        // `keepOn` returns when another process has claimed etcd. When either task ends, the other is cancelled.
         let result = await withTaskGroup(of: Result<Printed, Failure>?.self) { group in
             group.addTask {
                 await self.keepOn()
@@ -123,7 +124,7 @@ actor EtcdReturn {
     }
 }
 
-// Who may write to etcd.
+// The claim on etcd.
 extension EtcdReturn {
     private static let replaced = Failure("another mirror writes to etcd now, or has switched over: this one ends")
 
