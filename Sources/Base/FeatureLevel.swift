@@ -38,8 +38,10 @@ public struct FeatureLevel: Number {
     /// An entry is refused when its caller's rights take too many lookups at the moment when it is applied. A mirror may correct the time to
     /// live of a lease.
     public static let boundedLookups: FeatureLevel = 15
+    /// No append makes a value larger than the largest value limit, however many appends are under way.
+    public static let boundedAppends: FeatureLevel = 16
     /// What this program can.
-    public static let newest = boundedLookups
+    public static let newest = boundedAppends
 }
 
 extension Entry {

@@ -273,10 +273,9 @@ extension KeyspaceContents {
         var length: UInt64 = 0
         var size = first.size
         var copied = 0
+        let ceiling = featureLevel >= .boundedAppends ? Value.largestLimit : Value.sizeCeiling - key.count
         let old = try map.update(key) { (old) throws(OperationFailure) -> Record in
-            guard (old?.cell.count ?? key.count) + first.size <= Value.sizeCeiling else {
-                throw .tooLarge(key, number)
-            }
+            guard (old?.valueSize ?? 0) + first.size <= ceiling else { throw .tooLarge(key, number) }
             guard var record = old else {
                 length = first.length
                 return Record(key: key, value: first, created: next, modified: next, version: 1)

@@ -15,7 +15,7 @@ extension Keyspace {
 
     /// Judges a command before it is proposed, or a read before it is answered; nil when it may pass. What an append
     /// would leave behind is judged by the state applied so far: entries on their way may let a value grow
-    /// over the limit by what is in flight. Whether a value is of the right kind is decided when the entry is applied.
+    /// over the limit, up to `Value.largestLimit`. Whether a value is of the right kind is decided when the entry is applied.
     public borrowing func refusal(for command: Command, limits: Limits) -> Failure? {
         var sizes: [Bytes: Int]?
         switch command {

@@ -19,7 +19,7 @@ public struct Limits: Sendable {
     public init() {}
 
     public init(valueSize: Int) {
-        precondition(valueSize > 0 && valueSize <= Value.sizeCeiling, "the value limit is 1 byte to 1 GiB")
+        precondition(valueSize > 0 && valueSize <= Value.largestLimit, "the value limit is 1 byte to 4 MiB")
         self.valueSize = valueSize
     }
 }

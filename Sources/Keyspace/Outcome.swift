@@ -120,7 +120,7 @@ public struct OperationFailure: Error, Hashable, Sendable {
     public enum Reason: Hashable, Sendable {
         /// An item cannot be appended to data, nor bytes to a list.
         case wrongKind(key: Bytes, holds: Value.Kind)
-        /// The key and its value together would grow over `Value.sizeCeiling`.
+        /// The value would grow over `Value.largestLimit`, or with its key over `Value.sizeCeiling`.
         case valueTooLarge(key: Bytes)
         /// The answers together would be over `Outcome.resultCeiling`, or the keys more than `Outcome.keysCeiling`.
         case resultTooLarge
@@ -169,7 +169,7 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case .valueTooLarge(let key):
             return Failure(
                 .resourceExhausted,
-                "\(place)the value of \(key.brief) would be over \(Value.sizeCeiling) bytes\(nothing)")
+                "\(place)the value of \(key.brief) would be over \(Value.largestLimit) bytes\(nothing)")
         case .resultTooLarge:
             return Failure(
                 .resourceExhausted,

@@ -1,5 +1,6 @@
 public import Base
 import Consensus
+import Keyspace
 public import Replica
 import Storage
 public import TLS
@@ -69,7 +70,7 @@ public struct MemberOptions: Sendable {
         guard parameters.areSensible else {
             throw .usage("--election-timeout must be at least twice --heartbeat")
         }
-        guard maxValueSize >= 1, maxValueSize <= 4 << 20 else {
+        guard maxValueSize >= 1, maxValueSize <= Value.largestLimit else {
             throw .usage("--max-value-size must be between 1 byte and 4 MiB")
         }
         guard join == nil || initialCluster.isEmpty else {

@@ -172,6 +172,20 @@ extension Keyspace {
         #expect(try space.read(.keys(prefix: "k", startAfter: "k0", limit: 0)) != .keys([]))
     }
 
+    @Test("appends that were judged together stop at the largest value limit", arguments: [.boundedLookups, FeatureLevel.boundedAppends])
+    func appendsStop(level: FeatureLevel) throws {
+        var space = Keyspace()
+        _ = try space.apply(Entry(term: 1, index: 1, kind: .featureLevel, timeMs: 1, data: level.encode()), wantsResult: false)
+        let quarter = Bytes([UInt8](repeating: 65, count: Value.largestLimit / 4))
+        let tooLarge = OperationFailure(operation: 0, reason: .valueTooLarge(key: "k"))
+        for _ in 0..<4 { #expect(try space.failure(.single(.append(key: "k", suffix: quarter))) == nil) }
+        #expect(try space.failure(.single(.append(key: "k", suffix: "x"))) == (level == .boundedAppends ? tooLarge : nil))
+
+        try space.run(.delete(key: "k"))
+        for _ in 0..<3 { #expect(try space.failure(.single(.appendItem(key: "k", item: quarter))) == nil) }
+        #expect(try space.failure(.single(.appendItem(key: "k", item: quarter))) == (level == .boundedAppends ? tooLarge : nil))
+    }
+
     @Test("no value grows over the ceiling, whatever the members' limits say")
     func sizeCeiling() throws {
         // Memory that is asked for and never touched costs nothing; a refused value is not copied.
