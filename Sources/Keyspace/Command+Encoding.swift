@@ -89,7 +89,12 @@ extension Command {
         case tooLong(at: Int)
         /// More than `Transaction.maxDepth` transactions stand in one another.
         case tooDeep(at: Int)
+        /// More than `Command.mostElements` steps, or other elements of lists.
+        case tooManyElements(at: Int)
     }
+
+    /// Ten times the steps that a leader accepts. A step may come in one byte and takes some 70 in memory, so decoding stops here.
+    static let mostElements = 100_000
 
     static let singleForm: UInt8 = 1
     static let conditionalForm: UInt8 = 3
@@ -141,7 +146,7 @@ extension Command {
 
     /// Reads a command; keys and values are slices of `bytes`. Any bytes at all are safe to pass.
     public init(decoding bytes: Bytes, version: UInt64) throws(Failure) {
-        var fields = FieldReader(try Self.unfold(bytes, version: version).command)
+        var fields = FieldReader(try Self.unfold(bytes, version: version).command, mostElements: Self.mostElements)
         var form = try fields.byte()
         if form == Form.leasing && version >= Self.leasingVersion || form == Form.ranging && version >= Self.rangingVersion {
             form = try fields.byte()
@@ -361,43 +366,5 @@ extension Value {
         case nil:
             throw .unknownKindOfValue(code)
         }
-    }
-}
-
-extension ByteWriter {
-    /// A varint length, then the bytes.
-    mutating func writeCounted(_ bytes: Bytes) {
-        writeVarint(UInt64(bytes.count))
-        write(bytes)
-    }
-}
-
-/// `ByteReader` with the failures of a command, and only the few shapes that our encodings are made of.
-struct FieldReader {
-    private var reader: ByteReader
-
-    init(_ bytes: Bytes) { reader = ByteReader(bytes) }
-
-    var remaining: Int { reader.remaining }
-    var offset: Int { reader.offset }
-
-    mutating func byte() throws(Command.Failure) -> UInt8 {
-        do { return try reader.read(UInt8.self) } catch { throw .malformed(error) }
-    }
-
-    mutating func number() throws(Command.Failure) -> UInt64 {
-        do { return try reader.readVarint() } catch { throw .malformed(error) }
-    }
-
-    mutating func fixedNumber() throws(Command.Failure) -> UInt64 {
-        do { return try reader.read(UInt64.self) } catch { throw .malformed(error) }
-    }
-
-    mutating func read(_ count: Int) throws(Command.Failure) -> Bytes {
-        do { return try reader.read(count: count) } catch { throw .malformed(error) }
-    }
-
-    mutating func counted() throws(Command.Failure) -> Bytes {
-        do { return try reader.readLengthDelimited() } catch { throw .malformed(error) }
     }
 }

@@ -74,16 +74,14 @@ extension LeaseChange {
     /// Any bytes at all are safe to pass.
     public init(decoding bytes: Bytes, version: UInt64) throws(Command.Failure) {
         guard version == Self.version else { throw .unknownVersion(version) }
-        var fields = FieldReader(bytes)
+        var fields = FieldReader(bytes, mostElements: Self.mostEnded)
         switch try fields.byte() {
         case Code.grant:
             self = .grant(id: try fields.number(), ttlMs: try fields.timeToLive())
         case Code.revoke:
             self = .revoke(id: try fields.number())
         case Code.end:
-            let ids = try fields.list { (fields) throws(Command.Failure) in try fields.number() }
-            guard ids.count <= Self.mostEnded else { throw .tooLong(at: 1) }
-            self = .end(ids)
+            self = .end(try fields.list { (fields) throws(Command.Failure) in try fields.number() })
         case let code: throw .unknownForm(code)
         }
         guard fields.remaining == 0 else { throw .tooLong(at: fields.offset) }

@@ -91,17 +91,6 @@ extension ByteWriter {
 }
 
 extension FieldReader {
-    /// A varint count, then so many elements.
-    mutating func list<T>(_ element: (inout FieldReader) throws(Command.Failure) -> T) throws(Command.Failure) -> [T] {
-        let count = try number()
-        // An element takes at least a byte: a count that lies cannot make us reserve memory.
-        guard count <= UInt64(remaining) else { throw .malformed(.truncated(at: offset)) }
-        var elements: [T] = []
-        elements.reserveCapacity(Int(min(count, 1024)))
-        for _ in 0..<count { elements.append(try element(&self)) }
-        return elements
-    }
-
     mutating func operations(depth: Int) throws(Command.Failure) -> [Operation] {
         try list { (fields) throws(Command.Failure) in try Operation(from: &fields, depth: depth) }
     }

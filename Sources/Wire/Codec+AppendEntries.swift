@@ -43,6 +43,7 @@ extension Wire.Codec {
         guard let envelope = Envelope(Bytes(copying: span), taking: Self.entriesField) else {
             throw .malformed("AppendEntriesRequest")
         }
+        try envelope.checkBatchSize()
         return try unpack(
             swiftwater__v1__append_entries_request__unpack, "AppendEntriesRequest", envelope.rest
         ) { request throws(Wire.DecodeFailure) in

@@ -40,6 +40,7 @@ extension Wire.Codec {
         guard let envelope = Envelope(Bytes(copying: span), taking: Self.elementsField) else {
             throw .malformed("ProposeRequest")
         }
+        try envelope.checkBatchSize()
         let header = try unpack(swiftwater__v1__propose_request__unpack, "ProposeRequest", envelope.rest) { $0.header }
         var writes: [Forward] = []
         var traceparents: [String] = []

@@ -13,6 +13,8 @@ struct Envelope {
 
     /// More than any member sends: `ReplicaLimits.maxRequests` proposals, or a batch of the smallest entries.
     static let maxElements = 1 << 17
+    /// More than `NodeLimits.forwardBytes` and `Parameters.maxBatchBytes`.
+    static let maxBatchBytes = 2 << 20
 
     /// Nil when `message` is not the encoding of any message, or has more than `maxElements` elements. `field` is the repeated field's number, at most 15.
     init?(_ message: Bytes, taking field: Int) {
@@ -44,6 +46,14 @@ struct Envelope {
             var joined = ByteWriter(capacity: runs.reduce(0) { $0 + $1.count })
             for run in runs { joined.write(message[run]) }
             rest = joined.finish()
+        }
+    }
+
+    /// Refuses a batch that no member sends: its receiver would decode all commands in one turn.
+    func checkBatchSize() throws(Wire.DecodeFailure) {
+        let (total, largest) = elements.reduce((0, 0)) { ($0.0 + $1.count, max($0.1, $1.count)) }
+        guard total - largest <= Self.maxBatchBytes else {
+            throw .inconsistent("a batch has \(total) bytes; at most \(Self.maxBatchBytes) are allowed beside its largest element")
         }
     }
 

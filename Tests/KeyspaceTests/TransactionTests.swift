@@ -102,6 +102,16 @@ extension Samples {
         #expect(throws: Command.Failure.tooDeep(at: 23)) { try Outcome(decoding: Bytes(answer)) }
     }
 
+    @Test("decoding stops at ten times the steps that a leader accepts, in however many lists they stand")
+    func tooManySteps() throws {
+        let pings = Transaction(Array(repeating: .ping, count: Command.mostElements / 2))
+        func decode(_ transaction: Transaction) throws(Command.Failure) -> Command {
+            try Command(decoding: Command.fold(Command.transaction(transaction).encode(), awaited: 0), version: 3)
+        }
+        #expect(try decode(pings) == .transaction(pings))
+        #expect(throws: Command.Failure.tooManyElements(at: 50_014)) { try decode([.transact(pings), .transact(pings)]) }
+    }
+
     @Test("the digest of a keyspace follows whatever a transaction writes, in whichever branch")
     func digest() throws {
         var samples = Samples(seed: 11)

@@ -409,6 +409,21 @@ def check_the_answer_to_a_strangers_proposals_is_bounded(cluster):
     true(peak_mib(cluster) < 300, f"{peak_mib(cluster)} MiB")
 
 
+def check_a_strangers_millions_of_operations_are_not_decoded(cluster):
+    """A transaction is the byte 2, a count, and its operations. The byte 8 is a ping."""
+    status = status_of(cluster)
+    header = {"cluster": status.cluster_id, "from": 77, "to": status.member_id, "term": status.term}
+    one, many = [b"\2\x80\x80\x80\x07" + b"\x08" * (14 << 20)], [b"\2\x90\x4e" + b"\x08" * 10_000] * 1_400
+    for commands in one, many:
+        proposals = raft_pb2.ProposeRequest(**header, proposals=[{"version": 1, "command": command} for command in commands])
+        with costing_less_than(0.5, cluster):
+            ask_large(cluster, "/swiftwater.v1.Raft/Propose", proposals.SerializeToString())
+    entries = [{"term": status.term, "index": 1 + number, "kind": 2, "version": 1, "data": data} for number, data in enumerate(many)]
+    true("a batch has" in ask_large(
+        cluster, "/swiftwater.v1.Raft/AppendEntries", raft_pb2.AppendEntriesRequest(**header, entries=entries).SerializeToString()), "it is refused")
+    true(peak_mib(cluster) < 300, f"{peak_mib(cluster)} MiB")
+
+
 def check_a_lease_that_was_granted_again_and_again_makes_no_revoke_costly(cluster):
     """All these ids fall into one table of deadlines."""
     grant = lambda number: ("Lease/Grant", lease_pb2.LeaseGrantRequest(id=number << 20, ttl_ms=3_600_000))  # noqa: E731
