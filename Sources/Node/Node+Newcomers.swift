@@ -57,9 +57,7 @@ extension Node {
                 + "and --join \(address)"
         }
         if !hello.protocolVersions.contains(Hello.protocolVersion) { return "speaks none of our protocol versions" }
-        if hello.featureLevel < replica.featureLevel {
-            return "runs an earlier version, which cannot follow this cluster (feature level \(replica.featureLevel)): upgrade it first"
-        }
+        if let objection = objection(toLevelOf: hello) { return objection }
         return nil
     }
 }

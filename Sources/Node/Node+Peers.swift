@@ -129,6 +129,8 @@ extension Node {
                 $0.httpAddress = hello.httpAddress
             }
             effects.notes.append(.connected(id))
+            // It stays connected: its vote still counts.
+            if let objection = objection(toLevelOf: hello) { effects.notes.append(.refused(id, objection)) }
         }
     }
 
@@ -137,6 +139,11 @@ extension Node {
         if hello.cluster == 0 { return "has not met the others yet" }
         if hello.cluster != identity.cluster { return "belongs to cluster \(hello.cluster)" }
         return hello.protocolVersions.contains(Hello.protocolVersion) ? nil : "speaks none of our protocol versions"
+    }
+
+    func objection(toLevelOf hello: Hello) -> String? {
+        guard hello.featureLevel < replica.featureLevel else { return nil }
+        return "runs an earlier version, which cannot follow this cluster (feature level \(replica.featureLevel)): upgrade it first"
     }
 
     /// Greets again a little later: the other side may only need time.

@@ -84,7 +84,7 @@ public struct NodeEffects: Sendable {
 public enum PeerNote: Sendable, Equatable {
     case connected(MemberID)
     case disconnected(MemberID)
-    /// It cannot be spoken to, for this reason.
+    /// It cannot be spoken to, or cannot follow the log, for this reason.
     case refused(MemberID, String)
     case snapshotArrived(MemberID, index: Index, bytes: Int, after: Interval)
     case snapshotFailed(MemberID, index: Index, bytes: Int, String)

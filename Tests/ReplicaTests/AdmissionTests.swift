@@ -120,6 +120,19 @@ struct FeatureLevelTests {
         #expect(levels(cluster) == [.newest, .newest, .newest])
     }
 
+    @Test("The others say so when a member comes back with a version that cannot follow the level")
+    func downgraded() {
+        let cluster = VirtualCluster(3)
+        _ = cluster.electLeader()
+        cluster.run(for: .seconds(1))
+        cluster.restart(3)
+        cluster.run(for: .seconds(1))
+        #expect(!cluster[1].complaints.contains { $0.hasSuffix("upgrade it first") })
+        cluster[3].limits.featureLevel = .boundedLookups
+        cluster.restart(3)
+        #expect(cluster.run { cluster[1].complaints.contains { $0.hasSuffix("upgrade it first") } })
+    }
+
     @Test("A new cluster's first requests wait for its feature level, also with a short deadline", arguments: 1...3)
     func firstRequests(at number: Int) {
         let cluster = VirtualCluster(3)

@@ -59,6 +59,8 @@ final class VirtualMember {
     var failure: ReplicaFailure?
     /// Of a replica that is watched.
     var events: [Event] = []
+    /// What it has logged against its peers.
+    var complaints: [String] = []
     /// Writes of the log with at least one entry that reached the disk, and how many entries each had.
     var forwards: [RequestID] = []
     /// How many writes each call had that passed them on.
@@ -162,6 +164,7 @@ final class VirtualMember {
             group.send.forEach(send)
         }
         operations += effects.operations
+        for case .refused(_, let complaint) in effects.notes { complaints.append(complaint) }
         for order in effects.orders {
             if case .forward(_, _, _, let writes) = order {
                 forwards += writes.map(\.id)
