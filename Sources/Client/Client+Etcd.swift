@@ -114,5 +114,17 @@ extension Client {
         return try read(answer, isWrite: true, codec.decodeFollowResponse)
     }
 
+    /// Whether the store refuses the writes of clients: it follows an etcd, or has switched over to one.
+    public func isClosedToWrites() async throws(ClientError) -> Bool {
+        do throws(ClientError) {
+            // An empty batch changes nothing, and an open store refuses it.
+            _ = try await follow(MirrorBatch(after: 0))
+            return true
+        } catch {
+            guard case .rejected(let status) = error.kind, status.code == .failedPrecondition else { throw error }
+            return false
+        }
+    }
+
     private static let followPath = MethodPath(Wire.Path.mirrorFollow)
 }

@@ -19,6 +19,7 @@ import time
 
 import grpc
 
+from bench_vs_etcd import field
 from etcd_stores import ETCDCTL, Etcd, leader_of, wait_until_ready
 from expect import equal, eventually, true
 from moving_clients import EVERYTHING, FORGOTTEN_LEASE, LONG_LEASE, SHORT_LEASE, Client, Keeper, Move, Moved, Watcher, Writer, rpc, services
@@ -187,6 +188,7 @@ def check_move(binaries, etcd, client, put):
         for one in clients:
             one.stopped = True
         true(not keeper.lost, "the lease was kept alive on the way back")
+        check_a_value_too_large_for_etcd_is_named(ours)
 
 
 def go_back(etcd, ours, move, writers):
@@ -231,6 +233,14 @@ def go_back(etcd, ours, move, writers):
     modified = {key: revision for key, _, _, revision, *_ in entries(there)}
     equal([key for key, _, _, revision, *_ in entries(here) if modified[key] < revision], [])
     equal([there.read(key=writer.key).kvs[0].value for writer in writers], [str(writer.count).encode() for writer in writers])
+
+
+def check_a_value_too_large_for_etcd_is_named(ours):
+    ours.tool("--endpoints", ",".join(ours.endpoints), "mirror", "--without-etcd")
+    with grpc.insecure_channel(ours.endpoints[0]) as channel:
+        channel.unary_unary("/swiftwater.v1.KV/Set")(field(1, b"too/large") + field(2, field(1, bytes(3 << 19))), timeout=20)
+    said = "".join(outcome(ours.mirror("--until-caught-up", to="--to-etcd")))
+    true("too/large" in said and "--max-request-bytes" in said, said)
 
 
 def main():

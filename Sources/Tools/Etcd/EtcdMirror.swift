@@ -109,7 +109,7 @@ actor EtcdMirror {
 
     /// When etcd is silent, it may be since it was closed.
     private func lookWhetherOver() async {
-        do throws(ClientError) { _ = try await store.follow(MirrorBatch(after: 0)) } catch { note(error) }
+        do throws(ClientError) { if try await !store.isClosedToWrites() { isOver = true } } catch { note(error) }
     }
 
     private static let retryPause = Interval.milliseconds(200)

@@ -143,16 +143,7 @@ extension EtcdReturn {
     }
 
     private func isStoreClosed() async throws(Failure) -> Bool {
-        try await ask("the store") { () throws(ClientError) in
-            do throws(ClientError) {
-                // Nothing is behind revision 0: this only asks.
-                _ = try await store.follow(MirrorBatch(after: 0))
-                return true
-            } catch {
-                guard case .rejected(let status) = error.kind, status.code == .failedPrecondition else { throw error }
-                return false
-            }
-        }
+        try await ask("the store") { () throws(ClientError) in try await store.isClosedToWrites() }
     }
 
     private func presentClaim() async throws(Failure) -> Value? {
@@ -240,12 +231,22 @@ extension EtcdReturn {
             try await write(changes)
         } catch {
             guard case .rejected(let status) = error.kind, status.message.contains("requested lease not found") else {
-                throw Failure("etcd: \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
+                throw Self.failure(error, writing: changes)
             }
             // It has ended in etcd, and the store still has it.
             leases = [:]
             mustCompare = true
         }
+    }
+
+    private static func failure(_ error: ClientError, writing changes: [KeyChange]) -> Failure {
+        // Only a change that goes alone exceeds `mostBytes`.
+        guard case .rejected = error.kind, let change = changes.first, change.size > mostBytes else {
+            return Failure("etcd: \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
+        }
+        return Failure(
+            "etcd refuses the key \(change.key.brief), which has \(change.size) bytes with its value: \(error)",
+            hint: "start etcd with a larger --max-request-bytes, or make the value smaller")
     }
 }
 

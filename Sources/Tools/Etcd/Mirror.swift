@@ -19,7 +19,8 @@ struct MirrorArguments: ParsableCommand {
 
             --to-etcd is the way back: it makes an etcd equal to this store, whatever it holds, and brings each further revision as one of its own. \
             Nobody else may write there meanwhile. With --switch-over this store ends by refusing writes, and etcd's clients go on there. Keep \
-            it running while there are leases: it keeps them alive in etcd.
+            it running while there are leases: it keeps them alive in etcd. Only the one that was started last writes to etcd. Once the \
+            switch-over is done, --to-etcd is refused: it would overwrite what clients have written to etcd since.
 
             --without-etcd is for an etcd that is lost: the store takes writes as it is, at a revision that etcd had not come to.
             """)
