@@ -62,12 +62,14 @@ extension KeyspaceContents {
         estimate(step, &left)
         let weight =
             switch step {
-            case .range(let query) where query.order != nil && query.limit != 1: 25
-            case .deleteRange: 25
+            case .range(let query) where query.order != nil && query.limit != 1: Self.sortOrDeleteWeight
+            case .deleteRange: Self.sortOrDeleteWeight
             default: 1
             }
         left = before - (before - left) * weight
     }
+
+    private static let sortOrDeleteWeight = 25
 
     /// `read` refuses a range by this estimate, so all versions must compute the same. `weigh` may change.
     func estimate(_ operation: Operation, _ left: inout Int) {
