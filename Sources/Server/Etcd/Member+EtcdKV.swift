@@ -78,9 +78,11 @@ extension Member {
         guard !call.isClosed else { return }
         guard call.hasRoom else { return call.whenRoom { [unowned self] in read(command, freshness, for: call) } }
         guard case .outcome(let outcome) = result else { return reply(toEtcd: call, result) }
+        guard !outcome.hasTooManyLists else {
+            guard case .single(.range(let query)) = command else { return call.fail(EtcdStatus.tooManyLists(wasWritten: false)) }
+            return find(query, .local, for: call, asStream: false)
+        }
         switch (command, outcome.result) {
-        case (.single(.range(let query)), _) where outcome.hasTooManyLists: find(query, .local, for: call, asStream: false)
-        case _ where outcome.hasTooManyLists: reply(toEtcd: call, outcome)
         case (.single(.get(let key)), .single(.value(let value, let modified, let created, let version, let lease))):
             let header = etcdHeader(revision: outcome.revision)
             guard let value else { return call.reply(codec.encodeEtcdRange([], header)) }
