@@ -73,28 +73,37 @@ extension Client {
         return try read(answer, isWrite: true, codec.decodeEtcdTransactionRevision)
     }
 
-    /// Keeps a lease alive once, and begins it when there is none of its id: then the answer is false.
-    public func keepEtcdLease(_ lease: Lease) async throws(ClientError) -> Bool {
-        let (codec, isAlive) = (codec, Gathered<Bool>())
+    /// Keeps a lease alive once. Returns its time to live in seconds; 0 when there is no such lease.
+    public func keepEtcdLease(_ id: UInt64) async throws(ClientError) -> UInt64 {
+        let (codec, seconds) = (codec, Gathered<UInt64>())
         try await stream(
-            Self.etcdKeepAlivePath, codec.encodeEtcdKeepAliveRequest(lease.id), staysOpen: true,
-            decode: { [try codec.decodeEtcdIsAlive($0)] }
+            Self.etcdKeepAlivePath, codec.encodeEtcdKeepAliveRequest(id), staysOpen: true,
+            decode: { [try codec.decodeEtcdKeptSeconds($0)] }
         ) {
-            isAlive.add($0)
+            seconds.add($0)
             return false
         }
-        guard isAlive.elements.first != true else { return true }
-        do throws(ClientError) {
-            _ = try await call(Self.etcdGrantPath, codec.encodeEtcdGrantRequest(lease), isSafe: true)
-        } catch {
-            // An earlier attempt has begun it.
-            guard case .rejected(let status) = error.kind, status.message.contains("already exists") else { throw error }
+        return seconds.elements.first ?? 0
+    }
+
+    public func grantEtcdLease(_ lease: Lease) async throws(ClientError) {
+        try await changeEtcdLease(Self.etcdGrantPath, codec.encodeEtcdGrantRequest(lease), isDoneIf: "already exists")
+    }
+
+    public func revokeEtcdLease(_ id: UInt64) async throws(ClientError) {
+        try await changeEtcdLease(Self.etcdRevokePath, codec.encodeEtcdRevokeRequest(id), isDoneIf: "lease not found")
+    }
+
+    /// `refusal`: what etcd says when an earlier attempt has made the change.
+    private func changeEtcdLease(_ path: MethodPath, _ request: Bytes, isDoneIf refusal: String) async throws(ClientError) {
+        do throws(ClientError) { _ = try await call(path, request, isSafe: true) } catch {
+            guard case .rejected(let status) = error.kind, status.message.contains(refusal) else { throw error }
         }
-        return false
     }
 
     private static let etcdTransactionPath = MethodPath("/etcdserverpb.KV/Txn")
     private static let etcdGrantPath = MethodPath("/etcdserverpb.Lease/LeaseGrant")
+    private static let etcdRevokePath = MethodPath("/etcdserverpb.Lease/LeaseRevoke")
     private static let etcdKeepAlivePath = MethodPath("/etcdserverpb.Lease/LeaseKeepAlive")
     private static let etcdRangePath = MethodPath("/etcdserverpb.KV/Range")
     private static let etcdWatchPath = MethodPath("/etcdserverpb.Watch/Watch")

@@ -22,7 +22,7 @@ import grpc
 from bench_vs_etcd import field
 from etcd_stores import ETCDCTL, Etcd, leader_of, wait_until_ready
 from expect import equal, eventually, true
-from moving_clients import EVERYTHING, FORGOTTEN_LEASE, LONG_LEASE, SHORT_LEASE, Client, Keeper, Move, Moved, Watcher, Writer, rpc, services
+from moving_clients import EVERYTHING, FORGOTTEN_LEASE, LONG_LEASE, SHORT_LEASE, Client, Keeper, Move, Moved, Watcher, Writer, refuses_writes, rpc, services
 from runner import Runner
 
 REUSED_LEASE = 4714
@@ -191,6 +191,18 @@ def check_move(binaries, etcd, client, put):
         check_a_value_too_large_for_etcd_is_named(ours)
 
 
+def grant_leases_until_closed(client):
+    """So the switch-over meets leases that are new to it."""
+    def is_closed():
+        try:
+            lease = client.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(TTL=3_600)).ID
+            client.ask(services.KVStub, "Put", rpc.PutRequest(key=b"registered/%d" % lease, lease=lease))
+        except grpc.RpcError as error:
+            return refuses_writes(error)
+        return False
+    eventually(is_closed, "the store is closed", 60)
+
+
 def go_back(etcd, ours, move, writers):
     """The store goes on, and etcd takes its place again."""
     subprocess.run([ETCDCTL, "--endpoints", etcd.endpoints[0], "alarm", "disarm"], check=True, capture_output=True)
@@ -205,10 +217,19 @@ def go_back(etcd, ours, move, writers):
         here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"meanwhile", value=str(before).encode()))
         here.ask(services.KVStub, "DeleteRange", rpc.DeleteRangeRequest(key=b"key/1", range_end=b"key/11"))
         mirror = ours.mirror(to="--to-etcd")
-    eventually(lambda: there.read(key=b"meanwhile").kvs[0].value == str(before).encode(), "the last mirror writes", 30)
+    eventually(lambda: [pair.value for pair in there.read(key=b"meanwhile").kvs] == [str(before).encode()], "the last mirror writes", 30)
+    here.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE + 1, TTL=5))
+    here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"reused/again", lease=REUSED_LEASE + 1))
+    eventually(lambda: there.read(key=b"reused/again").kvs, "etcd has the lease", 30)
     mirror.send_signal(signal.SIGSTOP)
     try:
+        # The lease comes back with another time to live, and a key with its old value.
+        here.ask(services.LeaseStub, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=REUSED_LEASE + 1))
+        here.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE + 1, TTL=3_600))
+        here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"reused/again", lease=REUSED_LEASE + 1))
+        here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"meanwhile", value=str(before).encode()))
         done = ours.mirror("--switch-over", to="--to-etcd")
+        grant_leases_until_closed(here)
         output, errors = outcome(done)
         equal((done.returncode, errors), (0, ""))
         move.is_over = False
@@ -226,6 +247,7 @@ def go_back(etcd, ours, move, writers):
         again = ours.mirror(*options, to="--to-etcd")
         true("etcd may have newer data" in "".join(outcome(again)) and again.returncode == 2, "it is refused")
     equal([one.error for one in writers if one.error], [])
+    equal(there.ask(services.LeaseStub, "LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=REUSED_LEASE + 1)).grantedTTL, 3_600)
     last = json.loads(output)
     true(last["etcd_revision"] >= last["revision"], "etcd's revisions are not behind")
     content = lambda client: [(key, value, lease) for key, value, *_, lease in entries(client) if not key.startswith(b"writer")]  # noqa: E731

@@ -32,7 +32,9 @@ extension EtcdReturn {
                 while let theirs = try await their(), theirs.key < entry.key { try await remove(theirs) }
                 if let theirs = try await their(), theirs.key == entry.key {
                     page.removeFirst()
-                    if theirs.value == entry.value, theirs.lease == entry.lease { continue }
+                    // With a lower revision in etcd, a compare-and-set on a value in between could succeed.
+                    let isRecent = theirs.modified >= entry.modified || isFarBehind
+                    if theirs.value == entry.value, theirs.lease == entry.lease, isRecent { continue }
                 }
                 try await add(KeyChange(key: entry.key, revision: entry.modified, now: entry))
             }
@@ -46,14 +48,20 @@ extension EtcdReturn {
     /// The next key of etcd's that was not compared.
     private func their() async throws(Failure) -> KeyEntry? {
         if page.isEmpty, hasMore {
-            let (start, end) = (next, end)
-            let found = try await ask("etcd") { () throws(ClientError) in
-                try await etcd.etcdPage(from: start, before: end, limit: Self.pageKeys)
-            }
+            let found = try await ask("etcd", nextPage)
             (page, hasMore) = (found.entries[...], found.hasMore)
             next = hasMore ? page.last.map { $0.key.appending(Bytes([0])) } ?? end : end
         }
         return page.first
+    }
+
+    private func nextPage() async throws(ClientError) -> (entries: [KeyEntry], hasMore: Bool) {
+        while true {
+            do throws(ClientError) { return try await etcd.etcdPage(from: next, before: end, limit: pageKeys) } catch {
+                guard pageKeys > 1, error.description.contains("is over the limit") else { throw error }
+                pageKeys /= 2
+            }
+        }
     }
 
     private func remove(_ theirs: KeyEntry) async throws(Failure) {
@@ -74,22 +82,9 @@ extension EtcdReturn {
         let change = KeyChange(key: claim.key, revision: 0, now: claim)
         while revision < target, !Task.isCancelled {
             let count = min(target - revision, Self.raisedAtOnce)
-            let problem = await withTaskGroup(of: ClientError?.self) { group in
-                for _ in 0..<count {
-                    group.addTask {
-                        do throws(ClientError) {
-                            try await self.write([change])
-                            return nil
-                        } catch {
-                            return error
-                        }
-                    }
-                }
-                var first: ClientError?
-                for await problem in group { first = first ?? problem }
-                return first
+            try await together(0..<count) { _ throws(Failure) in
+                try await ask("etcd") { () throws(ClientError) in try await self.write([change]) }
             }
-            if let problem { throw Failure("etcd: \(problem)", code: .noAnswer) }
         }
     }
 
@@ -105,4 +100,23 @@ func ask<T: Sendable>(
     do { return try await question() } catch {
         throw Failure("\(side): \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
     }
+}
+
+/// Runs `work` for all elements at once, and waits for all. Throws the first failure.
+func together<Element: Sendable>(
+    _ elements: some Sequence<Element>, isolation: isolated (any Actor)? = #isolation,
+    _ work: @escaping @Sendable (Element) async throws(Failure) -> Void
+) async throws(Failure) {
+    let failure = await withTaskGroup(of: Failure?.self) { group in
+        for element in elements {
+            group.addTask {
+                do throws(Failure) { try await work(element) } catch { return error }
+                return nil
+            }
+        }
+        var first: Failure?
+        for await failure in group { first = first ?? failure }
+        return first
+    }
+    if let failure { throw failure }
 }

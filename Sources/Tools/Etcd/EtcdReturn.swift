@@ -17,8 +17,11 @@ actor EtcdReturn {
     /// The store's revision that etcd has, and the revision that etcd is at with it.
     var position: UInt64 = 0
     var revision: UInt64 = 0
-    /// When each lease was last kept alive in etcd.
-    private var leases: [UInt64: Instant] = [:]
+    /// Each lease's time to live in the store, and when it was last kept alive in etcd.
+    var leases: [UInt64: (ttlMs: UInt64, keptAt: Instant)] = [:]
+    var isKeepingLeases = false
+    /// The leases of a store that is closed. It answers no question about a single one.
+    var lastLeases: [UInt64: Lease]?
     /// A lease has ended in etcd alone, with keys that the store still has.
     var mustCompare = false
     /// It was said that etcd's revisions cannot reach the store's.
@@ -27,13 +30,15 @@ actor EtcdReturn {
     let claim = KeyEntry(
         key: "swiftwater/mirror", value: .data(Bytes(utf8: "\(UInt64.random(in: 0 ... .max))")), created: 0, modified: 0, version: 0)
     /// Another process has claimed etcd.
-    private var isReplaced = false
+    var isReplaced = false
     /// This process deletes its claim, so a missing claim means no replacement.
-    private var isReleasing = false
+    private(set) var isReleasing = false
 
     // Of the comparison.
     var page: ArraySlice<KeyEntry> = []
     var hasMore = true
+    /// Halved when a page is too large to be received.
+    var pageKeys = 500
     /// What is looked at: from this key on, and before that one. etcd counts all between them for each page, so they stand close.
     var next = Bytes([0])
     var end = Bytes([0])
@@ -44,7 +49,7 @@ actor EtcdReturn {
     /// etcd takes 128 operations and 1.5 MiB at a time unless it is told otherwise.
     private static let mostChanges = 120
     private static let mostBytes = 1 << 20
-    static let pageKeys = 500
+    private static let mostComparisons = 3
 
     init(etcd: Client, store: Client, runner: Runner) {
         (self.etcd, self.store, self.runner) = (etcd, store, runner)
@@ -82,13 +87,19 @@ actor EtcdReturn {
         do throws(Failure) {
             try await compare()
             try await follow(to: goal == nil ? .max : try await present())
-            if goal != nil, mustCompare { try await compare() }
+            if goal != nil { try await compareWhileNeeded() }
             if goal == .switchOver { return .success(try await switchOver()) }
             if goal == .catchUp { try await releaseEtcd() }
             return .success(printed("etcd has all up to revision \(position)"))
         } catch {
             return .failure(error)
         }
+    }
+
+    /// A comparison is not complete when a lease ends in etcd while it runs.
+    private func compareWhileNeeded() async throws(Failure) {
+        for _ in 0..<Self.mostComparisons where mustCompare { try await compare() }
+        guard !mustCompare else { throw Failure("leases end in etcd faster than they can be kept alive", code: .noAnswer) }
     }
 
     private func printed(_ text: String, _ more: [(String, any JSONValue)] = []) -> Printed {
@@ -105,10 +116,12 @@ actor EtcdReturn {
         let began = Loop.now
         let last = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0, begins: true)) }
         do throws(Failure) {
+            try await noteLastLeases()
             try await follow(to: last)
             guard position == last else { throw Failure("it was ended at revision \(position) of \(last)", code: .noAnswer) }
-            try await keepLeases()
-            if mustCompare { try await compare() }
+            // Holders count on the full time to live that the store has just promised them.
+            try await keepLeases(all: true)
+            try await compareWhileNeeded()
             try await releaseEtcd()
         } catch {
             var failure = error
@@ -135,7 +148,10 @@ extension EtcdReturn {
             hint: "finish an interrupted switch-over with --switch-over. To overwrite etcd, open the store with mirror --without-etcd")
         let wasClosed = try await isStoreClosed()
         if wasClosed {
-            guard goal == .switchOver, try await presentClaim() != nil else { throw closed }
+            // A store that follows this etcd has copied any claim that was left there.
+            let copied = try await ask("the store") { () throws(ClientError) in try await store.get(claim.key).value }
+            guard goal == .switchOver, let present = try await presentClaim(), present != copied else { throw closed }
+            try await noteLastLeases()
         }
         let change = KeyChange(key: claim.key, revision: 0, now: claim)
         revision = try await ask("etcd") { () throws(ClientError) in try await etcd.changeEtcd([change], if: nil) } ?? 0
@@ -146,7 +162,7 @@ extension EtcdReturn {
         try await ask("the store") { () throws(ClientError) in try await store.isClosedToWrites() }
     }
 
-    private func presentClaim() async throws(Failure) -> Value? {
+    func presentClaim() async throws(Failure) -> Value? {
         try await ask("etcd") { () throws(ClientError) in
             try await etcd.etcdPage(from: claim.key, before: claim.key.appending(Bytes([0])), limit: 1)
         }.entries.first?.value
@@ -213,7 +229,7 @@ extension EtcdReturn {
         if open.count >= Self.mostChanges || openBytes + change.size > Self.mostBytes { try await flush() }
         var change = change
         if let lease = change.now?.lease, lease != 0, leases[lease] == nil {
-            let terms = try await ask("the store") { () throws(ClientError) in try await store.timeToLive(of: lease).lease }
+            let terms = try await terms(of: lease)
             // It has ended since, and the end of the key follows.
             if terms.ttlMs == 0 { change.now?.lease = 0 } else { try await keep(terms) }
         }
@@ -248,52 +264,4 @@ extension EtcdReturn {
             "etcd refuses the key \(change.key.brief), which has \(change.size) bytes with its value: \(error)",
             hint: "start etcd with a larger --max-request-bytes, or make the value smaller")
     }
-}
-
-// Leases.
-extension EtcdReturn {
-    private func keep(_ lease: Lease) async throws(Failure) {
-        let isAlive = try await ask("etcd") { () throws(ClientError) in try await etcd.keepEtcdLease(lease) }
-        if !isAlive, leases[lease.id] != nil { mustCompare = true }
-        leases[lease.id] = Loop.now
-    }
-
-    /// Those that ended while etcd was closed are in the way: it answers a keep-alive of such a lease when it has removed it, which takes
-    /// some seconds after it was opened.
-    private func takeOverLeases() async throws(Failure) {
-        let patience = Loop.now + .seconds(30)
-        while true {
-            do throws(Failure) { return try await keepLeases() } catch {
-                guard error.code == .noAnswer, Loop.now < patience else { throw error }
-            }
-        }
-    }
-
-    /// Once, those whose time it is.
-    private func keepLeases() async throws(Failure) {
-        let all = try await ask("the store") { () throws(ClientError) in try await store.leases() }
-        let ids = Set(all.map(\.id))
-        leases = leases.filter { ids.contains($0.key) }
-        for lease in all where leases[lease.id].map({ Loop.now - $0 > .milliseconds(lease.ttlMs / 3) }) ?? true { try await keep(lease) }
-    }
-
-    /// Until it is cancelled or replaced.
-    private func keepOn() async {
-        while !Task.isCancelled {
-            try? await Task.sleep(nanoseconds: Self.leasePause.nanoseconds)
-            // When it fails it is tried again, and a lease that has ended meanwhile is found out then.
-            do throws(Failure) {
-                let present = try await presentClaim()
-                guard present == claim.value || isReleasing else {
-                    isReplaced = true
-                    return
-                }
-                try await keepLeases()
-            } catch {
-                if !Task.isCancelled { writeErrors("leases: \(error)\n") }
-            }
-        }
-    }
-
-    private static let leasePause = Interval.milliseconds(500)
 }

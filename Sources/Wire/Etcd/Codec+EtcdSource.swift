@@ -183,7 +183,7 @@ extension Wire.Codec {
 
     public func encodeEtcdGrantRequest(_ lease: Lease) -> Bytes {
         let message = arena.make(etcdserverpb__lease_grant_request__init)
-        (message.pointee.id, message.pointee.ttl) = (Int64(bitPattern: lease.id), Int64(lease.ttlMs.quotientRoundedUp(by: 1000)))
+        (message.pointee.id, message.pointee.ttl) = (Int64(bitPattern: lease.id), Int64(lease.etcdSeconds))
         return pack(message)
     }
 
@@ -193,14 +193,21 @@ extension Wire.Codec {
         return pack(message)
     }
 
-    /// Whether there is such a lease.
-    public func decodeEtcdIsAlive(_ span: RawSpan) throws(Wire.DecodeFailure) -> Bool {
-        try unpack(etcdserverpb__lease_keep_alive_response__unpack, "LeaseKeepAliveResponse", span) { $0.ttl > 0 }
+    public func encodeEtcdRevokeRequest(_ id: UInt64) -> Bytes {
+        let message = arena.make(etcdserverpb__lease_revoke_request__init)
+        message.pointee.id = Int64(bitPattern: id)
+        return pack(message)
+    }
+
+    /// The time to live of a lease that was kept alive, in seconds; 0 when there is no such lease.
+    public func decodeEtcdKeptSeconds(_ span: RawSpan) throws(Wire.DecodeFailure) -> UInt64 {
+        try unpack(etcdserverpb__lease_keep_alive_response__unpack, "LeaseKeepAliveResponse", span) { UInt64(clamping: $0.ttl) }
     }
 }
 
-extension UInt64 {
-    fileprivate func quotientRoundedUp(by divisor: UInt64) -> UInt64 { (self + divisor - 1) / divisor }
+extension Lease {
+    /// Its time to live as etcd counts it.
+    public var etcdSeconds: UInt64 { (ttlMs + 999) / 1000 }
 }
 
 extension Mvccpb__KeyValue {
