@@ -8,6 +8,7 @@ extension EtcdStatus {
     static let leaderMissing = Status(.unknown, #""leader" field must be provided"#)
     static let notElected = Status(.unknown, "election: not leader")
     static let nobodyElected = Status(.unknown, "election: no leader")
+    static let leaderIsList = Status(.unknown, "election: the oldest key under this name holds a list, and no candidate's value")
 }
 
 // etcd's Election service (proto/etcd/election.proto): an office is a lock whose key says who holds it (`Member+EtcdLocks`).
@@ -66,9 +67,18 @@ extension Member {
         }
     }
 
+    /// No campaign writes a list, and to encode one for each observer would hold the loop.
+    private func findLeader(of name: Bytes, for call: ServerCall) async throws(Status) -> (picked: KeyEntry?, revision: UInt64) {
+        try await look(at: name, for: call) { queue throws(Status) in
+            let oldest = queue.min { $0.created < $1.created }
+            guard oldest?.value.kind != .list else { throw EtcdStatus.leaderIsList }
+            return oldest
+        }
+    }
+
     private func tellLeader(_ call: ServerCall, of name: Bytes) {
         answer(call, waits: false) { [self] () throws(Status) in
-            let (leader, revision) = try await look(at: name, for: call) { $0.min { $0.created < $1.created } }
+            let (leader, revision) = try await findLeader(of: name, for: call)
             guard let leader else { throw EtcdStatus.nobodyElected }
             guard !call.isClosed else { return nil }
             return codec.encodeEtcdLeader(leader, etcdHeader(revision: revision))
@@ -86,7 +96,7 @@ extension Member {
     private func tellLeaders(of name: Bytes, to call: ServerCall) async throws(Status) {
         var told: KeyEntry?
         while true {
-            let (leader, revision) = try await look(at: name, for: call) { $0.min { $0.created < $1.created } }
+            let (leader, revision) = try await findLeader(of: name, for: call)
             if let leader, leader != told {
                 guard call.isWritable, call.hasRoom else {
                     // Its client reads slowly, and must still hear the last one.
