@@ -17,33 +17,56 @@ extension Keyspace {
         }
         return most - max(left, 0)
     }
+
+    /// The most bytes that an answer takes for the values that a command returns by their keys, in the store as it is.
+    public borrowing func bytesReturned(by command: Command) -> Int {
+        switch command {
+        case .single(let operation): contents.bytesReturned(by: operation)
+        case .transaction(let transaction): contents.bytesReturned(by: .transact(transaction))
+        }
+    }
 }
 
 extension Command {
-    /// Whether it may look at more keys than it names.
-    public var hasRange: Bool {
+    /// Whether a short write can be costly to apply, depending on what the store holds by then. No estimate can rule that out.
+    /// `inSession`: every member copies the answer, to remember it.
+    public func mayBeCostly(inSession: Bool) -> Bool {
         switch self {
-        case .single(let operation): operation.hasRange
-        case .transaction(let transaction): transaction.hasRange
+        case .single(.deleteRange(let keys, _)): keys.only == nil
+        case .single(.transact(let transaction)), .transaction(let transaction): transaction.mayBeCostly(inSession)
+        // A value is deleted once, and an append alone copies it rarely.
+        case .single: false
         }
     }
 }
 
 extension Transaction {
-    public var hasRange: Bool {
-        conditions.contains { $0.keys.only == nil } || operations.contains(where: \.hasRange) || otherwise.contains(where: \.hasRange)
+    fileprivate func mayBeCostly(_ inSession: Bool) -> Bool {
+        conditions.contains { $0.keys.only == nil } || operations.contains { $0.mayBeCostly(inSession) }
+            || otherwise.contains { $0.mayBeCostly(inSession) }
     }
 }
 
 extension Operation {
-    fileprivate var hasRange: Bool {
+    fileprivate func mayBeCostly(_ inSession: Bool) -> Bool {
         switch self {
-        case .transact(let inner): inner.hasRange
-        case .past(_, let inner): inner.hasRange
-        case .keys: true
-        case .range(let query): query.keys.only == nil
-        case .deleteRange(let keys, _): keys.only == nil
-        case .ping, .get, .set, .setLeased, .strlen, .delete, .append, .appendItem, .put: false
+        case .transact(let inner): inner.mayBeCostly(inSession)
+        // A transaction that fails after an append has copied the value in vain, and may do so again.
+        case .keys, .past, .append, .appendItem: true
+        case .range(let query) where query.keys.only == nil || query.revision > 0: true
+        case .deleteRange(let keys, _) where keys.only == nil: true
+        default: inSession && keyReturned != nil
+        }
+    }
+
+    /// The one key whose present value it returns.
+    fileprivate var keyReturned: Bytes? {
+        switch self {
+        case .get(let key), .delete(let key): key
+        case .put(let put): put.wantsBefore ? put.key : nil
+        case .range(let query): query.content == .values ? query.keys.only : nil
+        case .deleteRange(let keys, let wantsBefore): wantsBefore ? keys.only : nil
+        case .ping, .set, .setLeased, .strlen, .append, .appendItem, .keys, .past, .transact: nil
         }
     }
 }
@@ -60,16 +83,22 @@ extension KeyspaceContents {
     private func weigh(_ step: Operation, _ left: inout Int) {
         let before = left
         estimate(step, &left)
-        let weight =
-            switch step {
-            case .range(let query) where query.order != nil && query.limit != 1: Self.sortOrDeleteWeight
-            case .deleteRange: Self.sortOrDeleteWeight
-            default: 1
-            }
-        left = before - (before - left) * weight
+        let keys = before - left
+        switch step {
+        case .range(let query) where query.order != nil && query.limit != 1: left = before - keys * Self.sortOrDeleteWeight
+        case .deleteRange(.span, _): left = before - max(keys, Self.leastDeleted) * Self.sortOrDeleteWeight
+        default: break
+        }
     }
 
     private static let sortOrDeleteWeight = 25
+    /// Entries that are not applied yet may fill the range.
+    private static let leastDeleted = 1_000
+
+    fileprivate func bytesReturned(by operation: Operation) -> Int {
+        if case .transact(let inner) = operation { return inner.sum(bytesReturned) }
+        return operation.keyReturned.flatMap { map.record(for: $0) }?.value.mostAnswerBytes ?? 0
+    }
 
     /// `read` refuses a range by this estimate, so all versions must compute the same. `weigh` may change.
     func estimate(_ operation: Operation, _ left: inout Int) {

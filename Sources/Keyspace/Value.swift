@@ -36,6 +36,14 @@ public enum Value: Hashable, Sendable {
         }
     }
 
+    /// Clients of etcd get a list as JSON: a byte of an item may become six, and the two bytes around a packed item become three.
+    public var mostAnswerBytes: Int {
+        switch self {
+        case .data(let bytes): bytes.count
+        case .list(let list): 6 * (list.packed.count - 2 * list.count) + 3 * list.count
+        }
+    }
+
     /// The most that a key and its value may take together, whatever a member's flags say, in bytes. It is part of
     /// what a version 1 command means, and so the same in every member: an append beyond it fails everywhere.
     public static let sizeCeiling = 1 << 30

@@ -15,7 +15,9 @@ extension Member {
     private static let costlyWrite = 1_000
     /// Looking up one key costs as much as passing ten.
     private static let keysPerStep = 10
-    /// A write takes a place for every so many keys, and keeps them until it is committed. So a slow disk holds back only the costliest.
+    /// So many bytes of a write's answer count as a key. The member encodes them before it applies the next entry.
+    private static let answerBytesPerKey = 64
+    /// A write takes a place for every so many keys, and keeps them until it is committed.
     private static let keysPerPlace = 4_000
     static let mostPlacesOfWrite = 25
 
@@ -35,7 +37,7 @@ extension Member {
         // The call may repeat a write that was applied.
         if ticket.session != nil { refusal.notApplied = false }
         // The ticket keeps the command.
-        if case .transaction(let transaction) = command, transaction.hasRange { call.noteDecodedRequest(bytes: transaction.stepBytes) }
+        if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
         let work = queued(waiter) { [self] in ask(body, by: call, sendBy: $0, for: $1) }
         costlyWrites.enter(call, of: client(of: call), with: ticket, refusal: refusal, work: work)
     }
@@ -59,6 +61,16 @@ extension Member {
         }
     }
 
+    /// A write with the member's own rights takes the same turns, as one more user.
+    func ask(asMember command: Command, by call: LocalCall, deadline: Instant) {
+        let body = Request.Body.write(command.encode(), session: 0, sequence: 0)
+        let send = { [self] (sendBy: Instant, waiter: PendingCalls.Waiter) in
+            _ = ask(body, deadline: min(deadline, sendBy), as: .member, for: waiter)
+        }
+        guard let ticket = ticket(for: body, command, of: .member) else { return send(deadline, .local(call)) }
+        costlyWrites.enter(call, of: .init(party: .user(.member), connection: ""), with: ticket, work: queued(.local(call), send))
+    }
+
     private func ask(_ body: Request.Body, of visit: Visit?, deadline: Instant, for waiter: PendingCalls.Waiter) {
         let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
         tracer?.traceparents[id] = visit?.trace?.traceparent
@@ -74,19 +86,22 @@ extension Member {
 
     private func isCostly(read command: Command) -> Bool { node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead }
 
-    /// Nil when the write need not wait. A write with a range always takes a place: entries that are not applied yet may fill the range.
-    /// A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
+    /// Nil when the write need not wait. A write that may be costly always takes a place: the estimate knows nothing of entries that are
+    /// not applied yet. A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
     private func ticket(for body: Request.Body, _ command: Command?, of caller: @autoclosure () -> Caller) -> CallQueue.Ticket? {
         let session = body.sessionID.map { CallQueue.Session(id: $0, caller: caller()) }
-        if let command, command.hasRange {
-            return CallQueue.Ticket(places: { [self] in max(1, countPlaces(of: command)) }, session: session)
+        if let command = command ?? body.commandReturningValues {
+            let least = command.mayBeCostly(inSession: session != nil) ? 1 : 0
+            if least > 0 || countPlaces(of: command) > 0 {
+                return CallQueue.Ticket(places: { [self] in max(least, countPlaces(of: command)) }, session: session)
+            }
         }
-        let places = command.map(countPlaces) ?? 0
-        return places > 0 || costlyWrites.holdsCall(of: session) ? CallQueue.Ticket(places: { places }, session: session) : nil
+        return costlyWrites.holdsCall(of: session) ? CallQueue.Ticket(places: { 0 }, session: session) : nil
     }
 
     private func countPlaces(of command: Command) -> Int {
         var keys = node.replica.keys(seenBy: command, most: Self.mostPlacesOfWrite * Self.keysPerPlace)
+        keys += node.replica.bytesReturned(by: command) / Self.answerBytesPerKey
         if case .transaction(let transaction) = command { keys += transaction.stepCount * Self.keysPerStep }
         return keys < Self.costlyWrite ? 0 : min(max(1, keys / Self.keysPerPlace), Self.mostPlacesOfWrite)
     }
@@ -173,6 +188,14 @@ extension Member {
 extension Request.Body {
     fileprivate var sessionID: UInt64? {
         if case .propose(let proposal, _) = self, proposal.sessionID != 0 { proposal.sessionID } else { nil }
+    }
+
+    /// A single write comes encoded. It is decoded only if it returns the value that it replaces.
+    fileprivate var commandReturningValues: Command? {
+        guard case .propose(let proposal, _) = self, proposal.kind == .command,
+            Command.valuesReturned(proposal.data, version: proposal.version) > 0
+        else { return nil }
+        return try? Command(decoding: proposal.data, version: proposal.version)
     }
 }
 

@@ -38,10 +38,10 @@ extension Member {
         }
     }
 
-    /// Asks with the member's own rights, also while it stops.
-    func submitAsMember(_ body: LocalRequest, within patience: Interval) async -> Answer.Result {
+    /// Writes with the member's own rights, also while it stops.
+    func submitAsMember(_ command: Command, within patience: Interval) async -> Answer.Result {
         await withCheckedContinuation { continuation in
-            ask(body, deadline: loop.now + patience, as: .member, for: .local(LocalCall(loop, continuation, patience: patience)))
+            ask(asMember: command, by: LocalCall(loop, continuation, patience: patience), deadline: loop.now + patience)
         }.result
     }
 

@@ -105,7 +105,31 @@ import Testing
         var sorted = RangeQuery(.prefix("k"))
         sorted.order = .init(by: .value)
         let steps: [Operation] = [.range(RangeQuery(.prefix("k"))), .range(sorted), .deleteRange(.prefix("k"))]
-        #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 1_000) } == [10, 250, 250])
+        #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 100_000) } == [10, 250, 25_000])
+    }
+
+    @Test("a short write may be costly when it has a range, reads the past, can undo an append, or has a session remember values")
+    func mayBeCostly() {
+        func judge(_ step: Operation) -> [Bool] {
+            let nested = Command.transaction(Transaction([.ping], otherwise: [.transact([step])]))
+            return [false, true].map(nested.mayBeCostly)
+        }
+        let costly: [Operation] = [
+            .range(RangeQuery(.prefix("k"))), .deleteRange(.prefix("k")), .past(1, .get(key: "k")), .append(key: "k", suffix: "s"),
+        ]
+        for step in costly { #expect(judge(step) == [true, true]) }
+        for step: Operation in [.get(key: "k"), .delete(key: "k")] { #expect(judge(step) == [false, true]) }
+        for step: Operation in [.set(key: "k", value: data(1)), .strlen(key: "k")] { #expect(judge(step) == [false, false]) }
+        #expect(!Command.single(.append(key: "k", suffix: "s")).mayBeCostly(inSession: true))
+    }
+
+    @Test("the values that a write returns count with the most that their answer can take")
+    func bytesReturned() throws {
+        var space = Keyspace()
+        try space.run(.set(key: "data", value: data(100)))
+        try space.run(.appendItem(key: "list", item: "0123456789"))
+        let steps: [Operation] = [.delete(key: "data"), .get(key: "list"), .get(key: "none"), .set(key: "data", value: data(1))]
+        #expect(steps.map { space.bytesReturned(by: .transaction([$0])) } == [100, 63, 0, 0])
     }
 
     @Test("what transactions cost is counted, and is no part of the state")

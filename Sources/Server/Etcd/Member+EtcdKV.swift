@@ -10,7 +10,7 @@ import Wire
 extension Member {
     func registerEtcdKV() {
         server.register(etcd: "/etcdserverpb.KV/Put", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            ask(.write(try codec.decodeEtcdPut(message), session: 0, sequence: 0), by: call, for: .etcdWrite(call))
+            ask(write: .write(try codec.decodeEtcdPut(message), session: 0, sequence: 0), by: call, for: .etcdWrite(call))
         }
         server.register(etcd: "/etcdserverpb.KV/Range", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let request = try codec.decodeEtcdRange(message)
@@ -144,9 +144,9 @@ extension Outcome {
 }
 
 extension OperationResult {
-    /// A sixth of the most that its lists can take as JSON. The two bytes around a packed item become three.
+    /// A sixth of the most that its lists can take as JSON.
     fileprivate var listBytes: Int {
-        func bytes(_ value: Value?) -> Int { if case .list(let items)? = value { items.packed.count - items.count * 3 / 2 } else { 0 } }
+        func bytes(_ value: Value?) -> Int { if let value, value.kind == .list { value.mostAnswerBytes / 6 } else { 0 } }
         return switch self {
         case .value(let value, _, _, _, _), .deleted(let value): bytes(value)
         case .put(let before): bytes(before?.value)

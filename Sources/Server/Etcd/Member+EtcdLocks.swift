@@ -154,13 +154,13 @@ extension Member {
     /// Deletes the key of a call that failed, unless a later call has written it. If no try reaches a leader, the key goes with its lease.
     func leave(_ place: EtcdPlace) {
         let isOwn = Condition(.key(place.key), .equal, .modified(place.revision))
-        var leaving = Transaction(if: [isOwn], [.delete(key: place.key)])
+        var leaving = Operation.delete(key: place.key)
         if place.isRepeat {
             // The earlier call may have told its client that it holds the lock. So the oldest key stays.
             let isOldest = Condition(.prefix(place.name.appending("/")), .greater, .created(place.created - 1))
-            leaving = Transaction(if: [isOldest], [], otherwise: [.transact(leaving)])
+            leaving = .transact(Transaction(if: [isOldest], [], otherwise: [leaving]))
         }
-        let request = LocalRequest.write(Command.transaction(leaving).encode(), session: 0, sequence: 0)
+        let request = Command.transaction(Transaction(if: [isOwn], [leaving]))
         etcdWaiters += 1
         // The first try starts at once: this member may be about to stop.
         Task.immediate { [self] in
