@@ -167,7 +167,11 @@ def long_turns(cluster):
 
 
 def flood(cluster, path, request, count):
-    connection = socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20)
+    return flood_at(cluster.endpoints[0], path, request, count)
+
+
+def flood_at(endpoint, path, request, count):
+    connection = socket.create_connection(tuple(endpoint.split(":")), 20)
     connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(call(2 * n + 1, path, request) for n in range(count)))
     return connection
 
@@ -516,6 +520,41 @@ def check_unread_request_logs_do_not_fill_the_member(cluster, store):
 def check_the_name_of_a_lock_is_bounded(_, store):
     store.locks.Lock(lock_pb2.LockRequest(name=b"n" * 1_024), timeout=20)
     true("at most 1024 bytes" in store.locks.Lock.future(lock_pb2.LockRequest(name=b"n" * 1_025), timeout=20).details(), "it is refused")
+
+
+def append_item(store, key, item):
+    store.channel.unary_unary("/swiftwater.v1.KV/Append")(field(1, key) + field(3, item), timeout=20)
+
+
+def check_a_list_is_no_leader_of_an_election(_, store):
+    append_item(store, b"office/1", b"item")
+    true("holds a list" in store.elections.Leader.future(election_pb2.LeaderRequest(name=b"office"), timeout=20).details(), "it is refused")
+
+
+def check_large_events_are_encoded_a_few_at_a_time_and_lists_count_as_json(cluster, store):
+    """The ten lists are 60 MB as JSON. Forty streams watch their deletion, and none is read."""
+    for number in range(10):
+        append_item(store, b"l%d" % number, b"\1" * 1_000_000)
+    watch = rpc.WatchRequest(create_request={"key": b"l", "range_end": b"m", "prev_kv": True})
+    with flood(cluster, WATCH, watch.SerializeToString(), 40) as connection:
+        wait_for_headers(connection, 40)
+        store.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"l", range_end=b"m"), timeout=20)
+        eventually(lambda: peak_mib(cluster) > 150, "an event is encoded", 20)
+        eventually(lambda: idle_turns(cluster) < 50, "the member rests", 30)
+    true(peak_mib(cluster) < 500, f"{peak_mib(cluster)} MiB")
+
+
+def check_repeats_of_a_lock_that_are_given_up_do_not_each_look_at_its_queue(cluster, store):
+    lease = store.leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=3_600), timeout=20).ID
+    request = lock_pb2.LockRequest(name=store.prefix.rstrip(b"/"), lease=lease)
+    store.locks.Lock(request, timeout=20)
+    fill(store, b"v")
+    before = store.put(b"before")
+    with flood(cluster, b"/v3lockpb.Lock/Lock", request.SerializeToString(), 1_000):
+        eventually(lambda: store.kv.Range(rpc.RangeRequest(key=b"a"), timeout=20).header.revision == before + 1_000, "all have entered", 20)
+    began = processor_seconds(cluster)
+    eventually(lambda: idle_turns(cluster) < 50, "the member rests", 60)
+    true((spent := processor_seconds(cluster) - began) < 1.5, f"{spent:.1f} s")
 
 
 def check_a_lock_does_not_wait_behind_observers_of_a_long_queue(cluster, store):

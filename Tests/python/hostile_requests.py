@@ -19,7 +19,7 @@ import grpc
 
 from bench_vs_etcd import field, parse
 from cluster import Cluster, generate_stubs
-from etcd_hostile import framed, peak_mib, turns, wait_for_headers
+from etcd_hostile import flood_at, framed, peak_mib, turns, wait_for_headers
 from etcd_stores import wait_until_ready
 from expect import equal, eventually, true
 from hostile import call, until_closed
@@ -174,20 +174,49 @@ def check_a_host_gets_no_more_turns_for_having_many_connections(cluster):
     true(place < 60, f"the other host's write came after {place}")
 
 
-def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_log(cluster):
-    path = b"/swiftwater.v1.KV/Transact"
-    filling = pb.TransactRequest(operations=[{"set": put(b"k%05d" % number)} for number in range(700)]).SerializeToString()
-    write = costly({"delete": {"key": b"a"}}, times=20).SerializeToString()
+def longest_backlog(cluster, requests, count):
+    """Sends the transactions at once. Returns the most committed entries that waited, until `count` were applied."""
     before = status_of(cluster).commit_index
     backlogs = []
 
     def is_done():
         status = status_of(cluster)
         backlogs.append(status.commit_index - status.applied_index)
-        return status.applied_index >= before + 901
-    with sent_together(cluster, [(path, filling)] + [(path, write)] * 900)[0]:
+        return status.applied_index >= before + count
+    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", request.SerializeToString()) for request in requests])[0]:
         eventually(is_done, "all are applied", 60)
-    true(max(backlogs) <= 200, f"{max(backlogs)} entries waited")
+    return max(backlogs)
+
+
+def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_log(cluster):
+    filling = pb.TransactRequest(operations=[{"set": put(b"k%05d" % number)} for number in range(700)])
+    true((backlog := longest_backlog(cluster, [filling] + [costly({"delete": {"key": b"a"}}, times=20)] * 900, 901)) <= 200, f"{backlog} entries waited")
+
+
+def check_writes_that_read_large_values_of_the_past_do_not_pile_up_in_the_log(cluster):
+    """Every member copies the answers for their session. The client reads none, and is dropped before all are applied."""
+    revision = pb.SetResponse.FromString(ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"was", bytes(1 << 20)).SerializeToString())).revision
+    ask(cluster, "KV/Set", put(b"was"))
+    session = open_sessions(cluster, 1)
+    operations = [{"set": put(b"a")}] + [{"get": {"key": b"was", "at_revision": revision}}] * 3
+    writes = [pb.TransactRequest(operations=operations, request_id={"session_id": session, "sequence": 1 + number}) for number in range(600)]
+    true((backlog := longest_backlog(cluster, writes, 150)) <= 200, f"{backlog} entries waited")
+
+
+def check_the_leader_keeps_a_follower_whose_clients_ask_for_large_answers(_):
+    """Each transaction returns 15 MB by a range, which no estimate sees."""
+    with Cluster(sys.argv[1]) as cluster:
+        for endpoint in cluster.endpoints:
+            wait_until_ready(endpoint)
+        for number in range(10):
+            ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"k%d" % number, bytes(1_500_000)).SerializeToString())
+        follower = cluster.endpoints[2 if status_of(cluster).leader == "n2" else 1]
+        large = field(2, field(1, field(1, b"k") + field(2, b"l"))) + field(2, field(2, field(1, b"a")))
+        before = status_of(cluster).revision
+        with flood_at(follower, b"/etcdserverpb.KV/Txn", large, 100), grpc.insecure_channel(follower) as channel:
+            eventually(lambda: status_of(cluster).revision == before + 100, "all are applied", 30)
+            channel.unary_unary("/etcdserverpb.KV/Put")(field(1, b"honest"), timeout=30)
+        true("lost the connection" not in cluster.logs(), cluster.logs()[-1_000:])
 
 
 def check_a_sessions_cheap_writes_do_not_get_one_turn_for_each_costly_write_of_another_client(cluster):
