@@ -189,11 +189,12 @@ extension Member {
         }
         watch.toldAt = loop.now
         // Only a watcher that reads by itself gets more than a turn's worth.
-        let size = news.watchers.count > 1 ? 0 : news.changes.reduce(0) { $0 + $1.size }
+        let size = news.watchers.count > 1 ? 0 : news.changes.reduce(0) { $0 + $1.mostEtcdBytes }
         if size > Self.mostEtcdEventBytes {
             cancel(watch, at: news.revision, reason: "etcdserver: a revision is too large to be told")
         } else if size > Self.largeEtcdEventBytes {
-            tellLarge(watch, news, response)
+            guard etcdEventBytesOnThreads < Self.etcdEventBytesPerTurn else { return pause(watch, at: news.changes[0].revision) }
+            tellLarge(watch, news, response, size: size)
         } else {
             watch.answer(response, events(), codec) { message in
                 etcdEventBytes += message.count
@@ -203,7 +204,7 @@ extension Member {
     }
 
     /// Encodes on a thread where nobody waits for it.
-    private func tellLarge(_ watch: EtcdWatch, _ news: WatchNews, _ response: Wire.Etcd.WatchResponse) {
+    private func tellLarge(_ watch: EtcdWatch, _ news: WatchNews, _ response: Wire.Etcd.WatchResponse, size: Int) {
         let stream = watch.stream
         stream.isEncoding = true
         pause(watch, at: news.revision + 1)
@@ -214,10 +215,11 @@ extension Member {
             return messages
         } then: { [self] (messages: [Bytes]) in
             stream.isEncoding = false
+            etcdEventBytesOnThreads -= size
             if stream.watches[watch.id] === watch { messages.forEach(stream.call.send) }
             if stream.call.isWritable { resume(stream) }
         }
-        if !isUnderWay { end(stream, EtcdStatus.tooManyRequests) }
+        if isUnderWay { etcdEventBytesOnThreads += size } else { end(stream, EtcdStatus.tooManyRequests) }
     }
 
     /// Its client reads slowly. Nothing is kept for it: it reads on from the history, when there is room.
@@ -242,6 +244,10 @@ extension Member {
             if let next = watch.next.take() { begin(watch, from: next) }
         }
     }
+}
+
+extension KeyChange {
+    fileprivate var mostEtcdBytes: Int { 64 + key.count + (now?.value.mostAnswerBytes ?? 0) + (before?.value.mostAnswerBytes ?? 0) }
 }
 
 extension EtcdWatch {
