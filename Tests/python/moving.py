@@ -188,7 +188,7 @@ def check_move(binaries, etcd, client, put):
         for one in clients:
             one.stopped = True
         true(not keeper.lost, "the lease was kept alive on the way back")
-        check_a_value_too_large_for_etcd_is_named(ours)
+        check_large_values_on_the_way_back(Client(etcd.endpoints), ours)
 
 
 def grant_leases_until_closed(client):
@@ -257,8 +257,13 @@ def go_back(etcd, ours, move, writers):
     equal([there.read(key=writer.key).kvs[0].value for writer in writers], [str(writer.count).encode() for writer in writers])
 
 
-def check_a_value_too_large_for_etcd_is_named(ours):
+def check_large_values_on_the_way_back(there, ours):
+    """First etcd has more than one page can hold. Then the store has a value that etcd refuses."""
     ours.tool("--endpoints", ",".join(ours.endpoints), "mirror", "--without-etcd")
+    for number in range(36):
+        there.ask(services.KVStub, "Put", rpc.PutRequest(key=b"old/%d" % number, value=bytes(1 << 20)), timeout=20)
+    outcome(ours.mirror("--until-caught-up", to="--to-etcd"))
+    equal(there.read(key=b"old/", range_end=b"old0", count_only=True).count, 0)
     with grpc.insecure_channel(ours.endpoints[0]) as channel:
         channel.unary_unary("/swiftwater.v1.KV/Set")(field(1, b"too/large") + field(2, field(1, bytes(3 << 19))), timeout=20)
     said = "".join(outcome(ours.mirror("--until-caught-up", to="--to-etcd")))

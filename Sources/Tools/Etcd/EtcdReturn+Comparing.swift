@@ -58,7 +58,7 @@ extension EtcdReturn {
     private func nextPage() async throws(ClientError) -> (entries: [KeyEntry], hasMore: Bool) {
         while true {
             do throws(ClientError) { return try await etcd.etcdPage(from: next, before: end, limit: pageKeys) } catch {
-                guard pageKeys > 1, error.description.contains("is over the limit") else { throw error }
+                guard pageKeys > 1, error.isTooLarge else { throw error }
                 pageKeys /= 2
             }
         }
@@ -91,6 +91,17 @@ extension EtcdReturn {
     /// Some minutes' work.
     private static let mostRaised: UInt64 = 10_000_000
     private static let raisedAtOnce: UInt64 = 200
+}
+
+extension ClientError {
+    /// The answer was more than this client receives, or more than it decodes.
+    fileprivate var isTooLarge: Bool {
+        switch kind {
+        case .rejected(let status): status.code == .resourceExhausted
+        case .badAnswer: true
+        default: false
+        }
+    }
 }
 
 /// Asks one side, and tells which one it was when that fails.
