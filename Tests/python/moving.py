@@ -223,11 +223,12 @@ def go_back(etcd, ours, move, writers):
     eventually(lambda: there.read(key=b"reused/again").kvs, "etcd has the lease", 30)
     mirror.send_signal(signal.SIGSTOP)
     try:
-        # The lease comes back with another time to live, and a key with its old value.
+        # A lease comes back with another time to live, a key gets the value that it had, and another lease ends.
         here.ask(services.LeaseStub, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=REUSED_LEASE + 1))
         here.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE + 1, TTL=3_600))
         here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"reused/again", lease=REUSED_LEASE + 1))
         here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"meanwhile", value=str(before).encode()))
+        here.ask(services.LeaseStub, "LeaseRevoke", rpc.LeaseRevokeRequest(ID=REUSED_LEASE))
         done = ours.mirror("--switch-over", to="--to-etcd")
         grant_leases_until_closed(here)
         output, errors = outcome(done)
@@ -248,6 +249,7 @@ def go_back(etcd, ours, move, writers):
         true("etcd may have newer data" in "".join(outcome(again)) and again.returncode == 2, "it is refused")
     equal([one.error for one in writers if one.error], [])
     equal(there.ask(services.LeaseStub, "LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=REUSED_LEASE + 1)).grantedTTL, 3_600)
+    equal(there.ask(services.LeaseStub, "LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=REUSED_LEASE)).TTL, -1)
     last = json.loads(output)
     true(last["etcd_revision"] >= last["revision"], "etcd's revisions are not behind")
     content = lambda client: [(key, value, lease) for key, value, *_, lease in entries(client) if not key.startswith(b"writer")]  # noqa: E731

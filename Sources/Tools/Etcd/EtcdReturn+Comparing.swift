@@ -81,8 +81,7 @@ extension EtcdReturn {
         }
         let change = KeyChange(key: claim.key, revision: 0, now: claim)
         while revision < target, !Task.isCancelled {
-            let count = min(target - revision, Self.raisedAtOnce)
-            try await together(0..<count) { _ throws(Failure) in
+            try await together(0..<Int(target - revision)) { _ throws(Failure) in
                 try await ask("etcd") { () throws(ClientError) in try await self.write([change]) }
             }
         }
@@ -90,7 +89,6 @@ extension EtcdReturn {
 
     /// Some minutes' work.
     private static let mostRaised: UInt64 = 10_000_000
-    private static let raisedAtOnce: UInt64 = 200
 }
 
 extension ClientError {
@@ -113,21 +111,24 @@ func ask<T: Sendable>(
     }
 }
 
-/// Runs `work` for all elements at once, and waits for all. Throws the first failure.
+/// Runs `work` for 200 elements at a time. Throws the first failure, when the others that have begun are done.
 func together<Element: Sendable>(
-    _ elements: some Sequence<Element>, isolation: isolated (any Actor)? = #isolation,
+    _ elements: some RandomAccessCollection<Element>, isolation: isolated (any Actor)? = #isolation,
     _ work: @escaping @Sendable (Element) async throws(Failure) -> Void
 ) async throws(Failure) {
-    let failure = await withTaskGroup(of: Failure?.self) { group in
-        for element in elements {
-            group.addTask {
-                do throws(Failure) { try await work(element) } catch { return error }
-                return nil
+    let atOnce = 200
+    for first in stride(from: 0, to: elements.count, by: atOnce) where !Task.isCancelled {
+        let failure = await withTaskGroup(of: Failure?.self) { group in
+            for element in elements.dropFirst(first).prefix(atOnce) {
+                group.addTask {
+                    do throws(Failure) { try await work(element) } catch { return error }
+                    return nil
+                }
             }
+            var failure: Failure?
+            for await ended in group { failure = failure ?? ended }
+            return failure
         }
-        var first: Failure?
-        for await failure in group { first = first ?? failure }
-        return first
+        if let failure { throw failure }
     }
-    if let failure { throw failure }
 }

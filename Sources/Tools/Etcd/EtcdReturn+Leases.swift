@@ -20,19 +20,18 @@ extension EtcdReturn {
         try await ask("the store") { () throws(ClientError) in try await store.leases() }
     }
 
-    /// Keeps a lease alive in etcd, or grants it there.
-    func keep(_ lease: Lease) async throws(Failure) {
-        let known = leases[lease.id]
-        let seconds = try await ask("etcd") { () throws(ClientError) in try await etcd.keepEtcdLease(lease.id) }
-        // The store's client has granted this id again. etcd also raises a very short time to live, so each lease is corrected once.
-        let isOther = seconds > 0 && seconds != lease.etcdSeconds && known?.ttlMs != lease.ttlMs
-        if isOther { try await ask("etcd") { () throws(ClientError) in try await etcd.revokeEtcdLease(lease.id) } }
-        if isOther || seconds == 0 {
+    /// Keeps a lease alive in etcd, or grants it there. Returns its time to live in etcd, in seconds.
+    @discardableResult
+    func keep(_ lease: Lease) async throws(Failure) -> UInt64 {
+        var seconds = try await ask("etcd") { () throws(ClientError) in try await etcd.keepEtcdLease(lease.id) }
+        if seconds == 0 {
             try await ask("etcd") { () throws(ClientError) in try await etcd.grantEtcdLease(lease) }
-            // Its keys are gone in etcd.
-            if isOther || known != nil { mustCompare = true }
+            seconds = lease.etcdSeconds
+            // Its keys have gone with it.
+            if leases[lease.id] != nil { mustCompare = true }
         }
-        leases[lease.id] = (lease.ttlMs, Loop.now)
+        leases[lease.id] = Loop.now + .milliseconds(seconds * 1000 / 3)
+        return seconds
     }
 
     /// Those that ended while etcd was closed are in the way: it answers a keep-alive of such a lease when it has removed it, which takes
@@ -46,24 +45,36 @@ extension EtcdReturn {
         }
     }
 
-    /// Keeps those alive whose time has come, and those that have changed. One round runs at a time.
-    func keepLeases(all: Bool = false) async throws(Failure) {
-        while isKeepingLeases, !Task.isCancelled { try? await Task.sleep(for: .milliseconds(10)) }
-        isKeepingLeases = true
-        defer { isKeepingLeases = false }
-        let listed = try await listLeases()
-        let ids = Set(listed.map(\.id))
+    /// Keeps those alive whose time has come.
+    private func keepLeases() async throws(Failure) {
+        let all = try await listLeases()
+        let ids = Set(all.map(\.id))
         leases = leases.filter { ids.contains($0.key) }
-        let due = listed.filter { lease in
-            guard !all, let known = leases[lease.id] else { return true }
-            return known.ttlMs != lease.ttlMs || Loop.now - known.keptAt > .milliseconds(lease.ttlMs / 3)
-        }
-        for first in stride(from: 0, to: due.count, by: Self.keptAtOnce) {
-            try await together(due[first...].prefix(Self.keptAtOnce)) { lease throws(Failure) in try await self.keep(lease) }
+        try await together(all.filter { leases[$0.id] ?? .zero <= Loop.now }) { lease throws(Failure) in try await self.keep(lease) }
+    }
+
+    /// Gives etcd the leases of the closed store and no others, each with the full time to live that its holder was last promised.
+    /// Only a switch-over revokes: the claim cannot guard that.
+    func handOverLeases() async throws(Failure) {
+        let last = lastLeases ?? [:]
+        let ended = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdLeaseIDs() }.filter { last[$0] == nil }
+        try await together(ended) { id throws(Failure) in try await self.revoke(id) }
+        try await together(Array(last.values)) { lease throws(Failure) in
+            let seconds = try await self.keep(lease)
+            guard seconds < lease.etcdSeconds || seconds > max(lease.etcdSeconds, Self.longestRaisedSeconds) else { return }
+            // A client has granted this id again, with another time to live.
+            try await self.revoke(lease.id)
+            try await self.keep(lease)
         }
     }
 
-    private static let keptAtOnce = 100
+    /// etcd raises a time to live to one and a half election timeouts.
+    private static let longestRaisedSeconds: UInt64 = 10
+
+    private func revoke(_ id: UInt64) async throws(Failure) {
+        guard try await presentClaim() == claim.value else { throw Self.replaced }
+        try await ask("etcd") { () throws(ClientError) in try await etcd.revokeEtcdLease(id) }
+    }
 
     /// Until it is cancelled or replaced.
     func keepOn() async {

@@ -17,9 +17,8 @@ actor EtcdReturn {
     /// The store's revision that etcd has, and the revision that etcd is at with it.
     var position: UInt64 = 0
     var revision: UInt64 = 0
-    /// Each lease's time to live in the store, and when it was last kept alive in etcd.
-    var leases: [UInt64: (ttlMs: UInt64, keptAt: Instant)] = [:]
-    var isKeepingLeases = false
+    /// When each lease is to be kept alive in etcd again.
+    var leases: [UInt64: Instant] = [:]
     /// The leases of a store that is closed. It answers no question about a single one.
     var lastLeases: [UInt64: Lease]?
     /// A lease has ended in etcd alone, with keys that the store still has.
@@ -119,8 +118,7 @@ actor EtcdReturn {
             try await noteLastLeases()
             try await follow(to: last)
             guard position == last else { throw Failure("it was ended at revision \(position) of \(last)", code: .noAnswer) }
-            // Holders count on the full time to live that the store has just promised them.
-            try await keepLeases(all: true)
+            try await handOverLeases()
             try await compareWhileNeeded()
             try await releaseEtcd()
         } catch {
@@ -139,7 +137,7 @@ actor EtcdReturn {
 
 // The claim on etcd.
 extension EtcdReturn {
-    private static let replaced = Failure("another mirror writes to etcd now, or has switched over: this one ends")
+    static let replaced = Failure("another mirror writes to etcd now, or has switched over: this one ends")
 
     /// A closed store without a claim in etcd has been switched over, and etcd holds the writes of clients.
     private func claimEtcd(for goal: EtcdMirror.Goal?) async throws(Failure) {
@@ -230,8 +228,8 @@ extension EtcdReturn {
         var change = change
         if let lease = change.now?.lease, lease != 0, leases[lease] == nil {
             let terms = try await terms(of: lease)
-            // It has ended since, and the end of the key follows.
-            if terms.ttlMs == 0 { change.now?.lease = 0 } else { try await keep(terms) }
+            // The lease has ended since. A closed store would never report the end of the key.
+            if terms.ttlMs == 0 { change.now = nil } else { try await keep(terms) }
         }
         open.append(change)
         openBytes += change.size
