@@ -121,7 +121,7 @@ extension Member {
 
     /// While more bytes of answers wait for a follower, large ones are left out. Otherwise the server would drop the follower's
     /// connection, with the writes of all its clients.
-    private static let mostUnsentToFollower = 128 << 20
+    private static let mostUnsentToFollower = 384 << 20
 
     private func answer(_ call: CallID, to id: MemberID, _ results: [ForwardResult]) {
         guard let call = proposeCalls.take(call), !call.isClosed else { return }

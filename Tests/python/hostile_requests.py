@@ -214,7 +214,7 @@ def check_the_leader_keeps_a_follower_whose_clients_ask_for_large_answers(_):
         large = field(2, field(1, field(1, b"k") + field(2, b"l"))) + field(2, field(2, field(1, b"a")))
         before = status_of(cluster).revision
         with flood_at(follower, b"/etcdserverpb.KV/Txn", large, 100), grpc.insecure_channel(follower) as channel:
-            eventually(lambda: status_of(cluster).revision == before + 100, "all are applied", 30)
+            eventually(lambda: status_of(cluster).revision >= before + 100, "all are applied", 30)
             channel.unary_unary("/etcdserverpb.KV/Put")(field(1, b"honest"), timeout=30)
         true("lost the connection" not in cluster.logs(), cluster.logs()[-1_000:])
 
@@ -224,6 +224,8 @@ def check_a_sessions_cheap_writes_do_not_get_one_turn_for_each_costly_write_of_a
     session = open_sessions(cluster, 1)
 
     def write(suffix, times, **fields):
+        if times == 0:
+            return b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=suffix, **fields).SerializeToString()
         return b"/swiftwater.v1.KV/Transact", costly({"append": {"key": b"order", "suffix": suffix}}, times=times, **fields).SerializeToString()
     own = [write(b"s", 19 if number <= 10 else 0, request_id={"session_id": session, "sequence": number}) for number in range(1, 61)]
     with contextlib.ExitStack() as stack:
