@@ -28,34 +28,38 @@ extension Keyspace {
 }
 
 extension Command {
-    /// Whether a short write can be costly to apply, depending on what the store holds by then. No estimate can rule that out.
-    /// `inSession`: every member copies the answer, to remember it.
-    public func mayBeCostly(inSession: Bool) -> Bool {
+    /// The worst that a short write can cost, whatever the store holds when it is applied: from 0 to `mostRisk`, in copies of one large
+    /// value. `inSession`: every member copies the answer, to remember it.
+    public func risk(inSession: Bool) -> Int {
         switch self {
-        case .single(.deleteRange(let keys, _)): keys.only == nil
-        case .single(.transact(let transaction)), .transaction(let transaction): transaction.mayBeCostly(inSession)
+        case .single(.deleteRange(.span, _)): Self.mostRisk
+        case .single(.transact(let transaction)), .transaction(let transaction): min(transaction.risk(inSession), Self.mostRisk)
         // A value is deleted once, and an append alone copies it rarely.
-        case .single: false
+        case .single: 0
         }
     }
+
+    /// Some 15 ms: the ceilings of a command allow little more.
+    public static let mostRisk = 10
 }
 
 extension Transaction {
-    fileprivate func mayBeCostly(_ inSession: Bool) -> Bool {
-        conditions.contains { $0.keys.only == nil } || operations.contains { $0.mayBeCostly(inSession) }
-            || otherwise.contains { $0.mayBeCostly(inSession) }
+    fileprivate func risk(_ inSession: Bool) -> Int {
+        conditions.contains { $0.keys.only == nil } ? Command.mostRisk : sum { $0.risk(inSession) }
     }
 }
 
 extension Operation {
-    fileprivate func mayBeCostly(_ inSession: Bool) -> Bool {
+    fileprivate func risk(_ inSession: Bool) -> Int {
         switch self {
-        case .transact(let inner): inner.mayBeCostly(inSession)
+        case .transact(let inner): inner.risk(inSession)
+        case .past(_, let inner): max(1, inner.risk(inSession))
+        case .keys, .deleteRange(.span, _): Command.mostRisk
+        case .range(let query) where query.keys.only == nil: Command.mostRisk
+        case .range(let query) where query.revision > 0: 1
         // A transaction that fails after an append has copied the value in vain, and may do so again.
-        case .keys, .past, .append, .appendItem: true
-        case .range(let query) where query.keys.only == nil || query.revision > 0: true
-        case .deleteRange(let keys, _) where keys.only == nil: true
-        default: inSession && keyReturned != nil
+        case .append, .appendItem: 1
+        default: inSession && keyReturned != nil ? 1 : 0
         }
     }
 

@@ -18,8 +18,10 @@ extension Member {
     /// So many bytes of a write's answer count as a key. The member encodes them before it applies the next entry.
     private static let answerBytesPerKey = 64
     /// A write takes a place for every so many keys, and keeps them until it is committed.
-    private static let keysPerPlace = 4_000
-    static let mostPlacesOfWrite = 25
+    private static let keysPerPlace = 400
+    static let mostPlacesOfWrite = 250
+    /// Of a write that looks at 10,000 keys.
+    private static let placesOfLongLockQueue = 25
 
     func ask(reading command: Command, _ freshness: Freshness, by call: ServerCall, for waiter: PendingCalls.Waiter) {
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
@@ -61,13 +63,16 @@ extension Member {
         }
     }
 
-    /// A write with the member's own rights takes the same turns, as one more user.
+    /// The member's own writes take keys out of the queues of locks. A late one leaves a lock with nobody, so only a very costly one
+    /// waits, as that of one more user.
     func ask(asMember command: Command, by call: LocalCall, deadline: Instant) {
         let body = Request.Body.write(command.encode(), session: 0, sequence: 0)
         let send = { [self] (sendBy: Instant, waiter: PendingCalls.Waiter) in
             _ = ask(body, deadline: min(deadline, sendBy), as: .member, for: waiter)
         }
-        guard let ticket = ticket(for: body, command, of: .member) else { return send(deadline, .local(call)) }
+        let places = countPlaces(of: command)
+        guard places >= Self.placesOfLongLockQueue, !isStopping else { return send(deadline, .local(call)) }
+        let ticket = CallQueue.Ticket(places: { places })
         costlyWrites.enter(call, of: .init(party: .user(.member), connection: ""), with: ticket, work: queued(.local(call), send))
     }
 
@@ -86,12 +91,12 @@ extension Member {
 
     private func isCostly(read command: Command) -> Bool { node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead }
 
-    /// Nil when the write need not wait. A write that may be costly always takes a place: the estimate knows nothing of entries that are
-    /// not applied yet. A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
+    /// Nil when the write need not wait. A write takes at least as many places as its risk: the estimate knows nothing of entries that
+    /// are not applied yet. A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
     private func ticket(for body: Request.Body, _ command: Command?, of caller: @autoclosure () -> Caller) -> CallQueue.Ticket? {
         let session = body.sessionID.map { CallQueue.Session(id: $0, caller: caller()) }
         if let command = command ?? body.commandReturningValues {
-            let least = command.mayBeCostly(inSession: session != nil) ? 1 : 0
+            let least = command.risk(inSession: session != nil)
             if least > 0 || countPlaces(of: command) > 0 {
                 return CallQueue.Ticket(places: { [self] in max(least, countPlaces(of: command)) }, session: session)
             }
@@ -103,7 +108,7 @@ extension Member {
         var keys = node.replica.keys(seenBy: command, most: Self.mostPlacesOfWrite * Self.keysPerPlace)
         keys += node.replica.bytesReturned(by: command) / Self.answerBytesPerKey
         if case .transaction(let transaction) = command { keys += transaction.stepCount * Self.keysPerStep }
-        return keys < Self.costlyWrite ? 0 : min(max(1, keys / Self.keysPerPlace), Self.mostPlacesOfWrite)
+        return keys < Self.costlyWrite ? 0 : min(keys / Self.keysPerPlace, Self.mostPlacesOfWrite)
     }
 
     /// The work of a queued write. Its time in the queue without a leader counts as waiting for one. Otherwise queued writes would be

@@ -108,19 +108,18 @@ import Testing
         #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 100_000) } == [10, 250, 25_000])
     }
 
-    @Test("a short write may be costly when it has a range, reads the past, can undo an append, or has a session remember values")
-    func mayBeCostly() {
-        func judge(_ step: Operation) -> [Bool] {
-            let nested = Command.transaction(Transaction([.ping], otherwise: [.transact([step])]))
-            return [false, true].map(nested.mayBeCostly)
+    @Test("a write is a risk when it has a range, reads the past, can undo an append, or has a session remember values")
+    func risk() {
+        func risks(_ steps: Operation...) -> [Int] {
+            [false, true].map(Command.transaction(Transaction([.ping], otherwise: [.transact(Transaction(steps))])).risk)
         }
-        let costly: [Operation] = [
-            .range(RangeQuery(.prefix("k"))), .deleteRange(.prefix("k")), .past(1, .get(key: "k")), .append(key: "k", suffix: "s"),
-        ]
-        for step in costly { #expect(judge(step) == [true, true]) }
-        for step: Operation in [.get(key: "k"), .delete(key: "k")] { #expect(judge(step) == [false, true]) }
-        for step: Operation in [.set(key: "k", value: data(1)), .strlen(key: "k")] { #expect(judge(step) == [false, false]) }
-        #expect(!Command.single(.append(key: "k", suffix: "s")).mayBeCostly(inSession: true))
+        let append = Operation.append(key: "k", suffix: "s")
+        #expect(risks(.range(RangeQuery(.prefix("k"))), append) == [10, 10])
+        #expect(risks(.deleteRange(.prefix("k"))) == [10, 10])
+        #expect(risks(.past(1, .get(key: "k")), append) == [2, 2])
+        #expect(risks(.get(key: "k"), .delete(key: "k")) == [0, 2])
+        #expect(risks(.set(key: "k", value: data(1)), .strlen(key: "k")) == [0, 0])
+        #expect(Command.single(append).risk(inSession: true) == 0)
     }
 
     @Test("the values that a write returns count with the most that their answer can take")

@@ -195,10 +195,10 @@ def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_l
 
 def check_writes_that_read_large_values_of_the_past_do_not_pile_up_in_the_log(cluster):
     """Every member copies the answers for their session. The client reads none, and is dropped before all are applied."""
-    revision = pb.SetResponse.FromString(ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"was", bytes(1 << 20)).SerializeToString())).revision
+    revision = pb.SetResponse.FromString(ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"was", bytes(300_000)).SerializeToString())).revision
     ask(cluster, "KV/Set", put(b"was"))
     session = open_sessions(cluster, 1)
-    operations = [{"set": put(b"a")}] + [{"get": {"key": b"was", "at_revision": revision}}] * 3
+    operations = [{"set": put(b"a")}] + [{"get": {"key": b"was", "at_revision": revision}}] * 10
     writes = [pb.TransactRequest(operations=operations, request_id={"session_id": session, "sequence": 1 + number}) for number in range(600)]
     true((backlog := longest_backlog(cluster, writes, 150)) <= 200, f"{backlog} entries waited")
 
@@ -256,6 +256,14 @@ def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
     writes = [write(costly({"append": {"key": b"order", "suffix": b"c"}}, times=1))] * 90
     with sent_together(cluster, writes + [write(costly({"append": {"key": b"order", "suffix": b"!"}}, times=0))])[0]:
         equal(value_of_length(91, cluster, b"order"), b"c" * 90 + b"!")
+
+
+def check_a_thousand_transactions_that_append_to_one_key_share_a_commit(cluster):
+    """A single write that comes behind them does not overtake them, so none has waited."""
+    write = pb.TransactRequest(operations=[{"append": {"key": b"order", "suffix": b"t"}}]).SerializeToString()
+    last = b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=b"!").SerializeToString()
+    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", write)] * 999 + [last])[0]:
+        equal(value_of_length(1_000, cluster, b"order"), b"t" * 999 + b"!")
 
 
 def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
