@@ -557,6 +557,28 @@ def check_repeats_of_a_lock_that_are_given_up_do_not_each_look_at_its_queue(clus
     true((spent := processor_seconds(cluster) - began) < 1.5, f"{spent:.1f} s")
 
 
+def check_waiters_that_have_gone_leave_their_locks_before_the_member_stops(cluster, store):
+    """All are repeats, whose leaving compares a range. Each lock has a holder and ten waiters."""
+    count = 3_000
+    for granted in [store.leases.LeaseGrant.future(rpc.LeaseGrantRequest(ID=1 + number, TTL=3_600), timeout=20) for number in range(count)]:
+        granted.result()
+    name = lambda number: store.prefix + b"%d" % (number // 10)  # noqa: E731
+    keys = [{"key": name(number) + b"/holder"} for number in range(0, count, 10)]
+    keys += [{"key": name(number) + b"/%x" % (1 + number), "lease": 1 + number} for number in range(count)]
+    for first in range(0, len(keys), 100):
+        before = store.kv.Txn(rpc.TxnRequest(success=[{"request_put": key} for key in keys[first:first + 100]]), timeout=20).header.revision
+    left = lambda: store.kv.Range(rpc.RangeRequest(**store.all(), count_only=True), timeout=20, wait_for_ready=True)  # noqa: E731
+    with socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20) as connection:
+        connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(
+            call(2 * number + 1, b"/v3lockpb.Lock/Lock", field(1, name(number)) + field(2, 1 + number)) for number in range(count)))
+        eventually(lambda: left().header.revision == before + count and idle_turns(cluster) < 50, "all wait", 30)
+    cluster.processes[0].terminate()
+    cluster.processes[0].wait(30)
+    cluster.restart(0)
+    wait_until_ready(cluster.endpoints[0])
+    equal(left().count, count // 10)
+
+
 def check_a_lock_does_not_wait_behind_observers_of_a_long_queue(cluster, store):
     fill(store, b"v")
     name = field(1, store.prefix.rstrip(b"/"))
