@@ -66,9 +66,17 @@ final class CallQueue {
 
     /// Calls `dropped` or `work`. `work` must lead to a `leave` of its places, in a later turn.
     func enter(
-        _ call: ServerCall, of client: Client, with ticket: Ticket = Ticket(), refusal: Failure = .tooManyWaiting,
+        _ call: ServerCall, of client: @autoclosure () -> Client, with ticket: Ticket = Ticket(), refusal: Failure = .tooManyWaiting,
         dropped: @escaping () -> Void = {}, work: @escaping (_ places: Int) -> Void
     ) {
+        // Standing in a line takes as much processor time as a small transaction.
+        if count == 0, freePlaces > 0, !call.isClosed {
+            let places = ticket.places()
+            freePlaces -= places
+            call.countRequest()
+            return work(places)
+        }
+        let client = client()
         let hasFew = lines[client.party]?.count ?? 0 < Self.fewWaiting && count < Self.mostWaiting / 2 * 3
         if !hasFew, !call.mayTakePlace(taken: count, of: Self.mostWaiting) { call.fail(Dismissal(failure: refusal)) }
         guard !call.isClosed else { return dropped() }
