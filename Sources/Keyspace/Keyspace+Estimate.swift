@@ -100,7 +100,7 @@ extension KeyspaceContents {
     private static let leastDeleted = 1_000
 
     fileprivate func bytesReturned(by operation: Operation) -> Int {
-        if case .transact(let inner) = operation { return inner.sum(bytesReturned) }
+        if case .transact(let inner) = operation { return inner.sum { bytesReturned(by: $0) } }
         return operation.keyReturned.flatMap { map.record(for: $0) }?.value.mostAnswerBytes ?? 0
     }
 

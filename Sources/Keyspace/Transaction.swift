@@ -52,7 +52,7 @@ public struct Transaction: Hashable, Sendable {
 
     /// The sum over both branches.
     func sum<N: AdditiveArithmetic>(_ number: (Operation) -> N) -> N {
-        steps.reduce(.zero) { $0 + number($1) }
+        operations.reduce(.zero) { $0 + number($1) } + otherwise.reduce(.zero) { $0 + number($1) }
     }
 
     /// Every key that either branch may write, in the order of the operations; one that is written twice stands there twice.
