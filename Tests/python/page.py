@@ -292,7 +292,6 @@ def check_it_works_with_the_keyboard_alone(page, cluster, members):
     page.page.focus("#pause")
     page.page.keyboard.press("Space")
     page.until(lambda: "s ago" in page.text("#shown"), "paused")
-    page.page.keyboard.press("Space")
     page.page.focus("#now")
     page.page.keyboard.press("Enter")
     page.until(lambda: page.text("#shown") == "Showing now", "now again")
