@@ -104,8 +104,14 @@ extension Request {
 
 /// Waits for a task that ends when it is cancelled: by Ctrl-C, or because nobody reads standard output any more.
 func blockingUntilInterrupted(_ body: @escaping @Sendable () async -> Printed) -> Printed {
-    let task = Task.detached { await body() }
+    // The body begins when the signals are handled: somebody may send one as soon as it has printed a line.
+    let (waiting, begin) = AsyncStream<Void>.makeStream()
+    let task = Task.detached {
+        for await _ in waiting {}
+        return await body()
+    }
     let interrupts = Interrupts([SIGINT, SIGTERM, SIGHUP]) { _ in task.cancel() }
+    begin.finish()
     defer { interrupts.end() }
     // `watch | head -1` is over with the first change, not with the second one.
     DispatchQueue(label: "reader").async {
