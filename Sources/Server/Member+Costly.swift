@@ -20,8 +20,8 @@ extension Member {
     /// A write takes a place for every so many keys, and keeps them until it is committed.
     private static let keysPerPlace = 400
     static let mostPlacesOfWrite = 250
-    /// Of a write that looks at 10,000 keys.
-    private static let placesOfLongLockQueue = 25
+    /// Leaving a lock waits for its turn only when the lock's queue is this long.
+    private static let placesOfLongLockQueue = 10_000 / keysPerPlace
 
     func ask(reading command: Command, _ freshness: Freshness, by call: ServerCall, for waiter: PendingCalls.Waiter) {
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
@@ -63,8 +63,8 @@ extension Member {
         }
     }
 
-    /// The member's own writes take keys out of the queues of locks. A late one leaves a lock with nobody, so only a very costly one
-    /// waits, as that of one more user.
+    /// Takes a waiter's key out of a lock's queue. If that write is late, the absent waiter gets the lock. So it waits only when it is
+    /// very costly, and the member then takes turns like a user.
     func ask(asMember command: Command, by call: LocalCall, deadline: Instant) {
         let body = Request.Body.write(command.encode(), session: 0, sequence: 0)
         let send = { [self] (sendBy: Instant, waiter: PendingCalls.Waiter) in

@@ -167,7 +167,10 @@ extension Enrolment.Reply {
 }
 
 extension ForwardResult {
+    private static let largeAnswerBytes = 4 << 10
+
     fileprivate var withoutLargeAnswer: ForwardResult {
-        size > 4 << 10 ? ForwardResult(id: id, result: .failure(.inDoubt("too many large answers wait for this member"))) : self
+        size > Self.largeAnswerBytes
+            ? ForwardResult(id: id, result: .failure(.inDoubt("too many large answers wait for this member"))) : self
     }
 }

@@ -27,15 +27,14 @@ extension EtcdReturn {
         if seconds == 0 {
             try await ask("etcd") { () throws(ClientError) in try await etcd.grantEtcdLease(lease) }
             seconds = lease.etcdSeconds
-            // Its keys have gone with it.
+            // A known lease has ended in etcd, and its keys are missing there.
             if leases[lease.id] != nil { mustCompare = true }
         }
         leases[lease.id] = Loop.now + .milliseconds(seconds * 1000 / 3)
         return seconds
     }
 
-    /// Those that ended while etcd was closed are in the way: it answers a keep-alive of such a lease when it has removed it, which takes
-    /// some seconds after it was opened.
+    /// Retries at the start: etcd needs some seconds to remove leases that ended while it was closed, and answers no keep-alive for them.
     func takeOverLeases() async throws(Failure) {
         let patience = Loop.now + .seconds(30)
         while true {
@@ -45,7 +44,7 @@ extension EtcdReturn {
         }
     }
 
-    /// Keeps those alive whose time has come.
+    /// Sends the keep-alives that are due.
     private func keepLeases() async throws(Failure) {
         let all = try await listLeases()
         let ids = Set(all.map(\.id))
@@ -76,7 +75,7 @@ extension EtcdReturn {
         try await ask("etcd") { () throws(ClientError) in try await etcd.revokeEtcdLease(id) }
     }
 
-    /// Until it is cancelled or replaced.
+    /// Keeps the leases alive until this task is cancelled, or another mirror claims etcd.
     func keepOn() async {
         while !Task.isCancelled {
             try? await Task.sleep(nanoseconds: Self.leasePause.nanoseconds)
