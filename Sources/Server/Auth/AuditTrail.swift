@@ -14,7 +14,7 @@ struct AuditTrail {
 
     /// Refusals cost their callers nothing, and must not fill the disk: so many are written in a second, the others counted.
     private static let refusalsPerSecond: UInt64 = 100
-    private var refusals = Allowance()
+    private var refusals = RateLimiter()
     private var leftOut = 0
     /// Users with their hosts, who have a line for reading the log in this minute. Beyond the limit each read gets a line.
     private var pollers: Set<[Bytes]> = []

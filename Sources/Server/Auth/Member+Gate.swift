@@ -12,7 +12,7 @@ import Wire
 /// What the gate remembers.
 struct Gate {
     /// By user.
-    fileprivate var allowances: [Bytes: (requests: Allowance, bytes: Allowance)] = [:]
+    fileprivate var limiters: [Bytes: (requests: RateLimiter, bytes: RateLimiter)] = [:]
     /// Tokens that are in use, and due for renewal.
     fileprivate var usedTokens: Set<Caller> = []
     /// Visits that wait for this member to catch up; the first `asking` of them came before it asked the leader.
@@ -127,13 +127,13 @@ extension Member {
     /// Nil while the user is within its quota.
     func countRequest(of user: Bytes, _ quota: Quota) -> Dismissal? {
         guard quota != Quota() else { return nil }
-        var left = gate.allowances[user] ?? (Allowance(), Allowance())
+        var left = gate.limiters[user] ?? (RateLimiter(), RateLimiter())
         if let wait = [left.requests, left.bytes].compactMap({ $0.wait(at: loop.now, burst: .seconds(1)) }).max() {
             counters.overQuota += 1
             return Dismissal(failure: .overQuota, retryAfter: wait.nanoseconds / 1_000_000_000 + 1)
         }
         left.requests.use(1, of: quota.requests, at: loop.now)
-        gate.allowances[user] = left
+        gate.limiters[user] = left
         return nil
     }
 
@@ -148,7 +148,7 @@ extension Member {
         let seconds = (loop.now - visit.since).nanoseconds / 1_000_000_000
         if visit.quota.bytes > 0, bytes / visit.quota.bytes >= seconds {
             let bytes = bytes - seconds * visit.quota.bytes
-            gate.allowances[visit.name, default: (Allowance(), Allowance())].bytes.use(bytes, of: visit.quota.bytes, at: loop.now)
+            gate.limiters[visit.name, default: (RateLimiter(), RateLimiter())].bytes.use(bytes, of: visit.quota.bytes, at: loop.now)
         }
         if outcome == "UNAUTHENTICATED" { counters.unauthenticated += 1 }
         if outcome == "PERMISSION_DENIED" { counters.denied += 1 }
@@ -199,7 +199,7 @@ extension Member {
     private func sweepGate() {
         passwords.sweep()
         audit.sweep()
-        gate.allowances = gate.allowances.filter { !$0.value.requests.isRested(at: loop.now) || !$0.value.bytes.isRested(at: loop.now) }
+        gate.limiters = gate.limiters.filter { !$0.value.requests.isRested(at: loop.now) || !$0.value.bytes.isRested(at: loop.now) }
         guard node.replica.isAuthOn else { return }
         // A watch is a use, however quiet it is.
         server.forEachCall { noteUse(by: $0.caller) }

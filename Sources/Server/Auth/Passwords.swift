@@ -26,7 +26,7 @@ final class Passwords {
     /// Digests of attempts that were right lately: etcd's clients sign in again for every stream.
     private var confirmed: Set<Bytes> = []
     private let secret = secretBytes(32)
-    private var guesses: [Guesser: Allowance] = [:]
+    private var guesses: [Guesser: RateLimiter] = [:]
     private var sweptAt = Instant.zero
     /// Hosts take turns at the thread, so one that guesses delays itself and hardly anybody else.
     private var jobs: [Substring: Deque<Job>] = [:]
@@ -60,7 +60,7 @@ final class Passwords {
         let attempt = digest(digest(user), digest(hash), password)
         guard !confirmed.contains(attempt) else { return completion(.right) }
         if waiting[attempt] == nil {
-            guesses[guesser, default: Allowance()].use(1, of: 1, at: loop.now)
+            guesses[guesser, default: RateLimiter()].use(1, of: 1, at: loop.now)
             guard waiting.count < Self.mostChecks, run({ (attempt, Password.matches(password, hash) ? hash : nil) }, for: host) else {
                 return completion(.tooMany)
             }

@@ -1,7 +1,7 @@
 import Base
 
 /// A rate limit (the generic cell rate algorithm): each use pushes an instant ahead, and whoever is too far ahead of the clock waits.
-struct Allowance {
+struct RateLimiter {
     private var paidUntil = Instant.zero
 
     /// One huge answer makes its user wait no longer than this.
