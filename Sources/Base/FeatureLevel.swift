@@ -40,8 +40,10 @@ public struct FeatureLevel: Number {
     public static let boundedLookups: FeatureLevel = 15
     /// No append makes a value larger than the largest value limit, however many appends are under way.
     public static let boundedAppends: FeatureLevel = 16
+    /// A command may carry an allowance of work, and fails when it would cost more.
+    public static let allowances: FeatureLevel = 17
     /// What this program can.
-    public static let newest = boundedAppends
+    public static let newest = allowances
 }
 
 extension Entry {
@@ -60,6 +62,7 @@ extension Entry {
         case (.command, 5), (.compaction, 2): .ranges
         case (.mirror, ...1): .mirrors
         case (.auth, ...1): .users
+        case (.command, 6): .allowances
         default: nil
         }
     }

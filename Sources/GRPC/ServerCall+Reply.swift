@@ -34,9 +34,6 @@ extension ServerCall {
         submit(session)
     }
 
-    /// What all handlers of its connection have counted with `countUnsent`.
-    public var unsentBytesOfConnection: Int { session?.unsentBytes ?? 0 }
-
     /// The handler keeps so many bytes for messages that it has yet to send: they count as unread answers until the stream is gone.
     /// Negative: it has let go of so many. False: the stream is gone.
     @discardableResult

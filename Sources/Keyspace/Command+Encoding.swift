@@ -16,6 +16,8 @@ import Base
 /// `FeatureLevel.leases`.
 ///
 /// Version 5: as version 4, with the operations of `RangeQuery+Encoding`, and another byte before the form. It needs `FeatureLevel.ranges`.
+///
+/// Version 6: as version 5, with a second varint in front: the allowance (`Allowance.swift`). It needs `FeatureLevel.allowances`.
 extension Command {
     /// What `encode` writes, unless it needs a higher one (`neededVersion`).
     public static let version: UInt64 = 1
@@ -27,8 +29,10 @@ extension Command {
     public static let leasingVersion: UInt64 = 4
     /// What `fold` makes of a command that reads or deletes ranges, or keeps what is there.
     public static let rangingVersion: UInt64 = 5
+    /// What `fold` makes of any command with an allowance.
+    public static let allowingVersion: UInt64 = 6
     /// Those with a varint in front.
-    static let foldedVersions = awaitingVersion...rangingVersion
+    static let foldedVersions = awaitingVersion...allowingVersion
 
     /// The lowest version that can say an encoded command.
     public static func neededVersion(_ command: Bytes) -> UInt64 {
@@ -48,14 +52,24 @@ extension Command {
         }
     }
 
-    /// The two parts of an encoded command; 0 where none is named.
-    public static func unfold(_ bytes: Bytes, version: UInt64) throws(Failure) -> (awaited: UInt64, command: Bytes) {
+    /// An encoded command of version 6. Copies `command`, so it can be folded again with a larger allowance.
+    public static func fold(_ command: Bytes, awaited: UInt64, allowance: Int) -> Bytes {
+        var writer = ByteWriter(capacity: 20 + command.count, headroom: Entry.headroom)
+        writer.writeVarint(awaited)
+        writer.writeVarint(UInt64(allowance))
+        writer.write(command)
+        return writer.finish()
+    }
+
+    /// The parts of an encoded command. `awaited` is 0 where none is named.
+    public static func unfold(_ bytes: Bytes, version: UInt64) throws(Failure) -> (awaited: UInt64, allowance: Int?, command: Bytes) {
         switch version {
-        case Self.version: return (0, bytes)
+        case Self.version: return (0, nil, bytes)
         case foldedVersions:
             var fields = FieldReader(bytes)
             let awaited = try fields.number()
-            return (awaited, bytes[fields.offset..<bytes.count])
+            let allowance = version == allowingVersion ? Int(clamping: try fields.number()) : nil
+            return (awaited, allowance, bytes[fields.offset..<bytes.count])
         default: throw .unknownVersion(version)
         }
     }
@@ -64,11 +78,7 @@ extension Command {
     public static func valuesReturned(_ bytes: Bytes, version: UInt64) -> Int {
         guard let command = try? unfold(bytes, version: version).command, command.count > 1 else { return 0 }
         if command[0] == Form.single { return command[1] == Operation.deleteCode ? 1 : 0 }
-        return switch try? Command(decoding: bytes, version: version) {
-        case .single(let operation): operation.valuesReturned
-        case .transaction(let transaction): transaction.sum(\.valuesReturned)
-        case nil: 0
-        }
+        return (try? Command(decoding: bytes, version: version))?.asOperation.valuesReturned ?? 0
     }
 
     /// Why bytes are no command. A member that meets one in its log must stop: the others may know what it means,
@@ -167,7 +177,7 @@ extension Command {
 
 extension Operation {
     /// As many keys as `keys` may list are as much as a dozen values.
-    fileprivate var valuesReturned: Int {
+    var valuesReturned: Int {
         switch self {
         case .get, .delete: 1
         case .keys: 16

@@ -45,11 +45,13 @@ extension Keyspace {
             let command = try Self.read(entry) { entry throws(Command.Failure) in
                 try Command(decoding: entry.data, version: entry.version)
             }
-            let awaited = try Self.read(entry) { entry throws(Command.Failure) in
-                try Command.unfold(entry.data, version: entry.version).awaited
-            }
+            let parts = try Self.read(entry) { entry throws(Command.Failure) in try Command.unfold(entry.data, version: entry.version) }
+            // An allowance does not change the answer.
+            let version = parts.allowance == nil ? entry.version : Command.neededVersion(parts.command)
             contents.enter(entry)
-            outcome = contents.apply(command, of: entry, awaited: awaited, wantsResult: wantsResult)
+            outcome = contents.apply(
+                command, of: entry, awaited: parts.awaited, tellsHistory: version >= Command.conditionalVersion, wantsResult: wantsResult,
+                within: Allowance(parts.allowance))
         case .noOperation, .configuration:
             contents.enter(entry)
             outcome = Outcome(revision: contents.revision, result: .none)
@@ -157,29 +159,39 @@ extension KeyspaceContents {
     /// "If a server receives a command whose serial number has already been executed, it responds immediately without
     /// re-executing the request" (6.3).
     fileprivate mutating func apply(
-        _ command: Command, of entry: Entry, awaited: UInt64, wantsResult: Bool
+        _ command: Command, of entry: Entry, awaited: UInt64, tellsHistory: Bool, wantsResult: Bool, within allowance: Allowance
     ) -> Outcome {
         guard !isMirror else {
             work += sessions.work(ofFinding: entry.sequence, in: entry.sessionID)
             return refuse(entry)
         }
-        let tellsHistory = entry.version >= Command.conditionalVersion
-        guard entry.sessionID != 0 else { return apply(command, tellsHistory: tellsHistory, wantsResult: wantsResult) }
+        guard entry.sessionID != 0 else { return apply(command, tellsHistory: tellsHistory, wantsResult: wantsResult, within: allowance) }
+        sessions.use(entry.sessionID, for: entry.sequence, awaited: awaited, entry.index, timeMs: timeMs)
+        if let refusal = chargeRepeat(of: command, in: entry, to: allowance) { return failure(refusal) }
         let outcome: Outcome
-        switch sessions.use(entry.sessionID, for: entry.sequence, awaited: awaited, entry.index, timeMs: timeMs) {
+        switch sessions.finding(for: entry.sequence, in: entry.sessionID) {
         case .new(let place):
             // Remembered everywhere, and so the same everywhere, whoever waits for it.
-            outcome = apply(command, tellsHistory: tellsHistory, wantsResult: true)
-            sessions.remember(outcome, for: entry.sequence, at: place)
+            outcome = apply(command, tellsHistory: tellsHistory, wantsResult: true, within: allowance)
+            if outcome.neededAllowance == nil { sessions.remember(outcome, for: entry.sequence, at: place) }
         case .answered(let first):
-            work += sessions.work(ofFinding: entry.sequence, in: entry.sessionID)
             outcome = first
         case .failed(let reason):
-            outcome = Outcome(revision: revision, result: .failed(OperationFailure(operation: 0, reason: reason)))
+            outcome = failure(reason)
         }
         if wantsResult { return outcome }
         if case .failed = outcome.result { return outcome }
         return Outcome(revision: outcome.revision, result: .none)
+    }
+
+    /// Counts the work of decoding a repeat's first answer. Gives a reason if that is too much.
+    private mutating func chargeRepeat(of command: Command, in entry: Entry, to allowance: Allowance) -> OperationFailure.Reason? {
+        let cost = sessions.work(ofFinding: entry.sequence, in: entry.sessionID)
+        guard cost <= allowance.left else { return .overAllowance(needed: UInt64(cost)) }
+        // A command that returns no values has no allowance. So long an answer belongs to another request with the same id.
+        if cost > entry.data.count, command.asOperation.valuesReturned == 0 { return .answerForgotten(sequence: entry.sequence) }
+        work += cost
+        return nil
     }
 }
 
@@ -198,20 +210,21 @@ struct Change {
 
 extension KeyspaceContents {
     /// `tellsHistory`: see `read`. Answers to older entries do not, as members that know no better give them too.
-    mutating func apply(_ command: Command, tellsHistory: Bool, wantsResult: Bool) -> Outcome {
+    mutating func apply(_ command: Command, tellsHistory: Bool, wantsResult: Bool, within allowance: Allowance = Allowance(nil)) -> Outcome
+    {
         switch command {
         case .single(.transact(let transaction)), .transaction(let transaction):
-            return apply(transaction, tellsHistory: tellsHistory, wantsResult: wantsResult)
+            return apply(transaction, tellsHistory: tellsHistory, wantsResult: wantsResult, within: allowance)
         case .single(let operation):
+            var (changes, allowance) = ([Change](), allowance)
             do {
-                var changes: [Change] = []
-                let result = try apply(operation, at: 0, tellsHistory: tellsHistory, &changes)
-                if !changes.isEmpty { finish(changes) }
+                let result = try apply(operation, at: 0, tellsHistory: tellsHistory, within: allowance, &changes)
                 work += result.work
+                try allowance.charge(for: result)
+                if !changes.isEmpty { finish(changes) }
                 return Outcome(revision: revision, result: wantsResult ? .single(result) : .none)
             } catch {
-                work += error.work
-                return Outcome(revision: revision, result: .failed(error))
+                return fail(error, undoing: changes)
             }
         }
     }
@@ -219,7 +232,7 @@ extension KeyspaceContents {
     /// One operation that is no transaction. When it throws it has changed nothing. What it adds to `changes` belongs to the revision
     /// after this one.
     mutating func apply(
-        _ operation: Operation, at number: Int, tellsHistory: Bool, _ changes: inout [Change]
+        _ operation: Operation, at number: Int, tellsHistory: Bool, within allowance: Allowance, _ changes: inout [Change]
     ) throws(OperationFailure) -> OperationResult {
         switch operation {
         case .ping, .get, .strlen, .keys, .past, .range, .transact:
@@ -243,7 +256,7 @@ extension KeyspaceContents {
             changes.append(Change(key: key, previous: old))
             return .deleted(previous: old.value)
         case .deleteRange(let keys, let wantsBefore):
-            return try delete(keys, wantsBefore: wantsBefore, at: number, &changes)
+            return try delete(keys, wantsBefore: wantsBefore, at: number, within: allowance, &changes)
         case .append(let key, let suffix):
             return try append(.data(suffix), to: key, at: number, &changes) { $0.append(suffix) }
         case .appendItem(let key, let item):

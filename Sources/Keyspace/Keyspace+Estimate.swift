@@ -3,7 +3,7 @@ import Base
 extension Keyspace {
     /// Comparing or sending so many bytes is one unit of `work`, as listing one key is. Entries are refused by this number, so
     /// another value needs another feature level.
-    static let bytesPerWork = 512
+    public static let bytesPerWork = 512
     /// Copying costs more, as it takes fresh memory.
     static let copiedBytesPerWork = 128
 
@@ -12,66 +12,24 @@ extension Keyspace {
     public borrowing func keys(seenBy command: Command, most: Int) -> Int {
         var left = most
         switch command {
-        case .single(let operation): contents.estimate(operation, &left)
+        case .single(let operation) where operation.isReadOnly: contents.estimate(operation, &left)
+        case .single(let operation): contents.weigh(operation, &left)
         case .transaction(let transaction): contents.estimate(transaction, &left)
         }
         return most - max(left, 0)
     }
 
-    /// The most bytes that an answer takes for the values that a command returns by their keys, in the store as it is.
-    public borrowing func bytesReturned(by command: Command) -> Int {
-        switch command {
-        case .single(let operation): contents.bytesReturned(by: operation)
-        case .transaction(let transaction): contents.bytesReturned(by: .transact(transaction))
-        }
-    }
-}
-
-extension Command {
-    /// The worst that a short write can cost, whatever the store holds when it is applied: from 0 to `mostRisk`, in copies of one large
-    /// value. `inSession`: every member copies the answer, to remember it.
-    public func risk(inSession: Bool) -> Int {
-        switch self {
-        case .single(.deleteRange(.span, _)): Self.mostRisk
-        case .single(.transact(let transaction)), .transaction(let transaction): min(transaction.risk(inSession), Self.mostRisk)
-        // A value is deleted once, and an append alone copies it rarely.
-        case .single: 0
-        }
+    /// What a write would cost in the store as it is, in the unit of `work`, counted up to `most`. An estimate, in O(log n) for each step.
+    public borrowing func work(ofWrite command: Command, most: Int) -> Int {
+        var work = keys(seenBy: command, most: most) + contents.workBesideKeys(of: command.asOperation)
+        if case .transaction(let transaction) = command { work += appendedValues(of: transaction).bytes / Self.copiedBytesPerWork }
+        return min(work, most)
     }
 
-    /// Some 15 ms: the ceilings of a command allow little more.
-    public static let mostRisk = 10
-}
-
-extension Transaction {
-    fileprivate func risk(_ inSession: Bool) -> Int {
-        conditions.contains { $0.keys.only == nil } ? Command.mostRisk : sum { $0.risk(inSession) }
-    }
-}
-
-extension Operation {
-    fileprivate func risk(_ inSession: Bool) -> Int {
-        switch self {
-        case .transact(let inner): inner.risk(inSession)
-        case .past(_, let inner): max(1, inner.risk(inSession))
-        case .keys, .deleteRange(.span, _): Command.mostRisk
-        case .range(let query) where query.keys.only == nil: Command.mostRisk
-        case .range(let query) where query.revision > 0: 1
-        // A transaction that fails after an append has copied the value in vain, and may do so again.
-        case .append, .appendItem: 1
-        default: inSession && keyReturned != nil ? 1 : 0
-        }
-    }
-
-    /// The one key whose present value it returns.
-    fileprivate var keyReturned: Bytes? {
-        switch self {
-        case .get(let key), .delete(let key): key
-        case .put(let put): put.wantsBefore ? put.key : nil
-        case .range(let query): query.content == .values ? query.keys.only : nil
-        case .deleteRange(let keys, let wantsBefore): wantsBefore ? keys.only : nil
-        case .ping, .set, .setLeased, .strlen, .append, .appendItem, .keys, .past, .transact: nil
-        }
+    /// The stored values that a transaction may append to.
+    borrowing func appendedValues(of transaction: Transaction) -> (count: Int, bytes: Int) {
+        let keys = Set(transaction.keysAppendedTo)
+        return (keys.count, keys.reduce(0) { $0 + size(of: $1) })
     }
 }
 
@@ -84,24 +42,58 @@ extension KeyspaceContents {
 
     /// Sorting or deleting a key costs many times as much as passing it. A transaction that fails has deleted its keys for nothing, and
     /// may do so again.
-    private func weigh(_ step: Operation, _ left: inout Int) {
+    fileprivate func weigh(_ step: Operation, _ left: inout Int) {
         let before = left
         estimate(step, &left)
         let keys = before - left
         switch step {
-        case .range(let query) where query.order != nil && query.limit != 1: left = before - keys * Self.sortOrDeleteWeight
-        case .deleteRange(.span, _): left = before - max(keys, Self.leastDeleted) * Self.sortOrDeleteWeight
+        case .range(let query) where query.order != nil && query.limit != 1: left = before - keys * Self.sortWeight
+        case .deleteRange(.span, _): left = before - keys * KeyRange.workPerDeleted
         default: break
         }
     }
 
-    private static let sortOrDeleteWeight = 25
-    /// Entries that are not applied yet may fill the range.
-    private static let leastDeleted = 1_000
+    private static let sortWeight = 25
+    /// Looking up one key costs as much as passing ten.
+    private static let workPerStep = 10
+    /// The member that was asked encodes the answer before it applies the next entry.
+    private static let answerBytesPerWork = 64
 
-    fileprivate func bytesReturned(by operation: Operation) -> Int {
-        if case .transact(let inner) = operation { return inner.sum { bytesReturned(by: $0) } }
-        return operation.keyReturned.flatMap { map.record(for: $0) }?.value.mostAnswerBytes ?? 0
+    /// Of its steps, its reads of the past, and its answer.
+    fileprivate func workBesideKeys(of operation: Operation) -> Int {
+        let own = Self.workPerStep + workOfAnswer(to: operation)
+        return switch operation {
+        case .transact(let inner): inner.conditions.count * Self.workPerStep + inner.sum(workBesideKeys)
+        case .past(_, let inner): Condition.pastCost + tombstones(seenBy: operation) + workBesideKeys(of: inner)
+        case .range(let query) where query.revision > 0: own + RangeQuery.pastCost + tombstones(seenBy: operation)
+        default: own
+        }
+    }
+
+    private func workOfAnswer(to operation: Operation) -> Int {
+        switch operation {
+        case .get(let key), .delete(let key): work(ofReturning: .key(key))
+        case .put(let put) where put.wantsBefore: work(ofReturning: .key(put.key))
+        case .range(let query) where query.content != .count:
+            work(ofReturning: query.keys, limit: query.limit, withValues: query.content == .values)
+        case .deleteRange(let keys, wantsBefore: true): work(ofReturning: keys)
+        default: 0
+        }
+    }
+
+    /// Assumes that all keys of a range are like the first.
+    private func work(ofReturning keys: KeyRange, limit: UInt64 = 0, withValues: Bool = true) -> Int {
+        var first = keys.only.flatMap { map.record(for: $0) }
+        if case .span(let start, _) = keys {
+            map.forEach(from: start) { record in
+                first = record
+                return false
+            }
+        }
+        guard let first else { return 0 }
+        let value = withValues ? first.valueSize / Self.answerBytesPerWork + first.value.listWork : 0
+        let count = keys.only == nil ? size(of: keys, limit: limit) - 1 : 1
+        return count * (1 + first.key.count / Self.answerBytesPerWork + value)
     }
 
     /// `read` refuses a range by this estimate, so all versions must compute the same. `weigh` may change.

@@ -4,6 +4,8 @@ import Base
 extension KeyRange {
     /// What one command may delete by its ranges: some 200 ms of every member's time, in which nobody hears from a leader.
     static let mostDeleted = 50_000
+    /// In the unit of `Keyspace.work`. Removing a key changes the map and the history.
+    static let workPerDeleted = 50
 }
 
 extension KeyspaceContents {
@@ -53,12 +55,12 @@ extension KeyspaceContents {
 
     /// `surcharge`: the cost of the long keys in `changes` (`FeatureLevel.surcharge`).
     mutating func delete(
-        _ keys: KeyRange, wantsBefore: Bool, at number: Int, surcharge: Int = 0, _ changes: inout [Change]
+        _ keys: KeyRange, wantsBefore: Bool, at number: Int, surcharge: Int = 0, within allowance: Allowance, _ changes: inout [Change]
     ) throws(OperationFailure) -> OperationResult {
         let (start, end) = keys.bounds
-        guard changes.count + map.count(from: start, before: end) <= KeyRange.mostDeleted else {
-            throw OperationFailure(operation: number, reason: .looksTooMuch)
-        }
+        let count = map.count(from: start, before: end)
+        guard changes.count + count <= KeyRange.mostDeleted else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
+        try allowance.require(count * KeyRange.workPerDeleted)
         var found: [Record] = []
         var left = Condition.costCeiling - surcharge
         map.forEach(in: keys) { record in
@@ -66,6 +68,8 @@ extension KeyspaceContents {
             left -= record.withKey { featureLevel.surcharge(ofKey: $0.count) }
         }
         guard left >= 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
+        // Removing a key compares it with some ten others.
+        try allowance.require(10 * (Condition.costCeiling - left))
         let page = KeyPage(wantsBefore ? found.map { KeyEntry($0) } : [], count: UInt64(found.count))
         guard page.size <= Outcome.resultCeiling else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
         for record in found {

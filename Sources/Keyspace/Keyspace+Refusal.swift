@@ -39,14 +39,13 @@ extension Keyspace {
                 return Failure(
                     .resourceExhausted, "the transaction's reads of the past would pass too many deleted keys: read them one by one")
             }
-            var seen: Set<Bytes> = []
-            let appended = transaction.keysAppendedTo.reduce(0) { $0 + (seen.insert($1).inserted ? size(of: $1) : 0) }
-            guard appended <= limits.appendedBytes || seen.count == 1 else {
+            let appended = appendedValues(of: transaction)
+            guard appended.bytes <= limits.appendedBytes || appended.count == 1 else {
                 return Failure(
                     .resourceExhausted,
-                    "the transaction appends to values of \(appended) bytes; at most \(limits.appendedBytes) are allowed: split it")
+                    "the transaction appends to values of \(appended.bytes) bytes; at most \(limits.appendedBytes) are allowed: split it")
             }
-            if !seen.isEmpty { sizes = [:] }
+            if appended.count > 0 { sizes = [:] }
             return refusal(for: transaction, limits, &sizes)
         case .single(let operation):
             return refusal(for: operation, limits, &sizes)
@@ -150,7 +149,7 @@ extension Keyspace {
             "the value of \(key.brief) would be \(size) bytes; the limit is \(limits.valueSize)")
     }
 
-    private borrowing func size(of key: Bytes) -> Int { contents.map.record(for: key)?.valueSize ?? 0 }
+    borrowing func size(of key: Bytes) -> Int { contents.map.record(for: key)?.valueSize ?? 0 }
 
     private static func refusal(ofKey key: Bytes, _ limits: Limits) -> Failure? {
         if key.isEmpty { return Failure(.invalidArgument, "the key is empty") }

@@ -4,6 +4,7 @@ import Base
 private struct Course {
     let tellsHistory: Bool
     let wantsResults: Bool
+    var allowance: Allowance
     var changes: [Change] = []
     /// For each transaction that runs, in order, whether its comparisons hold.
     var branches: [Bool] = []
@@ -22,15 +23,17 @@ private struct Course {
     /// The surcharge for the first `count` of `changes`.
     private var charged = (count: 0, sum: 0)
 
-    init(tellsHistory: Bool, wantsResults: Bool) {
+    init(tellsHistory: Bool, wantsResults: Bool, allowance: Allowance) {
         self.tellsHistory = tellsHistory
         self.wantsResults = wantsResults
+        self.allowance = allowance
     }
 
     mutating func add(_ result: OperationResult, at number: Int) throws(OperationFailure) {
         resultSize += result.size
         work += result.work
         guard resultSize <= Outcome.resultCeiling else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
+        try allowance.charge(for: result)
     }
 
     mutating func nextBranch() -> Bool {
@@ -42,6 +45,7 @@ private struct Course {
         budget -= cost
         work += cost
         guard budget >= 0 else { throw OperationFailure(operation: 0, reason: .looksTooMuch) }
+        try allowance.charge(cost)
     }
 
     mutating func readPast(
@@ -54,9 +58,19 @@ private struct Course {
     mutating func read(
         at number: Int, _ read: (inout Int) throws(OperationFailure) -> OperationResult
     ) throws(OperationFailure) -> OperationResult {
-        let before = budget
-        defer { work += before - budget }
-        let result = try read(&budget)
+        let isAllowanceShorter = allowance.left < budget
+        let granted = min(budget, allowance.left)
+        var left = granted
+        defer {
+            work += granted - left
+            budget -= granted - left
+        }
+        let result: OperationResult
+        do { result = try read(&left) } catch {
+            if isAllowanceShorter, error.reason == .looksTooMuch { try allowance.require(granted - min(left, -1)) }
+            throw error
+        }
+        try allowance.charge(granted - left)
         try add(result, at: number)
         return result
     }
@@ -73,8 +87,8 @@ private struct Course {
 extension KeyspaceContents {
     /// All or none: what was done is remembered (the records before it share their storage with the map, so this
     /// copies nothing), and put back when an operation fails.
-    mutating func apply(_ transaction: Transaction, tellsHistory: Bool, wantsResult: Bool) -> Outcome {
-        var course = Course(tellsHistory: tellsHistory, wantsResults: wantsResult)
+    mutating func apply(_ transaction: Transaction, tellsHistory: Bool, wantsResult: Bool, within allowance: Allowance) -> Outcome {
+        var course = Course(tellsHistory: tellsHistory, wantsResults: wantsResult, allowance: allowance)
         defer { work += course.work }
         if history.hasWaste { passTombstones(seenBy: transaction) }
         do throws(OperationFailure) {
@@ -84,19 +98,23 @@ extension KeyspaceContents {
             if !course.changes.isEmpty { finish(course.changes) }
             return Outcome(revision: revision, result: wantsResult ? .transaction(results, succeeded: succeeded) : .none)
         } catch {
-            work += error.work
-            bytesWritten += course.changes.count * Self.nodeBytes
-            for change in course.changes.reversed() {
-                if let previous = change.previous {
-                    let undone = map.update(change.key) { _ in previous }
-                    // Else the next append would copy the value, and the history would keep each copy for the price of its suffix.
-                    if change.grownBy != nil, let undone { previous.cell.takeBackRoom(of: undone.cell) }
-                } else {
-                    map.remove(change.key)
-                }
-            }
-            return Outcome(revision: revision, result: .failed(error))
+            return fail(error, undoing: course.changes)
         }
+    }
+
+    mutating func fail(_ failure: OperationFailure, undoing changes: [Change]) -> Outcome {
+        work += failure.work
+        bytesWritten += changes.count * Self.nodeBytes
+        for change in changes.reversed() {
+            if let previous = change.previous {
+                let undone = map.update(change.key) { _ in previous }
+                // Else the next append would copy the value, and the history would keep each copy for the price of its suffix.
+                if change.grownBy != nil, let undone { previous.cell.takeBackRoom(of: undone.cell) }
+            } else {
+                map.remove(change.key)
+            }
+        }
+        return Outcome(revision: revision, result: .failed(failure))
     }
 
     /// About 0.15 s of work.
@@ -130,7 +148,10 @@ extension KeyspaceContents {
                     try course.readPast(at: place ?? number) { (budget) throws(OperationFailure) in
                         try read(query, at: place ?? number, &budget)
                     }
-                } catch { course.rangeFailure = error }
+                } catch {
+                    if case .overAllowance = error.reason { throw error }
+                    course.rangeFailure = error
+                }
             default: break
             }
         }
@@ -157,15 +178,33 @@ extension KeyspaceContents {
                 }
             } else if case .deleteRange(let keys, let wantsBefore) = operation {
                 let surcharge = course.surcharge(at: featureLevel)
-                result = try delete(keys, wantsBefore: wantsBefore, at: place ?? number, surcharge: surcharge, &course.changes)
+                result = try delete(
+                    keys, wantsBefore: wantsBefore, at: place ?? number, surcharge: surcharge, within: course.allowance, &course.changes)
                 try course.add(result, at: place ?? number)
             } else {
-                result = try apply(operation, at: place ?? number, tellsHistory: course.tellsHistory, &course.changes)
+                let operation = course.allowance.isLimited ? try prepare(operation, within: &course.allowance) : operation
+                result = try apply(
+                    operation, at: place ?? number, tellsHistory: course.tellsHistory, within: course.allowance, &course.changes)
                 try course.add(result, at: place ?? number)
             }
             if course.wantsResults { results.append(result) }
         }
         return (results, succeeded)
+    }
+
+    /// Keeps a step from doing much work before its result is charged.
+    private func prepare(_ step: Operation, within allowance: inout Allowance) throws(OperationFailure) -> Operation {
+        switch step {
+        case .append(let key, _), .appendItem(let key, _):
+            // A transaction's first append to a value may copy it. Whether it does differs between members.
+            guard let record = map.record(for: key), record.modified <= revision else { return step }
+            try allowance.charge(record.valueSize / Keyspace.copiedBytesPerWork)
+        case .keys(let prefix, let startAfter, let limit) where limit == 0 || limit > allowance.left:
+            // A list that reaches this limit costs more than is left.
+            return .keys(prefix: prefix, startAfter: startAfter, limit: UInt64(allowance.left) + 1)
+        default: break
+        }
+        return step
     }
 
     /// "If a range is given, the comparison must hold for all keys in it" (etcd's rpc.proto, Compare); and none is as a missing one.

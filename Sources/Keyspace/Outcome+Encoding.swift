@@ -206,6 +206,7 @@ extension OperationFailure {
         static let keyMissing: UInt8 = 24
         static let mirrors: UInt8 = 32
         static let auth: UInt8 = 33
+        static let overAllowance: UInt8 = 34
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -251,6 +252,9 @@ extension OperationFailure {
         case .auth(let refusal):
             writer.write(Code.auth)
             writer.write(refusal.rawValue)
+        case .overAllowance(let needed):
+            writer.write(Code.overAllowance)
+            writer.writeVarint(needed)
         }
     }
 
@@ -293,6 +297,8 @@ extension OperationFailure {
         case Code.auth:
             guard let refusal = AuthRefusal(rawValue: try fields.byte()) else { throw .unknownOperation(Code.auth) }
             reason = .auth(refusal)
+        case Code.overAllowance:
+            reason = .overAllowance(needed: try fields.number())
         case let code:
             throw .unknownOperation(code)
         }

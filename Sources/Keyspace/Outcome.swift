@@ -75,7 +75,7 @@ extension OperationResult {
     }
 
     /// A key that is looked up costs about as much as ten that are listed, or as 5 KiB of an answer. A transaction's steps are
-    /// counted each for itself.
+    /// counted each for itself. An `Allowance` is charged this, so other numbers need another feature level.
     var work: Int {
         switch self {
         case .keys(let keys): 10 + keys.count
@@ -84,15 +84,14 @@ extension OperationResult {
         case .pong, .set, .length, .appended: 10
         case .transaction: 0
         case .range(let page): 10 + page.entries.count + page.size / Keyspace.bytesPerWork + page.listWork
-        // Removing a key changes the map and the history.
-        case .rangeDeleted(let page): 10 + Int(page.count) * 50 + page.listWork
+        case .rangeDeleted(let page): 10 + Int(page.count) * KeyRange.workPerDeleted + page.listWork
         }
     }
 }
 
 extension Value {
     /// Clients of etcd get a list as JSON, which is written on the loop.
-    fileprivate var listWork: Int { if case .list(let items) = self { items.packed.count / 16 + items.count / 4 } else { 0 } }
+    var listWork: Int { if case .list(let items) = self { items.packed.count / 16 + items.count / 4 } else { 0 } }
 }
 
 extension KeyPage {
@@ -147,6 +146,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
         /// The store follows an etcd: see `Keyspace.isMirror`.
         case mirrors
         case auth(AuthRefusal)
+        /// The entry would cost at least so much, which is more than its `Allowance`. The member that was asked proposes it again.
+        case overAllowance(needed: UInt64)
     }
 
     /// Whether it was only too much to be done or answered at once.
@@ -207,6 +208,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
             return Failure(.alreadyExists, "there is a lease \(id) already: choose another id, or none")
         case .auth(let refusal):
             return refusal.failure
+        case .overAllowance:
+            return Failure(.unavailable, "the write would cost more than was set aside for it; nothing was applied: try again")
         case .mirrors:
             return Failure(
                 .unavailable,

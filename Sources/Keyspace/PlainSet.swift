@@ -17,6 +17,8 @@ struct PlainSet {
     init?(_ bytes: UnsafeRawBufferPointer, version: UInt64) {
         var at = 0
         guard version == Command.version || Command.foldedVersions.contains(version) && Self.passNumber(bytes, &at) else { return nil }
+        // With less, the comparison could use up the allowance.
+        if version == Command.allowingVersion, Self.number(bytes, &at) ?? 0 < 100 + bytes.count / Keyspace.bytesPerWork { return nil }
         var compared: (condition: Range<Int>, key: Range<Int>)?
         if version >= Command.conditionalVersion {
             compared = Self.compared(bytes, &at, version)
@@ -40,7 +42,7 @@ struct PlainSet {
     private static func compared(
         _ bytes: UnsafeRawBufferPointer, _ at: inout Int, _ version: UInt64
     ) -> (condition: Range<Int>, key: Range<Int>)? {
-        if version == Command.rangingVersion { _ = pass(Command.rangingForm, bytes, &at) }
+        if version >= Command.rangingVersion { _ = pass(Command.rangingForm, bytes, &at) }
         guard pass(Command.conditionalForm, bytes, &at), pass(1, bytes, &at) else { return nil }
         let start = at
         guard pass(KeyRange.oneCode, bytes, &at), let key = counted(bytes, &at), Condition.pass(bytes, &at) else { return nil }
@@ -82,20 +84,25 @@ struct PlainSet {
         return true
     }
 
-    /// A length of at most three bytes as a varint, then so many bytes.
+    /// A varint of at most three bytes.
     @inline(__always)
-    static func counted(_ bytes: UnsafeRawBufferPointer, _ at: inout Int) -> Range<Int>? {
-        var length = 0
+    private static func number(_ bytes: UnsafeRawBufferPointer, _ at: inout Int) -> Int? {
+        var number = 0
         var shift = 0
-        while true {
-            guard at < bytes.count, shift < 21 else { return nil }
+        while at < bytes.count, shift < 21 {
             let byte = bytes[at]
             at += 1
-            length |= Int(byte & 0x7f) << shift
-            if byte < 0x80 { break }
+            number |= Int(byte & 0x7f) << shift
+            if byte < 0x80 { return number }
             shift += 7
         }
-        guard length <= bytes.count - at else { return nil }
+        return nil
+    }
+
+    /// A length, then so many bytes.
+    @inline(__always)
+    static func counted(_ bytes: UnsafeRawBufferPointer, _ at: inout Int) -> Range<Int>? {
+        guard let length = number(bytes, &at), length <= bytes.count - at else { return nil }
         defer { at += length }
         return at..<at + length
     }

@@ -67,19 +67,15 @@ struct SessionTable: Sendable, Equatable {
         case failed(OperationFailure.Reason)
     }
 
-    /// Looks a request up when its entry is applied, which counts as a use of its session. `awaited`: the lowest sequence
+    /// A request's entry is applied, which counts as a use of its session. `awaited`: the lowest sequence
     /// whose answer the client still waits for, 0 when it does not say. What is lower it has given up: that is never applied
     /// any more, and its answer can go (6.3).
-    mutating func use(
-        _ id: UInt64, for sequence: UInt64, awaited: UInt64, _ index: Index, timeMs: UInt64
-    ) -> Finding {
-        if let place = place(of: id) {
-            places[place].lastUsedMs = timeMs
-            places[place].lastUsed = index
-            note(id, at: index)
-            if awaited > 1 { change(place) { $0.forget(through: min(awaited, sequence) - 1) } }
-        }
-        return finding(for: sequence, in: id)
+    mutating func use(_ id: UInt64, for sequence: UInt64, awaited: UInt64, _ index: Index, timeMs: UInt64) {
+        guard let place = place(of: id) else { return }
+        places[place].lastUsedMs = timeMs
+        places[place].lastUsed = index
+        note(id, at: index)
+        if awaited > 1 { change(place) { $0.forget(through: min(awaited, sequence) - 1) } }
     }
 
     /// What is known of a request.
@@ -107,7 +103,7 @@ struct SessionTable: Sendable, Equatable {
     /// What `finding` costs to decode that answer, in the unit of `Keyspace.work`. A repeat of 25 bytes may bring back megabytes.
     func work(ofFinding sequence: UInt64, in id: UInt64) -> Int { (remembered(sequence, in: id)?.size ?? 0) / 1_024 * 64 }
 
-    /// Right after `use` said it was new.
+    /// Right after `finding` said it was new.
     mutating func remember(_ outcome: Outcome, for sequence: UInt64, at place: Int) {
         change(place) { $0.remember(Session.Answer(outcome), for: sequence) }
         if answerBytes > limits.answerBytes { makeRoom(keeping: sequence, at: place) }

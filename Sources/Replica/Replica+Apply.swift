@@ -114,9 +114,10 @@ extension Entry {
     fileprivate var awaitingNothing: Entry {
         guard version > Command.version else { return self }
         do {
+            let (_, allowance, command) = try Command.unfold(data, version: version)
             return Entry(
                 term: term, index: index, kind: kind, timeMs: timeMs, sessionID: sessionID, sequence: sequence, version: version,
-                data: Command.fold(try Command.unfold(data, version: version).command, awaited: 0))
+                data: allowance.map { Command.fold(command, awaited: 0, allowance: $0) } ?? Command.fold(command, awaited: 0))
         } catch {
             return self
         }

@@ -265,7 +265,7 @@ extension Replica {
 
 extension Request.Body {
     /// What the request counts in bytes against `ReplicaLimits.maxRequestBytes`.
-    var size: Int {
+    public var size: Int {
         switch self {
         case .propose(let proposal, _): proposal.data.count
         case .read, .freeze, .lease, .log, .changeMembers, .transferLeadership: 0

@@ -75,6 +75,17 @@ extension Request.Body {
             Command.fold(data, awaited: awaited), version: Command.awaitingVersion, session: session, sequence: sequence)
     }
 
+    /// The same write, which fails cheaply when it would cost more than `allowance` (`Outcome.neededAllowance`). It needs
+    /// `FeatureLevel.allowances`. What is no readable write stays as it is, and the leader refuses it.
+    public func allowing(_ allowance: Int) -> Request.Body {
+        guard case .propose(var proposal, let isForwarded) = self, proposal.kind == .command,
+            let parts = try? Command.unfold(proposal.data, version: proposal.version)
+        else { return self }
+        proposal.data = Command.fold(parts.command, awaited: parts.awaited, allowance: allowance)
+        proposal.version = Command.allowingVersion
+        return .propose(proposal, isForwarded: isForwarded)
+    }
+
     /// Answered with an outcome whose result is `session`, its id. The limits go into the log, and are all that counts there.
     public static func openSession(_ limits: SessionLimits = SessionLimits()) -> Request.Body {
         .propose(

@@ -11,6 +11,7 @@ final class LocalCall {
     private var continuation: CheckedContinuation<Answer, Never>?
     private var timer: EventLoop.Timer?
     var onAnswer: (() -> Void)?
+    var isAnswered: Bool { continuation == nil }
 
     init(_ loop: Loop, _ continuation: CheckedContinuation<Answer, Never>, patience: Interval) {
         self.continuation = continuation

@@ -11,17 +11,6 @@ import Wire
 extension Member {
     /// From so many keys on a read is costly.
     private static let costlyRead = 200
-    /// The same for a write.
-    private static let costlyWrite = 1_000
-    /// Looking up one key costs as much as passing ten.
-    private static let keysPerStep = 10
-    /// So many bytes of a write's answer count as a key. The member encodes them before it applies the next entry.
-    private static let answerBytesPerKey = 64
-    /// A write takes a place for every so many keys, and keeps them until it is committed.
-    private static let keysPerPlace = 400
-    static let mostPlacesOfWrite = 250
-    /// Leaving a lock waits for its turn only when the lock's queue is this long.
-    private static let placesOfLongLockQueue = 10_000 / keysPerPlace
 
     func ask(reading command: Command, _ freshness: Freshness, by call: ServerCall, for waiter: PendingCalls.Waiter) {
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
@@ -30,18 +19,6 @@ extension Member {
             let queued = PendingCalls.Waiter.queued(costlyReads, waiter)
             costlyReads.enter(call, of: client(of: call), work: { [self] _ in ask(.read(command, .local), by: call, for: queued) })
         }
-    }
-
-    /// `command`: of a write that may be costly.
-    func ask(write body: Request.Body, _ command: Command? = nil, by call: ServerCall, for waiter: PendingCalls.Waiter) {
-        guard let ticket = ticket(for: body, command, of: call.caller) else { return ask(body, by: call, for: waiter) }
-        var refusal = Failure.tooManyWaiting
-        // The call may repeat a write that was applied.
-        if ticket.session != nil { refusal.notApplied = false }
-        // The ticket keeps the command.
-        if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
-        let work = queued(waiter) { [self] in ask(body, by: call, sendBy: $0, for: $1) }
-        costlyWrites.enter(call, of: client(of: call), with: ticket, refusal: refusal, work: work)
     }
 
     /// A request of the gateway takes the same turns.
@@ -55,73 +32,27 @@ extension Member {
                     ask(.read(command, .local), of: visit, deadline: deadline, for: .queued(costlyReads, waiter))
                 }
             }
-        } else if let ticket = ticket(for: body, command, of: visit?.caller ?? .anonymous) {
-            let work = queued(.local(call)) { [self] in ask(body, of: visit, deadline: min(deadline, $0), for: $1) }
-            costlyWrites.enter(call, of: client(of: visit), with: ticket, work: work)
+        } else if let write = costlyWrite(body, command, of: visit?.caller ?? .anonymous) {
+            enqueue(write, by: call, of: visit, deadline: deadline)
         } else {
             ask(body, of: visit, deadline: deadline, for: .local(call))
         }
     }
 
-    /// Takes a waiter's key out of a lock's queue. If that write is late, the absent waiter gets the lock. So it waits only when it is
-    /// very costly, and the member then takes turns like a user.
-    func ask(asMember command: Command, by call: LocalCall, deadline: Instant) {
-        let body = Request.Body.write(command.encode(), session: 0, sequence: 0)
-        let send = { [self] (sendBy: Instant, waiter: PendingCalls.Waiter) in
-            _ = ask(body, deadline: min(deadline, sendBy), as: .member, for: waiter)
-        }
-        let places = countPlaces(of: command)
-        guard places >= Self.placesOfLongLockQueue, !isStopping else { return send(deadline, .local(call)) }
-        let ticket = CallQueue.Ticket(places: { places })
-        costlyWrites.enter(call, of: .init(party: .user(.member), connection: ""), with: ticket, work: queued(.local(call), send))
-    }
-
-    private func ask(_ body: Request.Body, of visit: Visit?, deadline: Instant, for waiter: PendingCalls.Waiter) {
+    func ask(_ body: Request.Body, of visit: Visit?, deadline: Instant, for waiter: PendingCalls.Waiter) {
         let id = ask(body, deadline: deadline, as: visit?.caller ?? .anonymous, for: waiter)
         tracer?.traceparents[id] = visit?.trace?.traceparent
     }
 
     func client(of call: ServerCall) -> CallQueue.Client { client(call.caller, at: call.visit?.peer ?? call.peerAddress) }
 
-    private func client(of visit: Visit?) -> CallQueue.Client { client(visit?.caller ?? .anonymous, at: visit?.peer ?? "") }
+    func client(of visit: Visit?) -> CallQueue.Client { client(visit?.caller ?? .anonymous, at: visit?.peer ?? "") }
 
     private func client(_ caller: Caller, at peer: String) -> CallQueue.Client {
         .init(party: node.replica.isAuthOn ? .user(node.replica.auth.userID(of: caller)) : .host(peer.withoutPort), connection: peer)
     }
 
     private func isCostly(read command: Command) -> Bool { node.replica.keys(seenBy: command, most: Self.costlyRead) == Self.costlyRead }
-
-    /// Nil when the write need not wait. A write takes at least as many places as its risk: the estimate knows nothing of entries that
-    /// are not applied yet. A cheap write waits behind the costly ones of its session. Otherwise it would move the session's window past them.
-    private func ticket(for body: Request.Body, _ command: Command?, of caller: @autoclosure () -> Caller) -> CallQueue.Ticket? {
-        let session = body.sessionID.map { CallQueue.Session(id: $0, caller: caller()) }
-        if let command = command ?? body.commandReturningValues {
-            let least = command.risk(inSession: session != nil)
-            if least > 0 || countPlaces(of: command) > 0 {
-                return CallQueue.Ticket(places: { [self] in max(least, countPlaces(of: command)) }, session: session)
-            }
-        }
-        return costlyWrites.holdsCall(of: session) ? CallQueue.Ticket(places: { 0 }, session: session) : nil
-    }
-
-    private func countPlaces(of command: Command) -> Int {
-        var keys = node.replica.keys(seenBy: command, most: Self.mostPlacesOfWrite * Self.keysPerPlace)
-        keys += node.replica.bytesReturned(by: command) / Self.answerBytesPerKey
-        if case .transaction(let transaction) = command { keys += transaction.stepCount * Self.keysPerStep }
-        return keys < Self.costlyWrite ? 0 : min(keys / Self.keysPerPlace, Self.mostPlacesOfWrite)
-    }
-
-    /// The work of a queued write. Its time in the queue without a leader counts as waiting for one. Otherwise queued writes would be
-    /// refused a few at a time.
-    private func queued(
-        _ waiter: PendingCalls.Waiter, _ ask: @escaping (_ sendBy: Instant, PendingCalls.Waiter) -> Void
-    ) -> (_ places: Int) -> Void {
-        let arrival = loop.now
-        return { [self] places in
-            let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
-            ask(sendBy, .queued(costlyWrites, waiter, places: places))
-        }
-    }
 
     private func becomeFresh(_ freshness: Freshness, for call: ServerCall, orTell waiter: PendingCalls.Waiter, _ goOn: @escaping () -> Void)
     {
@@ -187,20 +118,6 @@ extension Member {
             case .failure(let failure): call.fail(Dismissal(failure: failure))
             }
         }
-    }
-}
-
-extension Request.Body {
-    fileprivate var sessionID: UInt64? {
-        if case .propose(let proposal, _) = self, proposal.sessionID != 0 { proposal.sessionID } else { nil }
-    }
-
-    /// A single write comes encoded. It is decoded only if it returns the value that it replaces.
-    fileprivate var commandReturningValues: Command? {
-        guard case .propose(let proposal, _) = self, proposal.kind == .command,
-            Command.valuesReturned(proposal.data, version: proposal.version) > 0
-        else { return nil }
-        return try? Command(decoding: proposal.data, version: proposal.version)
     }
 }
 

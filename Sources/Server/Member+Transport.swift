@@ -119,13 +119,8 @@ extension Member {
         }
     }
 
-    /// While more bytes of answers wait for a follower, large ones are left out. Otherwise the server would drop the follower's
-    /// connection, with the writes of all its clients.
-    private static let mostUnsentToFollower = 384 << 20
-
     private func answer(_ call: CallID, to id: MemberID, _ results: [ForwardResult]) {
         guard let call = proposeCalls.take(call), !call.isClosed else { return }
-        let results = call.unsentBytesOfConnection > Self.mostUnsentToFollower ? results.map(\.withoutLargeAnswer) : results
         // The header names nobody: the answer goes back the way the request came.
         let reply = { [unowned self] in call.reply(codec.encode(results, header(to: 0))) }
         // What was read lies in the store still: it is encoded when the follower has taken what came before.
@@ -163,14 +158,5 @@ extension Enrolment.Reply {
         case .timeout: self = .late(response.message)
         case .ok, .unspecified: self = .added
         }
-    }
-}
-
-extension ForwardResult {
-    private static let largeAnswerBytes = 4 << 10
-
-    fileprivate var withoutLargeAnswer: ForwardResult {
-        size > Self.largeAnswerBytes
-            ? ForwardResult(id: id, result: .failure(.inDoubt("too many large answers wait for this member"))) : self
     }
 }

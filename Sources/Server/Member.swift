@@ -83,7 +83,7 @@ public actor Member {
     /// Calls that read a frozen version of the store on another thread, and calls that look at many keys on the loop.
     let scans = CallQueue(places: 8)
     let costlyReads = CallQueue(places: 8)
-    let costlyWrites = CallQueue(places: 8 * Member.mostPlacesOfWrite, placesPerTurn: Member.mostPlacesOfWrite)
+    let costlyWrites = CallQueue(places: CostlyWrite.placesOfMember, placesPerTurn: CostlyWrite.placesPerTurn)
     let logReads = CallQueue(places: 4)
     let follows = CallQueue(places: 1)
     /// Those who watch keys, by `WatchID`.
@@ -288,6 +288,9 @@ public actor Member {
         switch waiter {
         case .queued(let queue, let waiter, let places):
             queue.leave(places: places)
+            give(answer, to: waiter)
+        case .allowed(let waiter, let again):
+            if case .outcome(let outcome) = answer.result, let needed = outcome.neededAllowance { return again(needed) }
             give(answer, to: waiter)
         case .unary(let call): reply(to: call, answer.result, answer.age)
         case .read(let call, let command, let freshness): reply(to: call, command, freshness, answer)

@@ -30,14 +30,24 @@ struct PendingCalls {
         case then((Answer.Result) -> Void)
         /// It holds so many places of the queue until it is answered.
         indirect case queued(CallQueue, Waiter, places: Int = 1)
+        /// A write with an allowance. If that is too small, `again` is called in place of an answer.
+        indirect case allowed(Waiter, again: (_ needed: Int) -> Void)
         /// Nobody: the member asked on its own account.
         case none
 
         /// Whether a client waits for what it asked of the store.
         fileprivate var isClient: Bool {
             switch self {
-            case .unary, .read, .keys, .session, .lease, .keepAlive, .local, .etcdWrite, .etcdRead, .then, .queued: true
+            case .unary, .read, .keys, .session, .lease, .keepAlive, .local, .etcdWrite, .etcdRead, .then, .queued, .allowed: true
             case .backup, .log, .transfer, .change, .watch, .none: false
+            }
+        }
+
+        fileprivate var isClosedWrite: Bool {
+            switch self {
+            case .unary(let call), .etcdWrite(let call): call.isClosed
+            case .queued(_, let waiter, _), .allowed(let waiter, _): waiter.isClosedWrite
+            default: false
             }
         }
     }
@@ -57,11 +67,7 @@ struct PendingCalls {
     /// Whether the request is a write whose call has ended.
     func isGivenUpWrite(_ request: Request) -> Bool {
         guard case .propose = request.body else { return false }
-        switch waiters[request.id.rawValue] {
-        case .unary(let call), .etcdWrite(let call), .queued(_, .unary(let call), _), .queued(_, .etcdWrite(let call), _):
-            return call.isClosed
-        default: return false
-        }
+        return waiters[request.id.rawValue]?.isClosedWrite ?? false
     }
 
     /// Each request is answered exactly once, so a number that nobody has is a defect.

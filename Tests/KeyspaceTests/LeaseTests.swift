@@ -198,7 +198,7 @@ extension Keyspace {
         _ = try space.set("a", .own(ttlMs: 5_000))
         let lease = try #require(space.frozen().allEntries.first).lease
         let rename = Transaction([.delete(key: "a"), .setLeased(key: "b", value: .data("v"), lease: .granted(id: lease))])
-        _ = space.contents.apply(rename, tellsHistory: true, wantsResult: false)
+        _ = space.contents.apply(.transaction(rename), tellsHistory: true, wantsResult: false)
         let restored = try Restored(joined(space.frozen().chunks())).contents
         #expect(restored.leases.keys(of: lease, most: .max) == ["b"])
         #expect(restored.leases.isAlive(lease) == (level >= .boundedPast))

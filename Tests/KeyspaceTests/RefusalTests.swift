@@ -105,30 +105,7 @@ import Testing
         var sorted = RangeQuery(.prefix("k"))
         sorted.order = .init(by: .value)
         let steps: [Operation] = [.range(RangeQuery(.prefix("k"))), .range(sorted), .deleteRange(.prefix("k"))]
-        #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 100_000) } == [10, 250, 25_000])
-    }
-
-    @Test("a write is a risk when it has a range, reads the past, can undo an append, or has a session remember values")
-    func risk() {
-        func risks(_ steps: Operation...) -> [Int] {
-            [false, true].map(Command.transaction(Transaction([.ping], otherwise: [.transact(Transaction(steps))])).risk)
-        }
-        let append = Operation.append(key: "k", suffix: "s")
-        #expect(risks(.range(RangeQuery(.prefix("k"))), append) == [10, 10])
-        #expect(risks(.deleteRange(.prefix("k"))) == [10, 10])
-        #expect(risks(.past(1, .get(key: "k")), append) == [2, 2])
-        #expect(risks(.get(key: "k"), .delete(key: "k")) == [0, 2])
-        #expect(risks(.set(key: "k", value: data(1)), .strlen(key: "k")) == [0, 0])
-        #expect(Command.single(append).risk(inSession: true) == 0)
-    }
-
-    @Test("the values that a write returns count with the most that their answer can take")
-    func bytesReturned() throws {
-        var space = Keyspace()
-        try space.run(.set(key: "data", value: data(100)))
-        try space.run(.appendItem(key: "list", item: "0123456789"))
-        let steps: [Operation] = [.delete(key: "data"), .get(key: "list"), .get(key: "none"), .set(key: "data", value: data(1))]
-        #expect(steps.map { space.bytesReturned(by: .transaction([$0])) } == [100, 63, 0, 0])
+        #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 100_000) } == [10, 250, 500])
     }
 
     @Test("what transactions cost is counted, and is no part of the state")

@@ -167,11 +167,7 @@ def long_turns(cluster):
 
 
 def flood(cluster, path, request, count):
-    return flood_at(cluster.endpoints[0], path, request, count)
-
-
-def flood_at(endpoint, path, request, count):
-    connection = socket.create_connection(tuple(endpoint.split(":")), 20)
+    connection = socket.create_connection(tuple(cluster.endpoints[0].split(":")), 20)
     connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + b"".join(call(2 * n + 1, path, request) for n in range(count)))
     return connection
 

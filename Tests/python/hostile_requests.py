@@ -19,7 +19,7 @@ import grpc
 
 from bench_vs_etcd import field, parse
 from cluster import Cluster, generate_stubs
-from etcd_hostile import flood_at, framed, peak_mib, turns, wait_for_headers
+from etcd_hostile import framed, peak_mib, turns, wait_for_headers
 from etcd_stores import wait_until_ready
 from expect import equal, eventually, true
 from hostile import call, until_closed
@@ -174,37 +174,60 @@ def check_a_host_gets_no_more_turns_for_having_many_connections(cluster):
     true(place < 60, f"the other host's write came after {place}")
 
 
-def longest_backlog(cluster, requests, count):
-    """Sends the transactions at once. Returns the most committed entries that waited, until `count` were applied."""
-    before = status_of(cluster).commit_index
-    backlogs = []
+def writes_before_a_later_one(cluster, requests, count):
+    """Sends the transactions at once, and an append behind them. Each appends to "order". Waits until `count` are applied."""
+    calls = [(b"/swiftwater.v1.KV/Transact", request.SerializeToString()) for request in requests]
+    last = b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=b"!").SerializeToString()
+    with sent_together(cluster, calls + [last])[0]:
+        return value_of_length(count + 1, cluster, b"order").index(b"!")
 
-    def is_done():
-        status = status_of(cluster)
-        backlogs.append(status.commit_index - status.applied_index)
-        return status.applied_index >= before + count
-    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", request.SerializeToString()) for request in requests])[0]:
-        eventually(is_done, "all are applied", 60)
-    return max(backlogs)
+
+APPEND = {"append": {"key": b"order", "suffix": b"c"}}
 
 
 def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_log(cluster):
+    """They fail for their allowance, and are applied once when they are proposed again."""
     filling = pb.TransactRequest(operations=[{"set": put(b"k%05d" % number)} for number in range(700)])
-    true((backlog := longest_backlog(cluster, [filling] + [costly({"delete": {"key": b"a"}}, times=20)] * 900, 901)) <= 200, f"{backlog} entries waited")
+    true((ahead := writes_before_a_later_one(cluster, [filling] + [costly(APPEND, times=20)] * 900, 900)) < 60, f"{ahead} came first")
+
+
+def replace_large_value(cluster):
+    """Returns the revision at which "was" was large."""
+    revision = pb.SetResponse.FromString(ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"was", bytes(1_500_000)).SerializeToString())).revision
+    ask(cluster, "KV/Set", put(b"was"))
+    return revision
 
 
 def check_writes_that_read_large_values_of_the_past_do_not_pile_up_in_the_log(cluster):
-    """Every member copies the answers for their session. The client reads none, and is dropped before all are applied."""
-    revision = pb.SetResponse.FromString(ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"was", bytes(300_000)).SerializeToString())).revision
-    ask(cluster, "KV/Set", put(b"was"))
-    session = open_sessions(cluster, 1)
-    operations = [{"set": put(b"a")}] + [{"get": {"key": b"was", "at_revision": revision}}] * 10
-    writes = [pb.TransactRequest(operations=operations, request_id={"session_id": session, "sequence": 1 + number}) for number in range(600)]
-    true((backlog := longest_backlog(cluster, writes, 150)) <= 200, f"{backlog} entries waited")
+    """Every member copies the answers for their session."""
+    revision = replace_large_value(cluster)
+    last = open_sessions(cluster, 1)
+    writes = [pb.TransactRequest(operations=[APPEND, {"get": {"key": b"was", "at_revision": revision}}],
+                                 request_id={"session_id": last, "sequence": 1 + number}) for number in range(20)]
+    calls = [(b"/swiftwater.v1.KV/Transact", write.SerializeToString()) for write in writes]
+    other = b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=b"!").SerializeToString()
+    with sent_together(cluster, calls + [other])[0]:
+        equal(value_of_length(21, cluster, b"order"), b"!" + b"c" * 20)
+
+
+def check_a_thousand_transactions_with_a_short_range_share_a_commit(cluster):
+    """etcd's mutexes are such transactions."""
+    fill(cluster, 5)
+    equal(writes_before_a_later_one(cluster, [costly(APPEND, times=1)] * 999, 999), 999)
+
+
+def check_a_write_over_http_that_costs_more_than_its_estimate_is_applied_once(cluster):
+    operations = [{"delete": {"key": "was"}}, {"get": {"key": "was", "at_revision": replace_large_value(cluster)}}]
+    before = status_of(cluster)
+    with contextlib.closing(http.client.HTTPConnection(*cluster.endpoints[0].split(":"), timeout=60)) as client:
+        client.request("POST", "/v1/kv/transact", json.dumps({"operations": operations}))
+        equal(client.getresponse().status, 200)
+    after = status_of(cluster)
+    equal((after.revision - before.revision, after.applied_index - before.applied_index), (1, 2))
 
 
 def check_the_leader_keeps_a_follower_whose_clients_ask_for_large_answers(_):
-    """Each transaction returns 15 MB by a range, which no estimate sees."""
+    """Each transaction returns 15 MB by a range."""
     with Cluster(sys.argv[1]) as cluster:
         for endpoint in cluster.endpoints:
             wait_until_ready(endpoint)
@@ -212,10 +235,9 @@ def check_the_leader_keeps_a_follower_whose_clients_ask_for_large_answers(_):
             ask_large(cluster, "/swiftwater.v1.KV/Set", put(b"k%d" % number, bytes(1_500_000)).SerializeToString())
         follower = cluster.endpoints[2 if status_of(cluster).leader == "n2" else 1]
         large = field(2, field(1, field(1, b"k") + field(2, b"l"))) + field(2, field(2, field(1, b"a")))
-        before = status_of(cluster).revision
-        with flood_at(follower, b"/etcdserverpb.KV/Txn", large, 100), grpc.insecure_channel(follower) as channel:
-            eventually(lambda: status_of(cluster).revision >= before + 100, "all are applied", 30)
-            channel.unary_unary("/etcdserverpb.KV/Put")(field(1, b"honest"), timeout=30)
+        with grpc.insecure_channel(follower, [("grpc.max_receive_message_length", -1)]) as channel:
+            calls = [channel.unary_unary("/etcdserverpb.KV/Txn", response_deserializer=len).future(large, timeout=60) for _ in range(60)]
+            true(min(each.result() for each in calls) > 15_000_000, "all are answered")
         true("lost the connection" not in cluster.logs(), cluster.logs()[-1_000:])
 
 
@@ -398,9 +420,15 @@ def remember_a_long_answer(cluster):
 
 
 def check_repeats_of_a_request_with_a_long_answer_are_spread_over_turns(cluster):
+    repeat = pb.TransactRequest(operations=[{"delete": {"key": b"a"}}], request_id=remember_a_long_answer(cluster))
+    with taking_more_turns_than(20, cluster):
+        ask(cluster, "KV/Transact", *[repeat] * 50)
+
+
+def check_plain_writes_with_the_id_of_a_request_with_a_long_answer_cost_little(cluster):
     repeat = put(b"a", request_id=remember_a_long_answer(cluster))
-    with taking_more_turns_than(40, cluster):
-        ask(cluster, "KV/Set", *[repeat] * 100)
+    with costing_less_than(1, cluster):
+        equal({code for code, _ in ask(cluster, "KV/Set", *[repeat] * 2_000)}, {grpc.StatusCode.FAILED_PRECONDITION})
 
 
 def check_a_turn_decodes_few_long_answers_for_refused_repeats_and_calls_none_not_applied(cluster):

@@ -1,0 +1,134 @@
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import Keyspace
+import Node
+import Replica
+
+/// A write that waits in `Member.costlyWrites` before it enters the log (docs/decisions/allowances.md). It keeps its places until it is
+/// answered.
+struct CostlyWrite {
+    /// From so much work on a write is costly, in the unit of `Keyspace.work`.
+    static let leastWork = 1_000
+    static let workPerPlace = 400
+    /// A write with so many places may cost whatever the ceilings of a command allow.
+    static let mostPlaces = 1_000
+    static let placesOfMember = 2 * mostPlaces
+    static let placesPerTurn = 250
+
+    let body: Request.Body
+    /// Nil for a cheap write that only waits behind the costly ones of its session.
+    let command: Command?
+    let session: CallQueue.Session?
+    let needsAllowance: Bool
+    /// Grows with each attempt that had too few.
+    var leastPlaces = 0
+
+    /// With an allowance it gets twice its estimate, since the store may grow before it is applied.
+    func places(for work: Int) -> Int {
+        guard needsAllowance else { return work < Self.leastWork ? 0 : work / Self.workPerPlace }
+        // Comparing a value costs as much as sending it.
+        let allowance = 2 * (work + body.size / Keyspace.bytesPerWork)
+        return min(max(allowance / Self.workPerPlace + 1, leastPlaces), Self.mostPlaces)
+    }
+
+    /// The same write after an attempt with `places` would have cost at least `needed`. The sixth attempt has all places.
+    func retry(after places: Int, needed: Int) -> CostlyWrite {
+        var write = self
+        write.leastPlaces = max(4 * places, needed / Self.workPerPlace * 2)
+        return write
+    }
+}
+
+extension Member {
+    /// Leaving a lock waits for its turn only when the lock's queue is this long.
+    private static let longLockQueue = 10_000
+
+    /// `command`: of a write that may be costly.
+    func ask(write body: Request.Body, _ command: Command? = nil, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+        guard let write = costlyWrite(body, command, of: call.caller) else { return ask(body, by: call, for: waiter) }
+        if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
+        enqueue(write, by: call, for: waiter)
+    }
+
+    /// Takes a waiter's key out of a lock's queue. If that write is late, the absent waiter gets the lock. So it waits only when it is
+    /// very costly, and the member then takes turns like a user.
+    func ask(asMember command: Command, by call: LocalCall, deadline: Instant) {
+        let body = Request.Body.write(command.encode(), session: 0, sequence: 0)
+        let send: Send = { [self] in _ = ask($0, deadline: min(deadline, $1), as: .member, for: $2) }
+        guard estimate(command) >= Self.longLockQueue, !isStopping else { return send(body, deadline, .local(call)) }
+        let write = CostlyWrite(body: body, command: command, session: nil, needsAllowance: false)
+        let work = work(of: write, for: .local(call), send: send, again: nil)
+        costlyWrites.enter(call, of: .init(party: .user(.member), connection: ""), with: ticket(for: write), work: work)
+    }
+
+    /// Nil when the write need not wait. A cheap write waits behind the costly ones of its session. Otherwise it would move the
+    /// session's window past them.
+    func costlyWrite(_ body: Request.Body, _ command: Command?, of caller: @autoclosure () -> Caller) -> CostlyWrite? {
+        let session = body.sessionID.map { CallQueue.Session(id: $0, caller: caller()) }
+        if let command = command ?? body.commandReturningValues {
+            let needsAllowance = command.needsAllowance(inSession: session != nil)
+            if needsAllowance || estimate(command) >= CostlyWrite.leastWork {
+                return CostlyWrite(body: body, command: command, session: session, needsAllowance: needsAllowance)
+            }
+        }
+        return costlyWrites.holdsCall(of: session) ? CostlyWrite(body: body, command: nil, session: session, needsAllowance: false) : nil
+    }
+
+    private func enqueue(_ write: CostlyWrite, by call: ServerCall, for waiter: PendingCalls.Waiter) {
+        var refusal = Failure.tooManyWaiting
+        // The call may repeat a write that was applied.
+        if write.session != nil { refusal.notApplied = false }
+        let send: Send = { [self] in ask($0, by: call, sendBy: $1, for: $2) }
+        let work = work(of: write, for: waiter, send: send) { [self] in enqueue($0, by: call, for: waiter) }
+        costlyWrites.enter(call, of: client(of: call), with: ticket(for: write), refusal: refusal, work: work)
+    }
+
+    func enqueue(_ write: CostlyWrite, by call: LocalCall, of visit: Visit?, deadline: Instant) {
+        guard !call.isAnswered else { return }
+        let send: Send = { [self] in ask($0, of: visit, deadline: min(deadline, $1), for: $2) }
+        let work = work(of: write, for: .local(call), send: send) { [self] in enqueue($0, by: call, of: visit, deadline: deadline) }
+        costlyWrites.enter(call, of: client(of: visit), with: ticket(for: write), work: work)
+    }
+
+    private func ticket(for write: CostlyWrite) -> CallQueue.Ticket {
+        CallQueue.Ticket(places: { [self] in write.places(for: write.command.map(estimate) ?? 0) }, session: write.session)
+    }
+
+    private func estimate(_ command: Command) -> Int {
+        node.replica.work(ofWrite: command, most: CostlyWrite.mostPlaces * CostlyWrite.workPerPlace)
+    }
+
+    private typealias Send = (Request.Body, _ sendBy: Instant, PendingCalls.Waiter) -> Void
+
+    /// What to do when a write's turn has come. `again` gets the write back if its allowance was too small.
+    private func work(
+        of write: CostlyWrite, for waiter: PendingCalls.Waiter, send: @escaping Send, again: ((CostlyWrite) -> Void)?
+    ) -> (_ places: Int) -> Void {
+        let arrival = loop.now
+        return { [self] places in
+            // Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused a few at a time.
+            let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
+            guard let again, write.needsAllowance, places < CostlyWrite.mostPlaces, node.replica.featureLevel >= .allowances else {
+                return send(write.body, sendBy, .queued(costlyWrites, waiter, places: places))
+            }
+            let allowed = PendingCalls.Waiter.allowed(waiter) { again(write.retry(after: places, needed: $0)) }
+            send(write.body.allowing(places * CostlyWrite.workPerPlace), sendBy, .queued(costlyWrites, allowed, places: places))
+        }
+    }
+}
+
+extension Request.Body {
+    fileprivate var sessionID: UInt64? {
+        if case .propose(let proposal, _) = self, proposal.sessionID != 0 { proposal.sessionID } else { nil }
+    }
+
+    /// A single write comes encoded. It is decoded only if it returns the value that it replaces.
+    fileprivate var commandReturningValues: Command? {
+        guard case .propose(let proposal, _) = self, proposal.kind == .command,
+            Command.valuesReturned(proposal.data, version: proposal.version) > 0
+        else { return nil }
+        return try? Command(decoding: proposal.data, version: proposal.version)
+    }
+}
