@@ -118,7 +118,7 @@ struct Oracle {
     private static func content(of entry: Entry) -> (awaited: UInt64, command: UInt64) {
         guard entry.kind == .command else { return (0, 0) }
         do {
-            let (awaited, command) = try Command.unfold(entry.data, version: entry.version)
+            let (awaited, _, command) = try Command.unfold(entry.data, version: entry.version)
             return (awaited, digest(of: command))
         } catch {
             return (0, 0)
