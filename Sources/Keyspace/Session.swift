@@ -3,7 +3,7 @@ import Base
 /// One client's session: which of its requests were applied, and what they were answered (dissertation 6.3).
 ///
 /// Invariants: sequences in `answers` ascend; the first `leftovers` are those up to `floor`, which mean nothing;
-/// `highest` is the largest sequence that was ever remembered, or 0; `answerBytes` is the sum over those beyond the floor.
+/// `highest` is the largest sequence that was ever remembered or given up, or 0; `answerBytes` is the sum over those beyond the floor.
 struct Session: Sendable, Equatable {
     /// The index of the entry that opened it.
     let id: UInt64
@@ -84,6 +84,8 @@ struct Session: Sendable, Equatable {
     mutating func forget(through sequence: UInt64) {
         guard sequence > floor else { return }
         floor = sequence
+        // The request that gives these up may fail for its allowance, and not be remembered.
+        highest = max(highest, sequence)
         let before = leftovers
         leftovers = sequence >= highest ? answers.count : place(of: sequence + 1)
         for leftover in before..<leftovers {

@@ -5,10 +5,11 @@ import Testing
 
 extension Keyspace {
     @discardableResult
-    mutating func run(_ command: Command, allowance: Int, session: UInt64 = 0, sequence: UInt64 = 0) throws -> Outcome {
+    mutating func run(_ command: Command, allowance: Int, session: UInt64 = 0, sequence: UInt64 = 0, awaited: UInt64 = 0) throws -> Outcome
+    {
         let entry = Entry(
             term: 1, index: appliedIndex.next, kind: .command, timeMs: 1, sessionID: session, sequence: sequence,
-            version: Command.allowingVersion, data: Command.fold(command.encode(), awaited: 0, allowance: allowance))
+            version: Command.allowingVersion, data: Command.fold(command.encode(), awaited: awaited, allowance: allowance))
         return try apply(entry, wantsResult: true)
     }
 
@@ -86,6 +87,18 @@ extension Keyspace {
         #expect(space.revision == first.revision)
     }
 
+    @Test("a write over its allowance still gives up earlier requests, and a snapshot keeps that")
+    func givenUp() throws {
+        var space = try Self.store()
+        let (session, command) = (try space.openSession(), Self.after(.get(key: "large")))
+        try space.run(command, allowance: 400, session: session, sequence: 5, awaited: 5)
+        let restored = try Restored(joined(space.frozen().chunks())).contents
+        #expect(restored.sessions == space.contents.sessions)
+        #expect(
+            space.answer(to: 4, in: session)?.result == .failed(OperationFailure(operation: 0, reason: .sequenceForgotten(sequence: 4))))
+        #expect(try space.run(command, allowance: 100_000, session: session, sequence: 5, awaited: 5).hasValues)
+    }
+
     @Test("a short write with the id of a request with a long answer does not get that answer")
     func misusedID() throws {
         var space = try Self.store()
@@ -121,6 +134,7 @@ extension Keyspace {
         var unlimited = Keyspace()
         try limited.run(.featureLevel, FeatureLevel.newest.encode())
         try unlimited.run(.featureLevel, FeatureLevel.newest.encode())
+        let session = try limited.openSession()
         var failures = 0
         for number in 0..<2_000 {
             if number % 50 == 0 {
@@ -132,8 +146,9 @@ extension Keyspace {
             let steps = (0...samples.number(4)).map { _ in Self.anyStep(&samples, revision: limited.revision) }
             let command = samples.number(4) > 0 ? .transaction(Transaction(steps)) : Command.transaction(PlainSetTests.comparing(&samples))
             let allowance = Int(samples.number(4) * 500 + samples.number(120))
-            let outcome = try limited.run(command, allowance: allowance)
-            #expect(try restored.run(command, allowance: allowance) == outcome)
+            let (id, sequence) = (samples.number(2) * session, UInt64(number + 1))
+            let outcome = try limited.run(command, allowance: allowance, session: id, sequence: sequence, awaited: sequence)
+            #expect(try restored.run(command, allowance: allowance, session: id, sequence: sequence, awaited: sequence) == outcome)
             if let needed = outcome.neededAllowance {
                 failures += 1
                 #expect(needed > allowance)
