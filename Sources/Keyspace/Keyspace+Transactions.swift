@@ -5,6 +5,8 @@ private struct Course {
     let tellsHistory: Bool
     let wantsResults: Bool
     var allowance: Allowance
+    /// Keys whose values the allowance was charged for copying.
+    var copied: Set<Bytes> = []
     var changes: [Change] = []
     /// For each transaction that runs, in order, whether its comparisons hold.
     var branches: [Bool] = []
@@ -182,7 +184,7 @@ extension KeyspaceContents {
                     keys, wantsBefore: wantsBefore, at: place ?? number, surcharge: surcharge, within: course.allowance, &course.changes)
                 try course.add(result, at: place ?? number)
             } else {
-                let operation = course.allowance.isLimited ? try prepare(operation, within: &course.allowance) : operation
+                let operation = course.allowance.isLimited ? try prepare(operation, &course) : operation
                 result = try apply(
                     operation, at: place ?? number, tellsHistory: course.tellsHistory, within: course.allowance, &course.changes)
                 try course.add(result, at: place ?? number)
@@ -193,15 +195,15 @@ extension KeyspaceContents {
     }
 
     /// Keeps a step from doing much work before its result is charged.
-    private func prepare(_ step: Operation, within allowance: inout Allowance) throws(OperationFailure) -> Operation {
+    private func prepare(_ step: Operation, _ course: inout Course) throws(OperationFailure) -> Operation {
         switch step {
         case .append(let key, _), .appendItem(let key, _):
             // A transaction's first append to a value may copy it. Whether it does differs between members.
-            guard let record = map.record(for: key), record.modified <= revision else { return step }
-            try allowance.charge(record.valueSize / Keyspace.copiedBytesPerWork)
-        case .keys(let prefix, let startAfter, let limit) where limit == 0 || limit > allowance.left:
+            guard let record = map.record(for: key), course.copied.insert(key).inserted else { return step }
+            try course.allowance.charge(record.valueSize / Keyspace.copiedBytesPerWork)
+        case .keys(let prefix, let startAfter, let limit) where limit == 0 || limit > course.allowance.left:
             // A list that reaches this limit costs more than is left.
-            return .keys(prefix: prefix, startAfter: startAfter, limit: UInt64(allowance.left) + 1)
+            return .keys(prefix: prefix, startAfter: startAfter, limit: UInt64(course.allowance.left) + 1)
         default: break
         }
         return step

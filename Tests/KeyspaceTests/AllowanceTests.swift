@@ -45,6 +45,7 @@ extension Keyspace {
         after(.keys(prefix: "k", startAfter: "", limit: 0)),
         after(.get(key: "large")), after(.get(key: "list")), after(.past(2, .get(key: "large"))), after(.append(key: "large", suffix: "s")),
         after(.transact([.range(RangeQuery(.prefix("k"), at: 4))])),
+        .transaction([.put(KeyPut("large", nil)), .append(key: "large", suffix: "s")]),
         .transaction(Transaction(if: [Condition(.prefix("k"), .greater, .version(0))], [.set(key: "a", value: .data("v"))])),
     ]
 

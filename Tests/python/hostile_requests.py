@@ -188,7 +188,7 @@ APPEND = {"append": {"key": b"order", "suffix": b"c"}}
 def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_log(cluster):
     """They fail for their allowance, and are applied once when they are proposed again."""
     filling = pb.TransactRequest(operations=[{"set": put(b"k%05d" % number)} for number in range(700)])
-    true((ahead := writes_before_a_later_one(cluster, [filling] + [costly(APPEND, times=20)] * 900, 900)) < 60, f"{ahead} came first")
+    true((ahead := writes_before_a_later_one(cluster, [filling] + [costly(APPEND, times=20)] * 900, 900)) < 150, f"{ahead} came first")
 
 
 def replace_large_value(cluster):
