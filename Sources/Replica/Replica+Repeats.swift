@@ -22,6 +22,10 @@ extension Replica {
             judgeCaller(of: proposal).refusal == nil
         else { return nil }
         let work = keyspace.work(ofAnswerTo: proposal.sequence, in: proposal.sessionID)
+        if work > 0, let allowance = try? Command.unfold(proposal.data, version: proposal.version).allowance, work > allowance {
+            let failure = OperationFailure(operation: 0, reason: .overAllowance(needed: UInt64(work)))
+            return .outcome(Outcome(revision: keyspace.revision, result: .failed(failure)))
+        }
         guard work == 0 || readWork < limits.workPerTurn else { return .failed(.inDoubt("the member is too busy to repeat a long answer")) }
         readWork += work
         return keyspace.answer(to: proposal.sequence, in: proposal.sessionID).map(Answer.Result.outcome)

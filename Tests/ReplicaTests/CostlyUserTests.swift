@@ -45,6 +45,22 @@ struct CostlyUserTests {
         #expect(revisions[51] < revisions[3])
     }
 
+    @Test("a repeat that is answered without an entry keeps to its allowance, too")
+    func repeatWithinAllowance() {
+        let (cluster, leader, follower) = VirtualCluster.withUsers()
+        guard case .session(let session)? = cluster.outcome(.openSession(), by: ann, at: leader) else {
+            Issue.record("no session was opened")
+            return
+        }
+        let large = Value.data(Bytes([UInt8](repeating: 0, count: 64 << 10)))
+        let command = Command.transaction([.set(key: "a/1", value: large), .get(key: "a/1")])
+        let write = Request.Body.write(command.encode(), session: session, sequence: 1)
+        let first = cluster.outcome(write, by: ann, at: leader)
+        let tooLittle = OperationFailure(operation: 0, reason: .overAllowance(needed: 4_096))
+        #expect(cluster.outcome(write.allowing(400), by: ann, at: follower) == .failed(tooLittle))
+        #expect(cluster.outcome(write.allowing(4_096), by: ann, at: follower) == first)
+    }
+
     @Test("another user's cheap requests do not get just one turn for each costly request", arguments: [false, true])
     func cheapRequestsShareATurn(writes: Bool) {
         let (cluster, leader, _) = VirtualCluster.withUsers(beginning + hundredRoles + [.user("bob", .grant(role: "app"))])
