@@ -6,16 +6,15 @@ import Keyspace
 import Node
 import Replica
 
-/// A write that waits in `Member.costlyWrites` before it enters the log (docs/decisions/allowances.md). It keeps its places until it is
-/// answered.
+/// A write that waits in `Member.costlyWrites` before it enters the log (docs/decisions/allowances.md). It takes a place there for each unit of
+/// `Keyspace.work`, until it is answered.
 struct CostlyWrite {
-    /// From so much work on a write is costly, in the unit of `Keyspace.work`.
-    static let leastWork = 1_000
-    static let workPerPlace = 400
+    /// From so much work on a write is costly: ten steps. Cheaper ones may fill all of `ReplicaLimits.maxRequests`.
+    static let leastWork = 100
     /// A write with so many places may cost whatever the ceilings of a command allow.
-    static let mostPlaces = 1_000
-    static let placesOfMember = 2 * mostPlaces
-    static let placesPerTurn = 250
+    static let mostWork = 400_000
+    static let workOfMember = 2 * mostWork
+    static let workPerTurn = 100_000
 
     let body: Request.Body
     /// Nil for a cheap write that only waits behind the costly ones of its session.
@@ -23,20 +22,19 @@ struct CostlyWrite {
     let session: CallQueue.Session?
     let needsAllowance: Bool
     /// Grows with each attempt that had too few.
-    var leastPlaces = 0
+    var leastPlaces = leastWork
 
     /// With an allowance it gets twice its estimate, since the store may grow before it is applied.
-    func places(for work: Int) -> Int {
-        guard needsAllowance else { return work < Self.leastWork ? 0 : work / Self.workPerPlace }
+    func places(for estimate: Int) -> Int {
         // Comparing a value costs as much as sending it.
-        let allowance = 2 * (work + body.size / Keyspace.bytesPerWork)
-        return min(max(allowance / Self.workPerPlace + 1, leastPlaces), Self.mostPlaces)
+        let work = needsAllowance ? 2 * (estimate + body.size / Keyspace.bytesPerWork) : estimate
+        return min(max(work, leastPlaces), Self.mostWork)
     }
 
-    /// The same write after an attempt with `places` would have cost at least `needed`. The sixth attempt has all places.
+    /// The same write after an attempt with `places` would have cost at least `needed`. The fifth attempt has `mostWork`.
     func retry(after places: Int, needed: Int) -> CostlyWrite {
         var write = self
-        write.leastPlaces = max(4 * places, needed / Self.workPerPlace * 2)
+        write.leastPlaces = max(8 * places, 2 * min(needed, Self.mostWork))
         return write
     }
 }
@@ -93,12 +91,10 @@ extension Member {
     }
 
     private func ticket(for write: CostlyWrite) -> CallQueue.Ticket {
-        CallQueue.Ticket(places: { [self] in write.places(for: write.command.map(estimate) ?? 0) }, session: write.session)
+        CallQueue.Ticket(places: { [self] in write.command.map { write.places(for: estimate($0)) } ?? 0 }, session: write.session)
     }
 
-    private func estimate(_ command: Command) -> Int {
-        node.replica.work(ofWrite: command, most: CostlyWrite.mostPlaces * CostlyWrite.workPerPlace)
-    }
+    private func estimate(_ command: Command) -> Int { node.replica.work(ofWrite: command, most: CostlyWrite.mostWork) }
 
     private typealias Send = (Request.Body, _ sendBy: Instant, PendingCalls.Waiter) -> Void
 
@@ -110,11 +106,11 @@ extension Member {
         return { [self] places in
             // Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused a few at a time.
             let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
-            guard let again, write.needsAllowance, places < CostlyWrite.mostPlaces, node.replica.featureLevel >= .allowances else {
+            guard let again, write.needsAllowance, places < CostlyWrite.mostWork, node.replica.featureLevel >= .allowances else {
                 return send(write.body, sendBy, .queued(costlyWrites, waiter, places: places))
             }
             let allowed = PendingCalls.Waiter.allowed(waiter) { again(write.retry(after: places, needed: $0)) }
-            send(write.body.allowing(places * CostlyWrite.workPerPlace), sendBy, .queued(costlyWrites, allowed, places: places))
+            send(write.body.allowing(places), sendBy, .queued(costlyWrites, allowed, places: places))
         }
     }
 }

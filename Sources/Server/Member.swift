@@ -83,7 +83,7 @@ public actor Member {
     /// Calls that read a frozen version of the store on another thread, and calls that look at many keys on the loop.
     let scans = CallQueue(places: 8)
     let costlyReads = CallQueue(places: 8)
-    let costlyWrites = CallQueue(places: CostlyWrite.placesOfMember, placesPerTurn: CostlyWrite.placesPerTurn)
+    let costlyWrites = CallQueue(places: CostlyWrite.workOfMember, placesPerTurn: CostlyWrite.workPerTurn)
     let logReads = CallQueue(places: 4)
     let follows = CallQueue(places: 1)
     /// Those who watch keys, by `WatchID`.

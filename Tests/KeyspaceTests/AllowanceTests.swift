@@ -61,7 +61,7 @@ extension Keyspace {
         // A list counts with its JSON, which nobody writes for a failure.
         #expect(space.work - work < 4_000 && space.bytesWritten - written < 10 << 10)
         let estimate = space.work(ofWrite: command, most: .max)
-        #expect(try space.run(command, allowance: 2 * estimate + 400).neededAllowance == nil)
+        #expect(try space.run(command, allowance: 2 * estimate).neededAllowance == nil)
         #expect(space.revision == outcome.revision + 1)
     }
 

@@ -127,7 +127,7 @@ import Testing
             // The same comparison twice is the same transaction, and nothing that is recognised.
             var twice = transaction
             twice.conditions += transaction.conditions
-            let allowance = samples.number(2) == 0 ? 0 : 100 + Int(samples.number(400)) + RangeQuery.pastCost
+            let allowance = samples.number(2) == 0 ? 0 : 1_000
             let allowed = try short.run(.transaction(transaction), allowance: allowance)
             #expect(try long.run(.transaction(twice), allowance: allowance) == allowed)
             let outcome = try short.run(.transaction(transaction), wantsResult: step % 3 > 0)

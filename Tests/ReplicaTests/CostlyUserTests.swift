@@ -52,13 +52,13 @@ struct CostlyUserTests {
             Issue.record("no session was opened")
             return
         }
-        let large = Value.data(Bytes([UInt8](repeating: 0, count: 64 << 10)))
+        let large = Value.data(Bytes([UInt8](repeating: 0, count: 8 << 10)))
         let command = Command.transaction([.set(key: "a/1", value: large), .get(key: "a/1")])
         let write = Request.Body.write(command.encode(), session: session, sequence: 1)
         let first = cluster.outcome(write, by: ann, at: leader)
-        let tooLittle = OperationFailure(operation: 0, reason: .overAllowance(needed: 4_096))
+        let tooLittle = OperationFailure(operation: 0, reason: .overAllowance(needed: 512))
         #expect(cluster.outcome(write.allowing(400), by: ann, at: follower) == .failed(tooLittle))
-        #expect(cluster.outcome(write.allowing(4_096), by: ann, at: follower) == first)
+        #expect(first != nil && cluster.outcome(write.allowing(512), by: ann, at: follower) == first)
     }
 
     @Test("another user's cheap requests do not get just one turn for each costly request", arguments: [false, true])

@@ -210,6 +210,22 @@ def check_writes_that_read_large_values_of_the_past_do_not_pile_up_in_the_log(cl
         equal(value_of_length(21, cluster, b"order"), b"!" + b"c" * 20)
 
 
+def check_transactions_of_some_dozen_steps_do_not_pile_up_in_the_log(cluster):
+    write = pb.TransactRequest(operations=[{"set": put(b"a")}] * 90).SerializeToString()
+    before = status_of(cluster).revision
+    waiting = []
+
+    def is_done():
+        status = status_of(cluster)
+        waiting.append(status.last_log_index - status.applied_index)
+        return status.revision >= before + 4_000
+    with contextlib.ExitStack() as stack:
+        for connection in sent_together(cluster, *[[(b"/swiftwater.v1.KV/Transact", write)] * 100] * 40):
+            stack.enter_context(connection)
+        eventually(is_done, "all are applied", 60)
+    true(max(waiting) < 1_000, f"{max(waiting)} entries waited")
+
+
 def check_a_thousand_transactions_with_a_short_range_share_a_commit(cluster):
     """etcd's mutexes are such transactions."""
     fill(cluster, 5)
