@@ -10,6 +10,11 @@ extension Keyspace {
     /// Nil when there is no such lease; 0 when it has ended and an entry is needed for what is left of its keys.
     public func timeToLive(of lease: UInt64) -> UInt64? { contents.leases.terms(of: lease).map { $0.isOver ? 0 : $0.ttlMs } }
 
+    /// What the entry that revokes a lease would cost in the store as it is, in the unit of `work`.
+    public func work(ofRevoking lease: UInt64) -> Int {
+        contents.leases.keys(of: lease, most: LeaseChange.mostKeys).count * KeyspaceContents.workPerLeasedKey
+    }
+
     /// Visits the leases behind an id in order, with the same, until `visit` says false.
     public func forEachLease(after id: UInt64, _ visit: (_ id: UInt64, _ timeToLive: UInt64) -> Bool) {
         contents.leases.forEach(after: id) { visit($0, $1.isOver ? 0 : $1.ttlMs) }
@@ -35,6 +40,9 @@ extension FrozenKeyspace {
 }
 
 extension KeyspaceContents {
+    /// Removing a key changes the map, the history, and the lease's keys.
+    fileprivate static let workPerLeasedKey = 100
+
     mutating func apply(_ change: LeaseChange, wantsResult: Bool) -> Outcome {
         guard !isMirror else { return failure(.mirrors) }
         switch change {
@@ -76,8 +84,7 @@ extension KeyspaceContents {
                 leases.set(id, terms)
             }
         }
-        // Removing a key changes the map, the history, and the lease's keys.
-        work += ids.count * 20 + changes.count * 100
+        work += ids.count * 20 + changes.count * Self.workPerLeasedKey
         if !changes.isEmpty { finish(changes) }
         for id in ended { leases.remove(id) }
     }

@@ -106,6 +106,7 @@ extension Replica {
     }
 
     public func keys(seenBy command: Command, most: Int) -> Int { keyspace.keys(seenBy: command, most: most) }
+    public func work(ofRevoking lease: UInt64) -> Int { keyspace.work(ofRevoking: lease) }
     public func work(ofWrite command: Command, most: Int) -> Int { keyspace.work(ofWrite: command, most: most) }
 
     /// What a local read tells beside its answer. A message that came in this turn is heard after it.

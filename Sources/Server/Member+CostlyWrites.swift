@@ -17,15 +17,18 @@ struct CostlyWrite {
     static let workPerTurn = 100_000
 
     let body: Request.Body
-    /// Nil for a cheap write that only waits behind the costly ones of its session.
-    let command: Command?
-    let session: CallQueue.Session?
-    let needsAllowance: Bool
+    /// Asked when the write's turn has come. Nil for a cheap write that only waits behind the costly ones of its session.
+    var estimate: (() -> Int)?
+    var session: CallQueue.Session?
+    var needsAllowance = false
     /// Grows with each attempt that had too few.
     var leastPlaces = leastWork
 
+    var ticket: CallQueue.Ticket { CallQueue.Ticket(places: countPlaces, session: session) }
+
     /// With an allowance it gets twice its estimate, since the store may grow before it is applied.
-    func places(for estimate: Int) -> Int {
+    private func countPlaces() -> Int {
+        guard let estimate = estimate?() else { return 0 }
         // Comparing a value costs as much as sending it.
         let work = needsAllowance ? 2 * (estimate + body.size / Keyspace.bytesPerWork) : estimate
         return min(max(work, leastPlaces), Self.mostWork)
@@ -56,9 +59,9 @@ extension Member {
         let body = Request.Body.write(command.encode(), session: 0, sequence: 0)
         let send: Send = { [self] in _ = ask($0, deadline: min(deadline, $1), as: .member, for: $2) }
         guard estimate(command) >= Self.longLockQueue, !isStopping else { return send(body, deadline, .local(call)) }
-        let write = CostlyWrite(body: body, command: command, session: nil, needsAllowance: false)
+        let write = CostlyWrite(body: body, estimate: { [self] in estimate(command) })
         let work = work(of: write, for: .local(call), send: send, again: nil)
-        costlyWrites.enter(call, of: .init(party: .user(.member), connection: ""), with: ticket(for: write), work: work)
+        costlyWrites.enter(call, of: .init(party: .user(.member), connection: ""), with: write.ticket, work: work)
     }
 
     /// Nil when the write need not wait. A cheap write waits behind the costly ones of its session. Otherwise it would move the
@@ -68,10 +71,12 @@ extension Member {
         if let command = command ?? body.commandReturningValues {
             let needsAllowance = command.needsAllowance(inSession: session != nil)
             if needsAllowance || estimate(command) >= CostlyWrite.leastWork {
-                return CostlyWrite(body: body, command: command, session: session, needsAllowance: needsAllowance)
+                return CostlyWrite(body: body, estimate: { [self] in estimate(command) }, session: session, needsAllowance: needsAllowance)
             }
+        } else if let lease = body.revokedLease {
+            return CostlyWrite(body: body, estimate: { [self] in node.replica.work(ofRevoking: lease) })
         }
-        return costlyWrites.holdsCall(of: session) ? CostlyWrite(body: body, command: nil, session: session, needsAllowance: false) : nil
+        return costlyWrites.holdsCall(of: session) ? CostlyWrite(body: body, session: session) : nil
     }
 
     private func enqueue(_ write: CostlyWrite, by call: ServerCall, for waiter: PendingCalls.Waiter) {
@@ -80,18 +85,14 @@ extension Member {
         if write.session != nil { refusal.notApplied = false }
         let send: Send = { [self] in ask($0, by: call, sendBy: $1, for: $2) }
         let work = work(of: write, for: waiter, send: send) { [self] in enqueue($0, by: call, for: waiter) }
-        costlyWrites.enter(call, of: client(of: call), with: ticket(for: write), refusal: refusal, work: work)
+        costlyWrites.enter(call, of: client(of: call), with: write.ticket, refusal: refusal, work: work)
     }
 
     func enqueue(_ write: CostlyWrite, by call: LocalCall, of visit: Visit?, deadline: Instant) {
         guard !call.isAnswered else { return }
         let send: Send = { [self] in ask($0, of: visit, deadline: min(deadline, $1), for: $2) }
         let work = work(of: write, for: .local(call), send: send) { [self] in enqueue($0, by: call, of: visit, deadline: deadline) }
-        costlyWrites.enter(call, of: client(of: visit), with: ticket(for: write), work: work)
-    }
-
-    private func ticket(for write: CostlyWrite) -> CallQueue.Ticket {
-        CallQueue.Ticket(places: { [self] in write.command.map { write.places(for: estimate($0)) } ?? 0 }, session: write.session)
+        costlyWrites.enter(call, of: client(of: visit), with: write.ticket, work: work)
     }
 
     private func estimate(_ command: Command) -> Int { node.replica.work(ofWrite: command, most: CostlyWrite.mostWork) }
@@ -118,6 +119,13 @@ extension Member {
 extension Request.Body {
     fileprivate var sessionID: UInt64? {
         if case .propose(let proposal, _) = self, proposal.sessionID != 0 { proposal.sessionID } else { nil }
+    }
+
+    fileprivate var revokedLease: UInt64? {
+        guard case .propose(let proposal, _) = self, proposal.kind == .lease,
+            case .revoke(let id) = try? LeaseChange(decoding: proposal.data, version: proposal.version)
+        else { return nil }
+        return id
     }
 
     /// A single write comes encoded. It is decoded only if it returns the value that it replaces.

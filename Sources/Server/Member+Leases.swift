@@ -27,7 +27,7 @@ extension Member {
             ask(.grantLease(lease.id, ttlMs: lease.ttlMs), by: call, for: .lease(call, .grant))
         }
         server.register(reading: Wire.Path.leaseRevoke) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            ask(.revokeLease(try codec.decodeRevoke(message)), by: call, for: .lease(call, .revoke))
+            ask(write: .revokeLease(try codec.decodeRevoke(message)), by: call, for: .lease(call, .revoke))
         }
         server.register(reading: Wire.Path.leaseTimeToLive) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let query = try codec.decodeLeaseQuery(message)

@@ -210,20 +210,34 @@ def check_writes_that_read_large_values_of_the_past_do_not_pile_up_in_the_log(cl
         equal(value_of_length(21, cluster, b"order"), b"!" + b"c" * 20)
 
 
-def check_transactions_of_some_dozen_steps_do_not_pile_up_in_the_log(cluster):
-    write = pb.TransactRequest(operations=[{"set": put(b"a")}] * 90).SerializeToString()
-    before = status_of(cluster).revision
-    waiting = []
+def longest_backlog(cluster, *batches):
+    """Sends the batches of writes at once. Returns the most entries that waited in the log."""
+    end = status_of(cluster).revision + sum(map(len, batches))
+    backlogs = []
 
     def is_done():
         status = status_of(cluster)
-        waiting.append(status.last_log_index - status.applied_index)
-        return status.revision >= before + 4_000
+        backlogs.append(status.last_log_index - status.applied_index)
+        return status.revision >= end
     with contextlib.ExitStack() as stack:
-        for connection in sent_together(cluster, *[[(b"/swiftwater.v1.KV/Transact", write)] * 100] * 40):
+        for connection in sent_together(cluster, *batches):
             stack.enter_context(connection)
         eventually(is_done, "all are applied", 60)
-    true(max(waiting) < 1_000, f"{max(waiting)} entries waited")
+    return max(backlogs)
+
+
+def check_transactions_of_some_dozen_steps_do_not_pile_up_in_the_log(cluster):
+    write = b"/swiftwater.v1.KV/Transact", pb.TransactRequest(operations=[{"set": put(b"a")}] * 90).SerializeToString()
+    true((backlog := longest_backlog(cluster, *[[write] * 100] * 60)) < 900, f"{backlog} entries waited")
+
+
+def check_revokes_of_leases_with_many_keys_do_not_pile_up_in_the_log(cluster):
+    leases = range(1, 201)
+    ask(cluster, "Lease/Grant", *[lease_pb2.LeaseGrantRequest(id=lease, ttl_ms=600_000) for lease in leases])
+    for lease in leases:
+        transact(cluster, [{"set": put(b"%d/%d" % (lease, number), lease=lease)} for number in range(250)])
+    revokes = [(b"/swiftwater.v1.Lease/Revoke", lease_pb2.LeaseRevokeRequest(id=lease).SerializeToString()) for lease in leases]
+    true((backlog := longest_backlog(cluster, revokes)) < 40, f"{backlog} entries waited")
 
 
 def check_a_thousand_transactions_with_a_short_range_share_a_commit(cluster):

@@ -47,7 +47,7 @@ extension Member {
                 call.fail(Status(etcd: error))
             }
         }
-        ask(.revokeLease(id), by: call, for: waiter)
+        ask(write: .revokeLease(id), by: call, for: waiter)
     }
 
     /// The keys of a large lease go in several entries: its client is answered after the last.
