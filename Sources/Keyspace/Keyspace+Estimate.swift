@@ -56,17 +56,19 @@ extension KeyspaceContents {
     private static let sortWeight = 25
     /// Looking up one key costs as much as passing ten.
     private static let workPerStep = 10
+    /// A write also changes the history, and perhaps a lease.
+    private static let workPerWrite = 25
     /// The member that was asked encodes the answer before it applies the next entry.
     private static let answerBytesPerWork = 64
 
     /// Of its steps, its reads of the past, and its answer.
     fileprivate func workBesideKeys(of operation: Operation) -> Int {
-        let own = Self.workPerStep + workOfAnswer(to: operation)
-        return switch operation {
+        switch operation {
         case .transact(let inner): inner.conditions.count * Self.workPerStep + inner.sum(workBesideKeys)
         case .past(_, let inner): Condition.pastCost + tombstones(seenBy: operation) + workBesideKeys(of: inner)
-        case .range(let query) where query.revision > 0: own + RangeQuery.pastCost + tombstones(seenBy: operation)
-        default: own
+        case .range(let query) where query.revision > 0:
+            Self.workPerStep + workOfAnswer(to: operation) + RangeQuery.pastCost + tombstones(seenBy: operation)
+        default: (operation.isReadOnly ? Self.workPerStep : Self.workPerWrite) + workOfAnswer(to: operation)
         }
     }
 

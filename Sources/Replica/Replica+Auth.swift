@@ -14,6 +14,11 @@ extension Replica {
         keyspace.grants(right, to: caller, within: limits.simpleLookups)
     }
 
+    public func work(ofJudgingLeasesIn body: Request.Body, to caller: Caller) -> Int {
+        guard case .propose(let proposal, _) = body else { return 0 }
+        return keyspace.work(ofJudgingLeasesIn: proposal.kind, proposal.data, version: proposal.version, to: caller)
+    }
+
     public func needsRenewal(_ caller: Caller) -> Bool { keyspace.needsRenewal(caller) }
 
     /// Authentication is off, but an entry that is not applied yet may turn it on.

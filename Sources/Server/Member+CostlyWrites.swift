@@ -9,7 +9,7 @@ import Replica
 /// A write that waits in `Member.costlyWrites` before it enters the log (docs/decisions/allowances.md). It takes a place there for each unit of
 /// `Keyspace.work`, until it is answered.
 struct CostlyWrite {
-    /// From so much work on a write is costly: ten steps. Cheaper ones may fill all of `ReplicaLimits.maxRequests`.
+    /// From so much work on a write is costly: a transaction of four writes. Cheaper ones may fill all of `ReplicaLimits.maxRequests`.
     static let leastWork = 100
     /// A write with so many places may cost whatever the ceilings of a command allow.
     static let mostWork = 400_000
@@ -68,13 +68,15 @@ extension Member {
     /// session's window past them.
     func costlyWrite(_ body: Request.Body, _ command: Command?, of caller: @autoclosure () -> Caller) -> CostlyWrite? {
         let session = body.sessionID.map { CallQueue.Session(id: $0, caller: caller()) }
-        if let command = command ?? body.commandReturningValues {
-            let needsAllowance = command.needsAllowance(inSession: session != nil)
-            if needsAllowance || estimate(command) >= CostlyWrite.leastWork {
-                return CostlyWrite(body: body, estimate: { [self] in estimate(command) }, session: session, needsAllowance: needsAllowance)
-            }
-        } else if let lease = body.revokedLease {
-            return CostlyWrite(body: body, estimate: { [self] in node.replica.work(ofRevoking: lease) })
+        let judging = node.replica.isAuthOn ? node.replica.work(ofJudgingLeasesIn: body, to: caller()) : 0
+        if let lease = body.revokedLease {
+            return CostlyWrite(body: body, estimate: { [self] in judging + node.replica.work(ofRevoking: lease) })
+        }
+        let command = command ?? body.commandReturningValues
+        let needsAllowance = command?.needsAllowance(inSession: session != nil) ?? false
+        if needsAllowance || judging + (command.map(estimate) ?? 0) >= CostlyWrite.leastWork {
+            let work = { [self] in judging + (command.map(estimate) ?? 0) }
+            return CostlyWrite(body: body, estimate: work, session: session, needsAllowance: needsAllowance)
         }
         return costlyWrites.holdsCall(of: session) ? CostlyWrite(body: body, session: session) : nil
     }

@@ -61,6 +61,18 @@ struct CostlyUserTests {
         #expect(first != nil && cluster.outcome(write.allowing(512), by: ann, at: follower) == first)
     }
 
+    @Test("a write with leases is expected to walk all permissions of its user for each")
+    func leasesOfManyPermissions() throws {
+        let more = (0..<20).map { AuthChange.role("app", .grant(Permission(.readWrite, .key(Bytes(utf8: "b\($0)"))))) }
+        let space = try Keyspace(after: beginning + more)
+        func work(_ leases: UInt64..., by caller: Caller = ann) -> Int {
+            let steps = leases.map { Operation.put(KeyPut("a/1", .data("v"), lease: $0)) }
+            let write = Request.Body.write(Command.transaction(Transaction(steps)).encode(), session: 0, sequence: 0).proposal
+            return space.work(ofJudgingLeasesIn: write.kind, write.data, version: write.version, to: caller)
+        }
+        #expect([work(0), work(1, 1), work(1, 2, 1), work(1, by: root)] == [0, 220, 660, 0])
+    }
+
     @Test("another user's cheap requests do not get just one turn for each costly request", arguments: [false, true])
     func cheapRequestsShareATurn(writes: Bool) {
         let (cluster, leader, _) = VirtualCluster.withUsers(beginning + hundredRoles + [.user("bob", .grant(role: "app"))])

@@ -304,18 +304,12 @@ def check_a_host_that_fills_the_queue_of_costly_calls_keeps_no_other_host_out(cl
 def check_writes_that_look_at_a_few_thousand_keys_share_a_commit(cluster):
     """So a slow disk does not limit them to a few a second."""
     fill(cluster, 5_000)
-    write = lambda request: (b"/swiftwater.v1.KV/Transact", request.SerializeToString())  # noqa: E731
-    writes = [write(costly({"append": {"key": b"order", "suffix": b"c"}}, times=1))] * 90
-    with sent_together(cluster, writes + [write(costly({"append": {"key": b"order", "suffix": b"!"}}, times=0))])[0]:
-        equal(value_of_length(91, cluster, b"order"), b"c" * 90 + b"!")
+    equal(writes_before_a_later_one(cluster, [costly(APPEND, times=1)] * 70, 70), 70)
 
 
 def check_a_thousand_transactions_that_append_to_one_key_share_a_commit(cluster):
     """A single write that comes behind them does not overtake them, so none has waited."""
-    write = pb.TransactRequest(operations=[{"append": {"key": b"order", "suffix": b"t"}}]).SerializeToString()
-    last = b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=b"!").SerializeToString()
-    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", write)] * 999 + [last])[0]:
-        equal(value_of_length(1_000, cluster, b"order"), b"t" * 999 + b"!")
+    equal(writes_before_a_later_one(cluster, [pb.TransactRequest(operations=[APPEND])] * 999, 999), 999)
 
 
 def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):

@@ -57,6 +57,21 @@ extension Keyspace {
             lookups: &lookups)
     }
 
+    /// The most that judging the caller's right to an entry's leases can cost. A lease may gain a key in each of the caller's permissions
+    /// before the entry is applied.
+    public borrowing func work(ofJudgingLeasesIn kind: Entry.Kind, _ data: Bytes, version: UInt64, to caller: Caller) -> Int {
+        guard kind == .lease || version >= Command.leasingVersion, let user = contents.auth[caller], !user.isRoot else { return 0 }
+        let permissions = user.roles.reduce(0) { $0 + (contents.auth[role: $1]?.permissions.count ?? 0) }
+        guard permissions > 1 else { return 0 }
+        var walks = 0
+        var last: Right?
+        _ = kind.allRights(data, version: version) { right in
+            if case .writeLease = right, right != last { (walks, last) = (walks + 1, right) }
+            return true
+        }
+        return min(walks * (permissions - 1) * (UserRights.workPerLeap + user.roles.count), Lookups.mostWork)
+    }
+
     /// Whether the caller's token should be renewed, now that it is in use.
     public borrowing func needsRenewal(_ caller: Caller) -> Bool {
         contents.auth.tokens[caller.credential].map { $0.usedAt + TokenTable.renewalMinutes <= contents.timeMs / 60_000 } ?? false

@@ -2,6 +2,9 @@ import Base
 
 /// What the roles of one user allow, for the time of one request.
 struct UserRights {
+    /// Finding a lease's first key behind a permission.
+    static let workPerLeap = 10
+
     private let user: User
     private let roles: [UserRole]
     private(set) var lookups: Lookups
@@ -49,7 +52,7 @@ struct UserRights {
             guard let span = span(containing: key, writing) else { return false }
             guard let end = span.end else { return true }
             next = contents.map.record(for: end)?.lease == id ? end : contents.leases.keys(of: id, after: end, most: 1).first
-            if next != nil { lookups.spend(10) }
+            if next != nil { lookups.spend(Self.workPerLeap) }
         }
         return true
     }
