@@ -188,7 +188,7 @@ extension KeyspaceContents {
     private mutating func chargeRepeat(of command: Command, in entry: Entry, to allowance: Allowance) -> OperationFailure.Reason? {
         let cost = sessions.work(ofFinding: entry.sequence, in: entry.sessionID)
         guard cost <= allowance.left else { return .overAllowance(needed: UInt64(cost)) }
-        // A command that returns no values has no allowance. So long an answer belongs to another request with the same id.
+        // This command cannot have had so long an answer: its client has used the id for another request.
         if cost > entry.data.count, command.asOperation.valuesReturned == 0 { return .answerForgotten(sequence: entry.sequence) }
         work += cost
         return nil

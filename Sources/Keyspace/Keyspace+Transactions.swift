@@ -69,7 +69,8 @@ private struct Course {
         }
         let result: OperationResult
         do { result = try read(&left) } catch {
-            if isAllowanceShorter, error.reason == .looksTooMuch { try allowance.require(granted - min(left, -1)) }
+            // A scan stops at its budget, so it needs at least one more.
+            if isAllowanceShorter, error.reason == .looksTooMuch { try allowance.require(granted + max(-left, 1)) }
             throw error
         }
         try allowance.charge(granted - left)

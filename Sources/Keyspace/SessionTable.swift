@@ -75,7 +75,7 @@ struct SessionTable: Sendable, Equatable {
         places[place].lastUsedMs = timeMs
         places[place].lastUsed = index
         note(id, at: index)
-        if awaited > 1 { change(place) { $0.forget(through: min(awaited, sequence) - 1) } }
+        if min(awaited, sequence) > 1 { change(place) { $0.forget(through: min(awaited, sequence) - 1) } }
     }
 
     /// What is known of a request.

@@ -65,6 +65,11 @@ extension Keyspace {
         #expect(space.revision == outcome.revision + 1)
     }
 
+    @Test("the allowance stands between the awaited sequence and the command")
+    func golden() {
+        #expect(Command.fold(Command.single(.delete(key: "k")).encode(), awaited: 7, allowance: 400) == hex("07 90 03 01 04 01 6b"))
+    }
+
     @Test("writes whose cost their own bytes bound need no allowance")
     func needless() {
         let delete = Command.single(.delete(key: "k"))
@@ -98,6 +103,14 @@ extension Keyspace {
         #expect(
             space.answer(to: 4, in: session)?.result == .failed(OperationFailure(operation: 0, reason: .sequenceForgotten(sequence: 4))))
         #expect(try space.run(command, allowance: 100_000, session: session, sequence: 5, awaited: 5).hasValues)
+    }
+
+    @Test("a forged entry with sequence 0 is refused")
+    func sequenceZero() throws {
+        var space = try Self.store()
+        let session = try space.openSession()
+        let outcome = try space.run(Self.after(.ping), allowance: 400, session: session, sequence: 0, awaited: 5)
+        #expect(outcome.result == .failed(OperationFailure(operation: 0, reason: .sequenceForgotten(sequence: 0))))
     }
 
     @Test("a short write with the id of a request with a long answer does not get that answer")
