@@ -5,7 +5,7 @@ extension KeyRange {
     /// What one command may delete by its ranges: some 200 ms of every member's time, in which nobody hears from a leader.
     static let mostDeleted = 50_000
     /// In the unit of `Keyspace.work`. Removing a key changes the map and the history.
-    static let workPerDeleted = 50
+    static let workPerDeleted = 20
 }
 
 extension KeyspaceContents {

@@ -11,6 +11,7 @@ import Replica
 struct CostlyWrite {
     /// From so much work on a write is costly: a transaction of four writes. Cheaper ones may fill all of `ReplicaLimits.maxRequests`.
     static let leastWork = 100
+    private static let mostSmallWork = 2_000
     /// A write with so many places may cost whatever the ceilings of a command allow.
     static let mostWork = 400_000
     static let workOfMember = 2 * mostWork
@@ -25,6 +26,11 @@ struct CostlyWrite {
     var leastPlaces = leastWork
 
     var ticket: CallQueue.Ticket { CallQueue.Ticket(places: countPlaces, session: session) }
+
+    /// Small writes have a line of their own. A client has one connection to a member, and they would wait behind all its large ones.
+    func line(of client: CallQueue.Client) -> CallQueue.Client {
+        countPlaces() > Self.mostSmallWork ? client : CallQueue.Client(party: client.party, connection: client.connection + " small")
+    }
 
     /// With an allowance it gets twice its estimate, since the store may grow before it is applied.
     private func countPlaces() -> Int {
@@ -87,7 +93,7 @@ extension Member {
         if write.session != nil { refusal.notApplied = false }
         let send: Send = { [self] in ask($0, by: call, sendBy: $1, for: $2) }
         let work = work(of: write, for: waiter, send: send) { [self] in enqueue($0, by: call, for: waiter) }
-        costlyWrites.enter(call, of: client(of: call), with: write.ticket, refusal: refusal, work: work)
+        costlyWrites.enter(call, of: write.line(of: client(of: call)), with: write.ticket, refusal: refusal, work: work)
     }
 
     func enqueue(_ write: CostlyWrite, by call: LocalCall, of visit: Visit?, deadline: Instant) {

@@ -105,7 +105,7 @@ import Testing
         var sorted = RangeQuery(.prefix("k"))
         sorted.order = .init(by: .value)
         let steps: [Operation] = [.range(RangeQuery(.prefix("k"))), .range(sorted), .deleteRange(.prefix("k"))]
-        #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 100_000) } == [10, 250, 500])
+        #expect(steps.map { space.keys(seenBy: .transaction(Transaction([$0])), most: 100_000) } == [10, 250, 200])
     }
 
     @Test("what transactions cost is counted, and is no part of the state")

@@ -30,6 +30,8 @@ from runner import Runner, checks_of
 STUBS = generate_stubs()
 from swiftwater.v1 import cluster_pb2, kv_pb2 as pb, lease_pb2, raft_pb2  # noqa: E402
 
+APPEND = {"append": {"key": b"order", "suffix": b"c"}}
+
 
 def ask(cluster, method, *messages):
     """The answers to calls of one of our methods. Two thousand leave together."""
@@ -148,6 +150,13 @@ def check_a_session_does_not_overtake_its_costly_writes_by_another_connection(cl
         equal(value_of_length(101, cluster, b"order"), b"c" * 100 + b"!")
 
 
+def check_a_small_transaction_passes_the_large_ones_of_its_connection(cluster):
+    fill(cluster, 5_000)
+    writes = [costly(APPEND)] * 60 + [pb.TransactRequest(operations=[{"append": {"key": b"order", "suffix": b"!"}}])]
+    with sent_together(cluster, [(b"/swiftwater.v1.KV/Transact", write.SerializeToString()) for write in writes])[0]:
+        true((place := value_of_length(61, cluster, b"order").index(b"!")) < 30, f"it came after {place}")
+
+
 def check_a_connection_gets_no_more_turns_for_having_many_sessions(cluster):
     fill(cluster, 5_000)
     last = open_sessions(cluster, 60)
@@ -180,9 +189,6 @@ def writes_before_a_later_one(cluster, requests, count):
     last = b"/swiftwater.v1.KV/Append", pb.AppendRequest(key=b"order", suffix=b"!").SerializeToString()
     with sent_together(cluster, calls + [last])[0]:
         return value_of_length(count + 1, cluster, b"order").index(b"!")
-
-
-APPEND = {"append": {"key": b"order", "suffix": b"c"}}
 
 
 def check_writes_whose_range_is_filled_after_they_arrive_do_not_pile_up_in_the_log(cluster):
