@@ -57,6 +57,7 @@ final class CallQueue {
     private var lines: [Party: FairLine<String, Waiting>] = [:]
     private var turns = Deque<Party>()
     private var count = 0
+    private(set) var isClosed = false
     /// The calls of a session keep their order: all wait in the line of the connection that brought the first.
     private var sessions: [Session: (client: Client, waiting: Int)] = [:]
 
@@ -103,6 +104,13 @@ final class CallQueue {
 
     func leave(places: Int = 1) {
         freePlaces += places
+        admit()
+    }
+
+    /// Ends all waiting. Each call's `work` runs at once, and sees `isClosed`.
+    func close() {
+        isClosed = true
+        freePlaces = .max / 2
         admit()
     }
 

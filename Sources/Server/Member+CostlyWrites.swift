@@ -113,6 +113,7 @@ extension Member {
     ) -> (_ places: Int) -> Void {
         let arrival = loop.now
         return { [self] places in
+            if costlyWrites.isClosed, again != nil { return give(Answer(id: RequestID(0), result: .failed(.stopping)), to: waiter) }
             // Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused a few at a time.
             let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
             guard let again, write.needsAllowance, places < CostlyWrite.mostWork, node.replica.featureLevel >= .allowances else {

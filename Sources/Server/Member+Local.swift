@@ -145,7 +145,8 @@ public struct MemberReport: Sendable {
         public var roundTrip: Interval?
     }
 
-    /// Since the process started. Of clients' requests of either kind, each counts once, at the member that was asked.
+    /// Since the process started. Of clients' requests of either kind, each counts at the member that was asked: once,
+    /// and once more for each allowance that was too small.
     public struct Counters: Sendable {
         /// How often the disk was found damaged, or to have lost entries.
         public var damages = 0

@@ -339,6 +339,8 @@ public actor Member {
         endStreams(.stopping)
         // This fails the gateway's own calls, such as those under /v3, while it can still answer their clients.
         OneShot(loop).start(after: deadline - loop.now) { [channel] in channel.close() }
+        // A write that enters the log later may get no answer.
+        OneShot(loop).start(after: .seconds(1)) { [costlyWrites] in costlyWrites.close() }
         await withCheckedContinuation { continuation in
             server.shutdown(grace: .seconds(2)) { continuation.resume() }
         }

@@ -377,6 +377,18 @@ def check_without_a_leader_costly_writes_are_refused_together(_):
             equal({each.code() for each in calls}, {grpc.StatusCode.UNAVAILABLE})
 
 
+def check_a_member_that_stops_answers_the_costly_writes_that_wait(_):
+    with Cluster(sys.argv[1], 1) as cluster, grpc.insecure_channel(cluster.endpoints[0]) as channel:
+        wait_until_ready(cluster.endpoints[0])
+        fill(cluster, 50_000)
+        undone = pb.TransactRequest(operations=[{"delete_range": {"prefix": b"k"}}, {"set": put(b"a")}, {"append": {"key": b"a", "item": "x"}}])
+        calls = [channel.unary_unary("/swiftwater.v1.KV/Transact").future(undone.SerializeToString(), timeout=60) for _ in range(500)]
+        calls[3].exception()
+        cluster.processes[0].terminate()
+        ends = {each.details() for each in calls if each.code() != grpc.StatusCode.FAILED_PRECONDITION}
+    equal(ends, {"this member is shutting down"})
+
+
 def check_a_member_is_not_healthy_before_it_has_applied_its_log(cluster):
     fill(cluster, 5_000)
     ask(cluster, "KV/Transact", *[costly({"delete": {"key": b"a"}})] * 200)
