@@ -76,7 +76,7 @@ extension Request.Body {
     }
 
     /// The same write, which fails cheaply when it would cost more than `allowance` (`Outcome.neededAllowance`). It needs
-    /// `FeatureLevel.allowances`. What is no readable write stays as it is, and the leader refuses it.
+    /// `FeatureLevel.allowances`. An unreadable write stays as it is, and the leader refuses it.
     public func allowing(_ allowance: Int) -> Request.Body {
         guard case .propose(var proposal, let isForwarded) = self, proposal.kind == .command,
             let parts = try? Command.unfold(proposal.data, version: proposal.version)

@@ -11,6 +11,7 @@ import Replica
 struct CostlyWrite {
     /// From so much work on a write is costly: a transaction of four writes. Cheaper ones may fill all of `ReplicaLimits.maxRequests`.
     static let leastWork = 100
+    /// The most places of a small write: see `line`.
     private static let mostSmallWork = 2_000
     /// A write with so many places may cost whatever the ceilings of a command allow.
     static let mostWork = 400_000
@@ -22,17 +23,17 @@ struct CostlyWrite {
     var estimate: (() -> Int)?
     var session: CallQueue.Session?
     var needsAllowance = false
-    /// Grows with each attempt that had too few.
+    /// Grows after each attempt whose allowance was too small.
     var leastPlaces = leastWork
 
     var ticket: CallQueue.Ticket { CallQueue.Ticket(places: countPlaces, session: session) }
 
-    /// Small writes have a line of their own. A client has one connection to a member, and they would wait behind all its large ones.
+    /// Small writes have a line of their own. Otherwise they would wait behind all large writes of their connection.
     func line(of client: CallQueue.Client) -> CallQueue.Client {
         countPlaces() > Self.mostSmallWork ? client : CallQueue.Client(party: client.party, connection: client.connection + " small")
     }
 
-    /// With an allowance it gets twice its estimate, since the store may grow before it is applied.
+    /// A write with an allowance gets twice its estimate, since the store may grow before the write is applied.
     private func countPlaces() -> Int {
         guard let estimate = estimate?() else { return 0 }
         // Comparing a value costs as much as sending it.
@@ -80,9 +81,9 @@ extension Member {
         }
         let command = command ?? body.commandReturningValues
         let needsAllowance = command?.needsAllowance(inSession: session != nil) ?? false
-        if needsAllowance || judging + (command.map(estimate) ?? 0) >= CostlyWrite.leastWork {
-            let work = { [self] in judging + (command.map(estimate) ?? 0) }
-            return CostlyWrite(body: body, estimate: work, session: session, needsAllowance: needsAllowance)
+        func expectedWork() -> Int { judging + (command.map(estimate) ?? 0) }
+        if needsAllowance || expectedWork() >= CostlyWrite.leastWork {
+            return CostlyWrite(body: body, estimate: expectedWork, session: session, needsAllowance: needsAllowance)
         }
         return costlyWrites.holdsCall(of: session) ? CostlyWrite(body: body, session: session) : nil
     }
@@ -107,7 +108,8 @@ extension Member {
 
     private typealias Send = (Request.Body, _ sendBy: Instant, PendingCalls.Waiter) -> Void
 
-    /// What to do when a write's turn has come. `again` gets the write back if its allowance was too small.
+    /// Sends a write when its turn has come. `again` gets the write back if its allowance was too small. It is nil for the member's own
+    /// writes, which are sent also while the member stops.
     private func work(
         of write: CostlyWrite, for waiter: PendingCalls.Waiter, send: @escaping Send, again: ((CostlyWrite) -> Void)?
     ) -> (_ places: Int) -> Void {
