@@ -34,6 +34,8 @@ public struct Progress: Sendable {
     var silentRound: UInt64 = 0
     /// An AppendEntries must go out this turn even if it carries no entries: a heartbeat or a round for reads.
     var owesHeartbeat = true
+    /// When it gets a heartbeat for a new commit index, unless another AppendEntries carries that index first.
+    var tellCommitAt = Instant.never
     /// Its disk has no room for commands.
     var isDiskFull = false
     /// A full disk that has refused a batch gets no other one before this instant.

@@ -78,7 +78,7 @@ extension Raft {
         case .snapshot:
             break
         }
-        if peers[place].owesHeartbeat { sendAppendEntries(place, entries: [], into: &effects) }
+        if peers[place].owesHeartbeat || now >= peers[place].tellCommitAt { sendAppendEntries(place, entries: [], into: &effects) }
     }
 
     /// A guess where the logs agree, with as much as suits a guess. It is repeated with each heartbeat.
@@ -137,6 +137,7 @@ extension Raft {
             previousTerm = 0
         }
         peers[place].owesHeartbeat = false
+        peers[place].tellCommitAt = .never
         var request = AppendEntries(
             prevLogIndex: previous, prevLogTerm: previousTerm ?? 0, entries: entries, leaderCommit: commitIndex,
             round: leading.round, silence: silenceAsked)
@@ -302,6 +303,10 @@ extension Raft {
             reached >= leading.termStart || sabotage == .commitEarlierTerms
         else { return }
         commitIndex = reached
+        // A follower that is still owed entries hears of the commit with them.
+        for place in peers.indices where peers[place].mode == .replicate && peers[place].next > log.lastIndex {
+            peers[place].tellCommitAt = min(peers[place].tellCommitAt, now + parameters.commitPatience)
+        }
         committed(into: &effects)
     }
 

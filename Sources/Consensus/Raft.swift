@@ -226,7 +226,7 @@ public struct Raft: ~Copyable {
     public var deadline: Instant {
         let own: Instant
         switch role {
-        case .leader: own = leading.deadline(alone: peers.isEmpty)
+        case .leader: own = peers.reduce(leading.deadline(alone: peers.isEmpty)) { min($0, $1.tellCommitAt) }
         case .follower, .preCandidate, .candidate: own = silenceDeadline
         }
         return min(own, reads.deadline(patience: parameters.readPatience))
