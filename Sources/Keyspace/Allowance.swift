@@ -42,6 +42,8 @@ extension Command {
         }
     }
 
+    public var readsPast: Bool { asOperation.readsPast }
+
     var asOperation: Operation {
         switch self {
         case .single(let operation): operation
@@ -58,6 +60,15 @@ extension Transaction {
 }
 
 extension Operation {
+    fileprivate var readsPast: Bool {
+        switch self {
+        case .past: true
+        case .range(let query): query.revision > 0
+        case .transact(let inner): inner.operations.contains(where: \.readsPast) || inner.otherwise.contains(where: \.readsPast)
+        default: false
+        }
+    }
+
     fileprivate var needsAllowance: Bool {
         switch self {
         case .ping, .set, .setLeased, .strlen: false

@@ -6,25 +6,29 @@ import Keyspace
 import Node
 import Replica
 
-/// A write that waits in `Member.costlyWrites` before it enters the log (docs/decisions/allowances.md). It takes a place there for each unit of
+/// A write that waits in `Member.costlyWrites` before it enters the log (docs/decisions/allowances.md). It takes places there for its
 /// `Keyspace.work`, until it is answered.
 struct CostlyWrite {
     /// From so much work on a write is costly: a transaction of four writes. Cheaper ones may fill all of `ReplicaLimits.maxRequests`.
     static let leastWork = 100
     /// The most places of a small write: see `line`.
     private static let mostSmallWork = 2_000
-    /// A write with so many places may cost whatever the ceilings of a command allow.
+    /// A write with so much work may cost whatever the ceilings of a command allow.
     static let mostWork = 400_000
     static let workOfMember = 2 * mostWork
     static let workPerTurn = 100_000
+    /// A key of the past was measured to cost five times what an allowance is charged for it.
+    static let weightOfPast = 5
 
     let body: Request.Body
     /// Asked when the write's turn has come. Nil for a cheap write that only waits behind the costly ones of its session.
     var estimate: (() -> Int)?
     var session: CallQueue.Session?
     var needsAllowance = false
+    /// Places for each unit of work.
+    var weight = 1
     /// Grows after each attempt whose allowance was too small.
-    var leastPlaces = leastWork
+    var workAtLeast = leastWork
 
     var ticket: CallQueue.Ticket { CallQueue.Ticket(places: countPlaces, session: session) }
 
@@ -38,13 +42,13 @@ struct CostlyWrite {
         guard let estimate = estimate?() else { return 0 }
         // Comparing a value costs as much as sending it.
         let work = needsAllowance ? 2 * (estimate + body.size / Keyspace.bytesPerWork) : estimate
-        return min(max(work, leastPlaces), Self.mostWork)
+        return min(max(work, workAtLeast), Self.mostWork) * weight
     }
 
-    /// The same write after an attempt with `places` would have cost at least `needed`. The fifth attempt has `mostWork`.
-    func retry(after places: Int, needed: Int) -> CostlyWrite {
+    /// The same write after an attempt with `allowance` would have cost at least `needed`. The fifth attempt has `mostWork`.
+    func retry(after allowance: Int, needed: Int) -> CostlyWrite {
         var write = self
-        write.leastPlaces = max(8 * places, 2 * min(needed, Self.mostWork))
+        write.workAtLeast = max(8 * allowance, 2 * min(needed, Self.mostWork))
         return write
     }
 }
@@ -83,7 +87,8 @@ extension Member {
         let needsAllowance = command?.needsAllowance(inSession: session != nil) ?? false
         func expectedWork() -> Int { judging + (command.map(estimate) ?? 0) }
         if needsAllowance || expectedWork() >= CostlyWrite.leastWork {
-            return CostlyWrite(body: body, estimate: expectedWork, session: session, needsAllowance: needsAllowance)
+            let weight = command?.readsPast == true ? CostlyWrite.weightOfPast : 1
+            return CostlyWrite(body: body, estimate: expectedWork, session: session, needsAllowance: needsAllowance, weight: weight)
         }
         return costlyWrites.holdsCall(of: session) ? CostlyWrite(body: body, session: session) : nil
     }
@@ -101,7 +106,7 @@ extension Member {
         guard !call.isAnswered else { return }
         let send: Send = { [self] in ask($0, of: visit, deadline: min(deadline, $1), for: $2) }
         let work = work(of: write, for: .local(call), send: send) { [self] in enqueue($0, by: call, of: visit, deadline: deadline) }
-        costlyWrites.enter(call, of: client(of: visit), with: write.ticket, work: work)
+        costlyWrites.enter(call, of: write.line(of: client(of: visit)), with: write.ticket, work: work)
     }
 
     private func estimate(_ command: Command) -> Int { node.replica.work(ofWrite: command, most: CostlyWrite.mostWork) }
@@ -118,11 +123,12 @@ extension Member {
             if costlyWrites.isClosed, again != nil { return give(Answer(id: RequestID(0), result: .failed(.stopping)), to: waiter) }
             // Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused a few at a time.
             let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
-            guard let again, write.needsAllowance, places < CostlyWrite.mostWork, node.replica.featureLevel >= .allowances else {
+            let allowance = places / write.weight
+            guard let again, write.needsAllowance, allowance < CostlyWrite.mostWork, node.replica.featureLevel >= .allowances else {
                 return send(write.body, sendBy, .queued(costlyWrites, waiter, places: places))
             }
-            let allowed = PendingCalls.Waiter.allowed(waiter) { again(write.retry(after: places, needed: $0)) }
-            send(write.body.allowing(places), sendBy, .queued(costlyWrites, allowed, places: places))
+            let allowed = PendingCalls.Waiter.allowed(waiter) { again(write.retry(after: allowance, needed: $0)) }
+            send(write.body.allowing(allowance), sendBy, .queued(costlyWrites, allowed, places: places))
         }
     }
 }

@@ -216,6 +216,13 @@ def check_writes_that_read_large_values_of_the_past_do_not_pile_up_in_the_log(cl
         equal(value_of_length(21, cluster, b"order"), b"!" + b"c" * 20)
 
 
+def check_writes_that_list_keys_of_the_past_count_five_times(cluster):
+    """A member takes 40 of these at a time if they list the present."""
+    fill(cluster, 5_000)
+    listing = {"range": {"prefix": b"k", "keys_only": True, "at_revision": status_of(cluster).revision}}
+    true((ahead := writes_before_a_later_one(cluster, [pb.TransactRequest(operations=[APPEND, listing])] * 60, 60)) < 20, f"{ahead} came first")
+
+
 def longest_backlog(cluster, *batches):
     """Sends the batches of writes at once. Returns the most entries that waited in the log."""
     end = status_of(cluster).revision + sum(map(len, batches))
