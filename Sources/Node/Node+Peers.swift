@@ -20,6 +20,8 @@ public struct Peer: Sendable {
     var greetAt = Instant.never
     /// What was told last, so that it is not told again with every attempt.
     var complaint = ""
+    /// Its last answer to a greeting on the present connection.
+    var hello: Hello?
 
     init(_ member: Configuration.Member) {
         id = member.id
@@ -113,6 +115,7 @@ extension Node {
         switch answer {
         case .failure(let failure): complain(id, "does not greet: \(failure.reason)", into: &effects)
         case .success(let hello):
+            update(id) { $0.hello = hello }
             if let objection = objection(to: hello, from: id) { return complain(id, objection, into: &effects) }
             let disputed = replica.succession.entries(contradictedBy: hello.succession)
             note(id, contradicts: disputed, into: &effects)
@@ -131,6 +134,14 @@ extension Node {
             effects.notes.append(.connected(id))
             // It stays connected: its vote still counts.
             if let objection = objection(toLevelOf: hello) { effects.notes.append(.refused(id, objection)) }
+        }
+    }
+
+    /// Why this member cannot work with some peers that answer it. Founders that have yet to meet only need time.
+    public var objections: [(name: String, reason: String)] {
+        peers.compactMap { peer in
+            guard let hello = peer.hello, hello.cluster != 0 || hello.from != peer.id else { return nil }
+            return (objection(to: hello, from: peer.id) ?? objection(toLevelOf: hello)).map { (peer.name, $0) }
         }
     }
 
@@ -160,6 +171,7 @@ extension Node {
         guard let peer = peer(id), peer.isConnected else { return }
         update(id) {
             $0.isConnected = false
+            $0.hello = nil
             $0.greetAt = .never
         }
         guard peer.isGreeted else { return }

@@ -74,6 +74,7 @@ extension Member {
             status.lostEntries.append(
                 Wire.LostEntries(name: name(of: peer.id), through: through, isRestored: peer.hasRegained))
         }
+        status.objections = node.objections.map(Wire.Objection.init)
         return status
     }
 

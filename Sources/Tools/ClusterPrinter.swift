@@ -23,8 +23,6 @@ struct ClusterPrinter: Sendable {
             ("NAME", .left), ("ADDRESS", .left), ("ROLE", .left), ("TERM", .right), ("LEADER", .left),
             ("LAST LOG", .right), ("COMMIT", .right), ("APPLIED", .right), ("ROUND TRIP", .right),
         ])
-        // What members have noticed of others' disks.
-        let losses = reports.flatMap { $0.status?.lostEntries ?? [] }
         for report in reports {
             let name = report.name.isEmpty ? "?" : report.name
             switch report.answer {
@@ -34,7 +32,7 @@ struct ClusterPrinter: Sendable {
                         name, "\(report.endpoint)", Self.role(status), "\(status.term)",
                         status.leader.isEmpty ? "-" : status.leader, "\(status.lastLogIndex)", "\(status.commitIndex)",
                         "\(status.appliedIndex)", Durations.text(report.roundTrip),
-                    ], note: losses.last { $0.name == name }.map(Self.note) ?? status.certificateSecondsLeft.flatMap(Self.warning))
+                    ], note: Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning))
             case .failure(let failure):
                 table.add([name, "\(report.endpoint)"], note: "unreachable: \(failure.brief)")
             }
@@ -47,8 +45,14 @@ struct ClusterPrinter: Sendable {
         return secondsLeft < 0 ? "its certificate has ended" : "its certificate ends in \(secondsLeft / 86_400) days"
     }
 
-    private static func note(_ loss: Wire.LostEntries) -> String {
-        "its disk lost entries up to \(loss.through)\(loss.isRestored ? ", and has them again" : ""): check it"
+    /// What the members have noticed of one of them.
+    private static func note(on name: String, in reports: [MemberReport]) -> String? {
+        let statuses = reports.compactMap(\.status)
+        for status in statuses {
+            if let objection = status.objections.first(where: { $0.name == name }) { return "\(status.name) says: it \(objection.reason)" }
+        }
+        guard let loss = statuses.flatMap(\.lostEntries).last(where: { $0.name == name }) else { return nil }
+        return "its disk lost entries up to \(loss.through)\(loss.isRestored ? ", and has them again" : ""): check it"
     }
 
     private static func json(_ report: MemberReport) -> JSONText {
@@ -68,6 +72,9 @@ struct ClusterPrinter: Sendable {
             ]
             if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
             if !status.lostEntries.isEmpty { members.append(("lost_entries", status.lostEntries.map(json))) }
+            if !status.objections.isEmpty {
+                members.append(("objections", status.objections.map { JSONText.of([("name", $0.name), ("reason", $0.reason)]) }))
+            }
         }
         return .of(members)
     }

@@ -43,8 +43,22 @@ extension Wire {
         public var certificateSecondsLeft: Int?
         /// Members whose disks lost what they had acknowledged, as far as a leader has noticed.
         public var lostEntries: [LostEntries] = []
+        /// Connected members that this one cannot work with.
+        public var objections: [Objection] = []
 
         public init() {}
+    }
+
+    public struct Objection: Equatable, Sendable {
+        /// The member's.
+        public var name: String
+        /// Reads as a sentence after the name.
+        public var reason: String
+
+        public init(name: String, reason: String) {
+            self.name = name
+            self.reason = reason
+        }
     }
 
     public struct LostEntries: Equatable, Sendable {

@@ -34,6 +34,7 @@ extension Wire.Codec {
         message.pointee.certificate_seconds_left = Int64(status.certificateSecondsLeft ?? 0)
         message.pointee.removed = status.isRemoved ? 1 : 0
         (message.pointee.n_lost_entries, message.pointee.lost_entries) = build(status.lostEntries.map(build))
+        (message.pointee.n_objections, message.pointee.objections) = build(status.objections.map(build))
         return pack(message)
     }
 
@@ -50,6 +51,13 @@ extension Wire.Codec {
         message.pointee.name = arena.copy(loss.name)
         message.pointee.through_index = loss.through.rawValue
         message.pointee.restored = loss.isRestored ? 1 : 0
+        return message
+    }
+
+    private func build(_ objection: Wire.Objection) -> UnsafeMutablePointer<Swiftwater__V1__Objection>? {
+        let message = arena.make(swiftwater__v1__objection__init)
+        message.pointee.name = arena.copy(objection.name)
+        message.pointee.reason = arena.copy(objection.reason)
         return message
     }
 
@@ -87,6 +95,12 @@ extension Wire.Codec {
                     Wire.LostEntries(
                         name: try loss.name.text("lost_entries.name"), through: Index(loss.through_index),
                         isRestored: loss.restored != 0))
+            }
+            for number in 0..<message.n_objections {
+                let objection = message.objections[number]!.pointee
+                status.objections.append(
+                    Wire.Objection(name: try objection.name.text("objections.name"), reason: try objection.reason.text("objections.reason"))
+                )
             }
             return status
         }

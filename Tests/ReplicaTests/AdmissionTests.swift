@@ -1,6 +1,7 @@
 import Base
 import Consensus
 import Keyspace
+import Node
 import Replica
 import Testing
 
@@ -131,6 +132,10 @@ struct FeatureLevelTests {
         cluster[3].limits.featureLevel = .boundedLookups
         cluster.restart(3)
         #expect(cluster.run { cluster[1].complaints.contains { $0.hasSuffix("upgrade it first") } })
+        #expect(cluster[1].replica!.node.objections.map(\.name) == ["n3"], "status names it")
+        cluster[3].limits.featureLevel = .newest
+        cluster.restart(3)
+        #expect(cluster.run { cluster[1].replica!.node.objections.isEmpty })
     }
 
     @Test("A new cluster's first requests wait for its feature level, also with a short deadline", arguments: 1...3)

@@ -57,6 +57,17 @@ struct PrinterTests {
         #expect(ClusterPrinter(.plain).status([Self.reports[2]]).code == .noAnswer)
     }
 
+    @Test("status: a member that another cannot work with is named, and so is who says it")
+    func objections() {
+        var leader = Self.status("n1", .leader)
+        leader.objections = [Wire.Objection(name: "n2", reason: "belongs to cluster 7")]
+        let first = MemberReport(
+            name: "n1", endpoint: Endpoint(host: "127.0.0.1", port: 7401), answer: .success(leader), roundTrip: .zero)
+        let reports = [first] + Self.reports.dropFirst()
+        #expect(text(ClusterPrinter(.plain).status(reports)).contains("12.0 ms  n1 says: it belongs to cluster 7"))
+        #expect(text(ClusterPrinter(.json).status(reports)).contains(#""objections":[{"name":"n2","reason":"belongs to cluster 7"}]"#))
+    }
+
     @Test("status: a member whose disk lost entries is named, as the leader tells")
     func lostEntries() {
         var leader = Self.status("n1", .leader)

@@ -27,6 +27,7 @@ extension Random {
         status.lostEntries = (0..<below(3)).map { _ in
             Wire.LostEntries(name: text(), through: Index(number()), isRestored: bool())
         }
+        status.objections = (0..<below(3)).map { _ in Wire.Objection(name: text(), reason: text()) }
         let lost: [[String: Any]] = status.lostEntries.map {
             ["name": $0.name, "through_index": json($0.through.rawValue), "restored": $0.isRestored]
         }
@@ -36,6 +37,7 @@ extension Random {
         ]
         let fields: [String: Any] = [
             "compacted_revision": json(status.history.compacted), "history": history,
+            "objections": status.objections.map { ["name": $0.name, "reason": $0.reason] },
             "role": status.role.rawValue, "term": json(status.term.rawValue), "leader": status.leader,
             "leader_address": status.leaderAddress, "first_log_index": json(status.firstLogIndex.rawValue),
             "last_log_index": json(status.lastLogIndex.rawValue), "commit_index": json(status.commitIndex.rawValue),

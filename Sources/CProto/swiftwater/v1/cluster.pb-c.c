@@ -187,6 +187,51 @@ void   swiftwater__v1__status_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__objection__init
+                     (Swiftwater__V1__Objection         *message)
+{
+  static const Swiftwater__V1__Objection init_value = SWIFTWATER__V1__OBJECTION__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__objection__get_packed_size
+                     (const Swiftwater__V1__Objection *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__objection__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__objection__pack
+                     (const Swiftwater__V1__Objection *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__objection__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__objection__pack_to_buffer
+                     (const Swiftwater__V1__Objection *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__objection__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Objection *
+       swiftwater__v1__objection__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Objection *)
+     protobuf_c_message_unpack (&swiftwater__v1__objection__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__objection__free_unpacked
+                     (Swiftwater__V1__Objection *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__objection__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__history__init
                      (Swiftwater__V1__History         *message)
 {
@@ -1124,7 +1169,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[21] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[22] =
 {
   {
     "role",
@@ -1378,6 +1423,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "objections",
+    23,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__StatusResponse, n_objections),
+    offsetof(Swiftwater__V1__StatusResponse, objections),
+    &swiftwater__v1__objection__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -1395,6 +1452,7 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   10,   /* field[10] = member_id */
   6,   /* field[6] = members */
   9,   /* field[9] = name */
+  21,   /* field[21] = objections */
   16,   /* field[16] = removed */
   14,   /* field[14] = revision */
   0,   /* field[0] = role */
@@ -1406,7 +1464,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 21 }
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -1416,11 +1474,62 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  21,
+  22,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__objection__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Objection, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Objection, reason),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__objection__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+  1,   /* field[1] = reason */
+};
+static const ProtobufCIntRange swiftwater__v1__objection__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__objection__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Objection",
+  "Objection",
+  "Swiftwater__V1__Objection",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Objection),
+  2,
+  swiftwater__v1__objection__field_descriptors,
+  swiftwater__v1__objection__field_indices_by_name,
+  1,  swiftwater__v1__objection__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__objection__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__history__field_descriptors[3] =

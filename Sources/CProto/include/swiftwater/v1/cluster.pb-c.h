@@ -20,6 +20,7 @@ typedef struct Swiftwater__V1__Member Swiftwater__V1__Member;
 typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
+typedef struct Swiftwater__V1__Objection Swiftwater__V1__Objection;
 typedef struct Swiftwater__V1__History Swiftwater__V1__History;
 typedef struct Swiftwater__V1__LostEntries Swiftwater__V1__LostEntries;
 typedef struct Swiftwater__V1__RequestLogRequest Swiftwater__V1__RequestLogRequest;
@@ -295,10 +296,35 @@ struct  Swiftwater__V1__StatusResponse
    * Until the certificate of the member that answers ends; negative: it has ended. 0 without TLS.
    */
   int64_t certificate_seconds_left;
+  /*
+   * Connected members that the member that answers cannot work with.
+   */
+  size_t n_objections;
+  Swiftwater__V1__Objection **objections;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0 }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL }
+
+
+/*
+ * Why a member that runs is of no use to its cluster: its version is too old, or its directory is not the right one.
+ */
+struct  Swiftwater__V1__Objection
+{
+  ProtobufCMessage base;
+  /*
+   * The member's name.
+   */
+  ProtobufCBinaryData name;
+  /*
+   * For people. It reads as a sentence after the name.
+   */
+  ProtobufCBinaryData reason;
+};
+#define SWIFTWATER__V1__OBJECTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__objection__descriptor) \
+    , {0,NULL}, {0,NULL} }
 
 
 /*
@@ -735,6 +761,25 @@ Swiftwater__V1__StatusResponse *
 void   swiftwater__v1__status_response__free_unpacked
                      (Swiftwater__V1__StatusResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Objection methods */
+void   swiftwater__v1__objection__init
+                     (Swiftwater__V1__Objection         *message);
+size_t swiftwater__v1__objection__get_packed_size
+                     (const Swiftwater__V1__Objection   *message);
+size_t swiftwater__v1__objection__pack
+                     (const Swiftwater__V1__Objection   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__objection__pack_to_buffer
+                     (const Swiftwater__V1__Objection   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Objection *
+       swiftwater__v1__objection__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__objection__free_unpacked
+                     (Swiftwater__V1__Objection *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__History methods */
 void   swiftwater__v1__history__init
                      (Swiftwater__V1__History         *message);
@@ -1072,6 +1117,9 @@ typedef void (*Swiftwater__V1__StatusRequest_Closure)
 typedef void (*Swiftwater__V1__StatusResponse_Closure)
                  (const Swiftwater__V1__StatusResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__Objection_Closure)
+                 (const Swiftwater__V1__Objection *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__History_Closure)
                  (const Swiftwater__V1__History *message,
                   void *closure_data);
@@ -1137,6 +1185,7 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__member__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__objection__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__history__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lost_entries__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_log_request__descriptor;
