@@ -160,7 +160,7 @@ let package = Package(
                 "Tools", "Client", "FakeMember", "Server", "Storage", "LogFormat", "Replica", "Consensus", "Simulation", "EventLoop",
                 "GRPC", "Wire", "Keyspace", "Base",
             ]),
-        tests("GatewayTests", ["Gateway"]),
+        tests("GatewayTests", ["Gateway", "Keyspace", "Replica"]),
         tests("ClusterTests", ["Consensus", "Simulation", "Client", "EventLoop", "GRPC", "Wire", "Keyspace", "Base"]),
         tests("HouseTests", []),
     ],
