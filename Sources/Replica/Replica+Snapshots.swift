@@ -155,7 +155,7 @@ extension Replica {
         }
         let kept = keepsEntries ? min(point.index.rawValue, UInt64(limits.keptEntries)) : 0
         var through = max(Index(point.index.rawValue - kept), storage.firstIndex(ofLast: keptLogBytes).previous)
-        if let limit = raft.compactionLimit, storage.neededLogBytes < limits.keptLogBytesForOthers, limits.sabotage != .logNotKept {
+        if let limit = raft.compactionLimit, storage.neededLogBytes < keptLogBytesForOthers, limits.sabotage != .logNotKept {
             through = min(through, limit)
         }
         input.compactThrough = min(through, point.index)

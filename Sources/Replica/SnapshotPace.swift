@@ -100,6 +100,9 @@ extension Replica {
         return min(kept, (storage.diskRoomBytes ?? .max) / 8)
     }
 
+    /// The log that is kept for members that lag. A member with a hung disk lags for ever, and must not fill this disk.
+    var keptLogBytesForOthers: Int { min(limits.keptLogBytesForOthers, (storage.diskRoomBytes ?? .max) / 4) }
+
     /// From how many bytes of log on a snapshot is due, and over how many more its work is spread: no more than it is worth.
     var snapshotSpan: (start: Int, length: Int) {
         let allowed = allowedLogBytes
