@@ -280,7 +280,7 @@ public struct Replica: ~Copyable {
         watchRights.pass(turn.watches, to: &watchers)
         turn.watches.clear()
         watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
-        if lagsByHungDisk { watchers.dismissSoon(now: now) }
+        if lagsByDisk { watchers.dismissSoon(now: now) }
         watchRights.screen(&effects.news, of: &watchers, keyspace, work: limits.workPerTurn)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)

@@ -157,6 +157,16 @@ def check_a_follower_without_room_for_the_snapshot_that_it_needs_says_that_its_d
         says(member, "the disk has space again")
 
 
+def expect_watchers_of_etcd_are_sent_away(member):
+    """A Go mutex that waits at this member holds up all behind it."""
+    with grpc.insecure_channel(member.endpoint) as channel:
+        # A create_request for the key "a".
+        watch = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([b"\n\x03\n\x01a"]), timeout=30)
+        with contextlib.suppress(grpc.RpcError):
+            list(watch)
+        equal(watch.details(), "there is no connection available")
+
+
 def check_a_full_follower_that_is_left_behind_says_so_and_gets_a_common_snapshot_afterwards(options):
     """It takes a snapshot of its own to make room, which no other member could repair."""
     with Store(options.binaries, 3) as store, small_disk(store, store["n3"]) as foreign:
@@ -167,6 +177,7 @@ def check_a_full_follower_that_is_left_behind_says_so_and_gets_a_common_snapshot
         true("disk is full" in http(member, "/readyz")[1], "it does not say why")
         # Sooner than a member that merely lags gives up.
         equal(member.kv.Get.future(kv_pb2.GetRequest(key=b"large"), timeout=2.5).code(), grpc.StatusCode.UNAVAILABLE)
+        expect_watchers_of_etcd_are_sent_away(member)
         foreign.unlink()
         newest = lambda: {path.name for each in store.members for path in snapshots(each)[-1:] or [each.data]}  # noqa: E731
         wait_for("all have the same snapshot", lambda: len(newest()) == 1 and snapshots(member))
@@ -232,12 +243,7 @@ def check_a_member_whose_disk_hangs_sends_watchers_of_etcd_away_and_ends_at_sigt
         start_with(store, member, failing_disk(store), hanging, 20, 0)
         wait_for("the disk hangs", lambda: store.write("k", 1) or calls.read_text().splitlines().count(hanging) >= 20, pause=0.01)
         wait_for("it lags", lambda: store.write("k", 1) or http(member, "/readyz")[0] == 503, pause=0.1)
-        with grpc.insecure_channel(member.endpoint) as channel:
-            # A create_request for the key "a".
-            watch = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([b"\n\x03\n\x01a"]), timeout=30)
-            with contextlib.suppress(grpc.RpcError):
-                list(watch)
-            equal(watch.details(), "there is no connection available")
+        expect_watchers_of_etcd_are_sent_away(member)
         member.process.terminate()
         equal(member.process.wait(10), -signal.SIGALRM)
 

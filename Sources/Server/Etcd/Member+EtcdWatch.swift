@@ -167,7 +167,7 @@ extension Member {
         case .compacted: return cancel(watch, at: node.replica.revision, compacted: node.replica.earliestChange)
         case .forbidden(let refusal): return cancel(watch, at: node.replica.revision, reason: Status(etcd: refusal).etcdReason)
         // etcd's Go client goes on at another member. Here a waiter for a lock would hold up all behind it.
-        case .leaderless where node.replica.lagsByHungDisk: return end(stream, EtcdStatus.noConnection)
+        case .leaderless where node.replica.lagsByDisk: return end(stream, EtcdStatus.noConnection)
         case .leaderless where stream.needsLeader: return end(stream, EtcdStatus.noLeader)
         case .leaderless: return begin(watch, from: news.revision + 1)
         case nil: break
