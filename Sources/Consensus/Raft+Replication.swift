@@ -303,7 +303,7 @@ extension Raft {
             reached >= leading.termStart || sabotage == .commitEarlierTerms
         else { return }
         commitIndex = reached
-        // A follower that is still owed entries hears of the commit with them.
+        // Entries that are still to be sent to a follower will carry the commit index.
         for place in peers.indices where peers[place].mode == .replicate && peers[place].next > log.lastIndex {
             peers[place].tellCommitAt = min(peers[place].tellCommitAt, now + parameters.commitPatience)
         }

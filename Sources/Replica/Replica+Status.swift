@@ -44,7 +44,7 @@ extension Replica {
     /// This member has not caught up since it started.
     public var isWarmingUp: Bool { replayEnd != nil }
     public var lagsByHungDisk: Bool { raft.isStalled && raft.isDiskHung }
-    /// It lags because its disk is full or hangs. A disk that `isDiskFull` still hopes to clear counts, too.
+    /// This member lags because its disk hangs or is full, also while it still tries to make room.
     public var lagsByDisk: Bool { isLeftBehind || raft.isStalled && (raft.isDiskHung || storage.isFull) }
     /// Whether this member learns of changes: it knows a leader, and takes its entries.
     var isFollowing: Bool { raft.leader != nil && !isLeftBehind && !isStalled }
