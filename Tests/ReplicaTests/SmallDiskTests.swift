@@ -29,22 +29,6 @@ struct SmallDiskTests {
         #expect(member.replica!.replica.view.snapshotIndex > 0)
     }
 
-    @Test("the log that is kept for a follower whose disk hangs does not fill the leader's small disk")
-    func hungFollower() throws {
-        let cluster = VirtualCluster(3)
-        let leader = cluster.electLeader()
-        cluster.run(for: .seconds(1))
-
-        leader.disk.capacity = leader.disk.used + 1_500_000
-        cluster[leader.number % 3 + 1].isDiskHung = true
-        for number in 0..<1_000 {
-            let write = cluster.write(.set(key: "k", value: value(number)), at: leader.number)
-            try #require(cluster.answer(to: write, at: leader.number)?.outcome != nil)
-            let isFull = leader.replica!.replica.isDiskFull
-            try #require(!isFull, "after write \(number)")
-        }
-    }
-
     @Test("a disk that others fill is given back the log, by a snapshot, before a write is refused")
     func givesBack() throws {
         let cluster = VirtualCluster(1)

@@ -233,15 +233,31 @@ def failing_disk(store):
     return library
 
 
+def start_with_a_hung_follower(store):
+    """n1 leads. Returns n3, whose disk finishes no write."""
+    member, calls, hanging = store["n3"], store.scratch / "calls", "pwrite segment-.log"
+    store.start()
+    store.transfer(store["n1"])
+    member.stop()
+    calls.write_text("")
+    start_with(store, member, failing_disk(store), hanging, 20, 0)
+    wait_for("the disk hangs", lambda: store.write("k", 1) or calls.read_text().splitlines().count(hanging) >= 20, pause=0.01)
+    return member
+
+
+def check_the_log_that_is_kept_for_a_hung_follower_does_not_fill_the_leaders_disk(options):
+    with Store(options.binaries, 3) as store, small_disk(store, store["n1"]):
+        member = start_with_a_hung_follower(store)
+        equal(store.run("--endpoints", store["n1"].endpoint, "history", "--bytes", "0").returncode, 0)
+        for _ in range(300):
+            store["n1"].kv.Set(kv_pb2.SetRequest(key=b"large", value=kv_pb2.Value(data=bytes(500_000))), timeout=20)
+        member.kill()
+        true("disk is full" not in store["n1"].log.read_text(), "the leader's disk was full")
+
+
 def check_a_member_whose_disk_hangs_sends_watchers_of_etcd_away_and_ends_at_sigterm(options):
     with Store(options.binaries, 3) as store:
-        member, calls, hanging = store["n3"], store.scratch / "calls", "pwrite segment-.log"
-        store.start()
-        store.transfer(store["n1"])
-        member.stop()
-        calls.write_text("")
-        start_with(store, member, failing_disk(store), hanging, 20, 0)
-        wait_for("the disk hangs", lambda: store.write("k", 1) or calls.read_text().splitlines().count(hanging) >= 20, pause=0.01)
+        member = start_with_a_hung_follower(store)
         wait_for("it lags", lambda: store.write("k", 1) or http(member, "/readyz")[0] == 503, pause=0.1)
         expect_watchers_of_etcd_are_sent_away(member)
         member.process.terminate()
