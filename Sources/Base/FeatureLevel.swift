@@ -42,8 +42,12 @@ public struct FeatureLevel: Number {
     public static let boundedAppends: FeatureLevel = 16
     /// A command may carry an allowance of work, and fails when it would cost more.
     public static let allowances: FeatureLevel = 17
+    /// The store has a quota, and keeps history until it is compacted or out of room. A deletion of any size is one revision.
+    public static let quotas: FeatureLevel = 18
+    /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
+    public static let lastAutomatic = allowances
     /// What this program can.
-    public static let newest = allowances
+    public static let newest = quotas
 }
 
 extension Entry {

@@ -33,6 +33,8 @@ public struct MemberOptions: Sendable {
     public var heartbeatInterval = Interval.milliseconds(50)
     /// The shortest time without a leader after which a member campaigns; the longest is twice that.
     public var electionTimeout = Interval.milliseconds(500)
+    /// How often an idle etcd watch that asked for progress notifications gets one.
+    public var watchProgressInterval = Interval.seconds(600)
     public var replicaLimits = ReplicaLimits()
     /// Who this member is to others, and whom it believes. Nil: there is no TLS.
     public var credentials: CredentialStore?

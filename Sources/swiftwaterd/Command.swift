@@ -91,6 +91,9 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("The member reads and checks its log and its snapshot within this time, such as 12h.", valueName: "time"))
     var scrubPeriod = Duration(interval: ReplicaLimits().scrubPeriod)
 
+    @Option(help: ArgumentHelp("Time between progress notifications to idle etcd watches that request them.", valueName: "time"))
+    var watchProgressInterval = Duration(interval: MemberOptions().watchProgressInterval)
+
     @Option(help: ArgumentHelp("How often a leader is heard, such as 50ms.", valueName: "time"))
     var heartbeat = Duration(interval: .milliseconds(50))
 
@@ -195,6 +198,7 @@ struct Command: ParsableCommand {
         }
         options.heartbeatInterval = heartbeat.interval
         options.electionTimeout = electionTimeout.interval
+        options.watchProgressInterval = watchProgressInterval.interval
         options.enableFaults = enableFaults
         options.credentials = try credentials()
         options.isInsecure = insecure
