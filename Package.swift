@@ -77,6 +77,7 @@ let package = Package(
         .systemLibrary(name: "CUV", pkgConfig: "libuv", providers: [.apt(["libuv1-dev"])]),
         .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
         .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+        .systemLibrary(name: "CCrypt", pkgConfig: "libxcrypt", providers: [.apt(["libcrypt-dev"])]),
         .systemLibrary(name: "CProtobufC", pkgConfig: "libprotobuf-c", providers: [.apt(["libprotobuf-c-dev"])]),
         .systemLibrary(name: "CEdit", pkgConfig: "libedit", providers: [.apt(["libedit-dev"])]),
         .systemLibrary(name: "CISAL", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
@@ -97,7 +98,7 @@ let package = Package(
 
         // Edges: where the world comes in.
         busyRoom("EventLoop", ["Base", "CUV", deque]),
-        busyRoom("TLS", ["Base", "EventLoop", "COpenSSL"]),
+        busyRoom("TLS", ["Base", "EventLoop", "COpenSSL", "CCrypt"]),
         busyRoom("GRPC", ["Base", "EventLoop", "TLS", "CNGHTTP2", deque]),
         busyRoom("Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
         busyRoom(
