@@ -65,7 +65,7 @@ extension Clearance {
         "swiftwater.v1.Lease": [.user: ["KeepAlive"], .data: ["Grant", "Revoke", "TimeToLive", "List"]],
         "swiftwater.v1.Cluster": [
             .user: ["Status", "OpenSession"], .backup: ["Backup", "RequestLog"],
-            .administer: ["AddServer", "RemoveServer", "TransferLeadership", "SetHistory"],
+            .administer: ["AddServer", "RemoveServer", "TransferLeadership", "SetHistory", "FinalizeUpgrade"],
         ],
         "swiftwater.v1.Auth": [.signIn: ["SignIn", "SignOut"], .user: ["DescribeAuth"], .root: ["ChangeAuth"]],
         "swiftwater.v1.Mirror": [.data: ["Follow"]],
