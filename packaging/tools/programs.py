@@ -20,8 +20,8 @@ ARCHIVES = {"uv": ["uv_a"], "nghttp2": ["nghttp2"], "protobuf-c": ["protobuf-c"]
 OPENSSL = {"ssl": ["ssl"], "crypto": ["crypto"]}
 LINKED_PACKAGES = ["libbsd-dev", "libedit-dev", "libisal-dev", "libjemalloc-dev", "libmd-dev", "libnghttp2-dev", "libprotobuf-c-dev",
                    "libssl-dev", "libuv1-dev", "libyaml-dev"]
-# Every Debian has these, because apt and bash need them.
-EVERYWHERE = ("ld-linux", "libc.", "libm.", "libgcc_s.", "libstdc++.", "libtinfo.")
+# Every Debian has these, because apt, bash and login need them.
+EVERYWHERE = ("ld-linux", "libc.", "libcrypt.", "libm.", "libgcc_s.", "libstdc++.", "libtinfo.")
 
 
 def build(work):
