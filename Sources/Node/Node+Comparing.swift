@@ -46,7 +46,7 @@ extension Node {
 
     private func survey(_ member: MemberID, at address: String, into effects: inout NodeEffects) {
         let placed = PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration)
-        effects.orders.append(.survey(member, address: address, placed))
+        effects.orders.append(.survey(member, address: route(to: address), placed))
     }
 
     /// A founder whose directory is from when it was the only voter leads at once, and knows nobody to compare itself with. So it asks

@@ -4,6 +4,12 @@ import Keyspace
 import LogFormat
 import Replica
 
+/// Why a node asks who is at an address.
+enum Introduction {
+    case newcomer(Newcomer)
+    case movedPeer(MemberID, address: String)
+}
+
 // AddServer (dissertation 4.1) names an address. The leader asks there who it is: a name is bound to the id on that server's disk.
 extension Node {
     mutating func introduce(_ newcomer: Newcomer, into effects: inout NodeEffects) {
@@ -13,7 +19,8 @@ extension Node {
             return refuse(newcomer, Failure(.failedPrecondition, reason), into: &effects)
         }
         guard introductions.count < limits.maxIntroductions else { return refuse(newcomer, .tooManyWaiting, into: &effects) }
-        effects.orders.append(.introduce(introductions.add(newcomer), name: newcomer.name, address: newcomer.address, hello(to: 0)))
+        let call = introductions.add(.newcomer(newcomer))
+        effects.orders.append(.introduce(call, name: newcomer.name, address: newcomer.address, hello(to: 0)))
     }
 
     private func refuse(_ newcomer: Newcomer, _ failure: Failure, into effects: inout NodeEffects) {
@@ -23,7 +30,14 @@ extension Node {
     mutating func introduced(
         _ call: CallID, _ answer: Result<Hello, CallFailure>, _ turns: inout [Turn], into effects: inout NodeEffects
     ) {
-        guard let newcomer = introductions.take(call) else { return }
+        switch (introductions.take(call), answer) {
+        case (.newcomer(let newcomer)?, _): admit(newcomer, answer, &turns, into: &effects)
+        case (.movedPeer(let id, let address)?, .success(let hello)): found(hello, at: address, seeking: id, &turns, into: &effects)
+        case (.movedPeer?, .failure), (nil, _): break
+        }
+    }
+
+    private func admit(_ newcomer: Newcomer, _ answer: Result<Hello, CallFailure>, _ turns: inout [Turn], into effects: inout NodeEffects) {
         switch answer {
         case .failure(let failure):
             let reason =
@@ -113,11 +127,11 @@ extension Node {
             // Until it is committed it can be undone: then no leader speaks to this member any more, and it asks again.
             if let heard = replica.leaderHeard, heard <= replica.electionTimeout.upperBound { return }
         }
-        let others = view.configuration.members.filter { $0.id != identity.member }.map(\.address)
+        let others = view.configuration.members.filter { $0.id != identity.member }.map { route(to: $0.address) }
         // Whoever leads asks itself: the others would name its old address.
         let known = view.role == .leader ? [address] : [current.join, current.lastHint].compactMap(\.self) + others
         guard !current.isAsking, !known.isEmpty else { return }
-        let target = (view.role == .leader ? nil : current.hint) ?? known[current.attempts % known.count]
+        let target = (view.role == .leader ? nil : current.hint.map { route(to: $0) }) ?? known[current.attempts % known.count]
         enrolment.update {
             $0.followsHint = $0.hint != nil
             $0.hint = nil

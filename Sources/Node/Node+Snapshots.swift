@@ -63,7 +63,8 @@ extension Node {
         lastTransfer += 1
         transfers.append(
             Transfer(
-                number: lastTransfer, group: group, send: send, address: peer.address, began: now, expiry: now + limits.transferPatience))
+                number: lastTransfer, group: group, send: send, address: route(to: peer.address), began: now,
+                expiry: now + limits.transferPatience))
         advance(lastTransfer, &turns, into: &effects)
     }
 

@@ -39,8 +39,9 @@ public struct Node: ~Copyable {
     var transfers: [Transfer] = []
     var lastTransfer: UInt64 = 0
 
-    /// Servers to be added that were asked who they are.
-    var introductions = Slots<Newcomer>()
+    /// Addresses that were asked who is there.
+    var introductions = Slots<Introduction>()
+    var relocation = Relocation()
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
 
@@ -89,6 +90,7 @@ public struct Node: ~Copyable {
         for group in groups.indices { noteLeader(of: group) }
         keepPeers(&input.turns, into: &effects)
         greetAgain(into: &effects)
+        searchForPeers(into: &effects)
         for group in groups.indices { passOn(of: group, &input.turns, into: &effects) }
         giveUpForwards(&input.turns, into: &effects)
         if batches.count > 0 { for group in groups.indices { takeAnswers(of: group, into: &effects) } }
@@ -125,7 +127,9 @@ public struct Node: ~Copyable {
         case .disconnected(let id): disconnected(id, &turns, into: &effects)
         case .streamEnded(let id, let reason): streamEnded(id, reason, &turns, into: &effects)
         case .greeted(let id, let answer): greeted(id, answer, &turns, into: &effects)
-        case .greetedBy(let hello): greeted(by: hello, into: &effects)
+        case .greetedBy(let hello):
+            noteAddress(in: hello)
+            greeted(by: hello, into: &effects)
         case .forward(let call, let group, let from, let writes): take(writes, for: group, of: call, from: from, &turns, into: &effects)
         case .forwarded(let call, let answer): settle(call, answer, &turns)
         case .pieceAnswered(let transfer, let answer): pieceAnswered(transfer, answer, &turns, into: &effects)
@@ -136,7 +140,7 @@ public struct Node: ~Copyable {
     }
 
     private mutating func findDeadline() {
-        var next = min(log.deadline, comparing.at)
+        var next = min(log.deadline, comparing.at, relocation.searchAt)
         for place in groups.indices { next = min(next, groups[place].replica.deadline) }
         for place in peers.indices { next = min(next, peers[place].greetAt) }
         if forwards.count > 0 { next = min(next, forwardsExpiry) }

@@ -84,6 +84,8 @@ public struct NodeEffects: Sendable {
 public enum PeerNote: Sendable, Equatable {
     case connected(MemberID)
     case disconnected(MemberID)
+    /// It answers at another address than the one that was tried so far.
+    case found(MemberID, address: String)
     /// It cannot be spoken to, or cannot follow the log, for this reason.
     case refused(MemberID, String)
     case snapshotArrived(MemberID, index: Index, bytes: Int, after: Interval)

@@ -18,6 +18,8 @@ public struct NodeLimits: Sendable {
     public var transferPatience = Interval.seconds(30)
     /// Before it asks again to be added to its cluster.
     public var enrolmentPause = Interval.milliseconds(300)
+    /// Between two searches for an unreachable peer at its other addresses.
+    public var searchPause = Interval.seconds(1)
     /// Between two rounds of a repair.
     public var repairPause = Interval.milliseconds(200)
     /// A repair waits so long for better answers before it trusts the end of its own log, before it gives up, and before it

@@ -142,6 +142,7 @@ extension Member {
             log.error(
                 "the stores of this member and \(name(of: peer)) differ: the one that a majority contradicts fetches theirs",
                 metadata: ["index": "\(index)"])
+        case .found(let peer, let address): log.notice("found \(name(of: peer)) at another address", metadata: ["address": "\(address)"])
         case .enrolled: log.notice("this member belongs to the cluster", metadata: ["address": "\(node.address)"])
         case .notEnrolled(let reason): log.warning("not in the cluster yet: \(reason)")
         }

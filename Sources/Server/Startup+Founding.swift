@@ -55,7 +55,7 @@ extension Startup {
             let difference = Founders(options.initialCluster).difference(from: Founders(configuration), there: "the cluster")
         else { return }
         guard configuration.members.count == 1, options.initialCluster.count > 1 else {
-            return log.notice("--initial-cluster is ignored, as this member belongs to a cluster: \(difference)")
+            return log.notice("--initial-cluster only helps to find moved peers, as this member belongs to a cluster: \(difference)")
         }
         log.warning(
             """

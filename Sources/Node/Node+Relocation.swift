@@ -1,0 +1,76 @@
+import Base
+import Consensus
+import LogFormat
+import Replica
+
+/// Where peers may be, apart from the addresses in the configuration.
+struct Relocation {
+    /// A connection that goes to `address` while the configuration says `configured`.
+    struct Detour {
+        let peer: MemberID
+        let configured: String
+        let address: String
+    }
+
+    /// From the operator.
+    var hints: [NamedAddress] = []
+    /// From the peers' own greetings; at most one for each.
+    var announced: [(peer: MemberID, address: String)] = []
+    var detours: [Detour] = []
+    var searchAt = Instant.never
+}
+
+// An address changes by a log entry, which needs a quorum. When a majority has moved, the members must first find each other without it.
+// Raft knows members by id, so any address is safe at which the right member of the right cluster answers.
+extension Node {
+    /// Names addresses to try for peers that do not answer at their configured ones.
+    public mutating func look(forPeersAt hints: [NamedAddress]) {
+        relocation.hints = hints.filter { hint in
+            replica.configuration[name: hint.name].map { $0.address != hint.address.description } ?? false
+        }
+        relocation.searchAt = now + limits.searchPause
+    }
+
+    /// Where to call the member whose configured address this is.
+    func route(to configured: String) -> String { relocation.detours.first { $0.configured == configured }?.address ?? configured }
+
+    mutating func noteAddress(in hello: Hello) {
+        guard hello.cluster == identity.cluster, let peer = peer(hello.from), peer.name == hello.name else { return }
+        relocation.announced.removeAll { $0.peer == peer.id }
+        guard hello.address != peer.address, HostPort(hello.address) != nil else { return }
+        relocation.announced.append((peer.id, hello.address))
+        relocation.searchAt = min(relocation.searchAt, now + limits.searchPause)
+    }
+
+    mutating func searchForPeers(into effects: inout NodeEffects) {
+        guard relocation.searchAt != .never else { return }
+        relocation.detours.removeAll { [peers] detour in !peers.contains { $0.id == detour.peer && $0.address == detour.configured } }
+        guard now >= relocation.searchAt else { return }
+        relocation.announced.removeAll { [peers] told in !peers.contains { $0.id == told.peer && $0.address != told.address } }
+        relocation.searchAt = peers.allSatisfy { otherAddresses(of: $0).isEmpty } ? .never : now + limits.searchPause
+        for peer in peers where !peer.isGreeted {
+            for address in otherAddresses(of: peer) {
+                let call = introductions.add(.movedPeer(peer.id, address: address))
+                effects.orders.append(.introduce(call, name: peer.name, address: address, hello(to: peer.id)))
+            }
+        }
+    }
+
+    private func otherAddresses(of peer: Peer) -> [String] {
+        let hinted = relocation.hints.first { $0.name == peer.name }?.address.description
+        let announced = relocation.announced.first { $0.peer == peer.id }?.address
+        return [peer.address, announced, hinted == announced ? nil : hinted].compactMap(\.self).filter { $0 != route(to: peer.address) }
+    }
+
+    mutating func found(_ hello: Hello, at address: String, seeking id: MemberID, _ turns: inout [Turn], into effects: inout NodeEffects) {
+        guard hello.from == id, hello.cluster == identity.cluster, let peer = peer(id), !peer.isGreeted,
+            otherAddresses(of: peer).contains(address)
+        else { return }
+        relocation.detours.removeAll { $0.peer == id }
+        if address != peer.address { relocation.detours.append(.init(peer: id, configured: peer.address, address: address)) }
+        disconnected(id, &turns, into: &effects)
+        effects.orders.append(.disconnect(id))
+        effects.orders.append(.connect(id, address: address))
+        effects.notes.append(.found(id, address: address))
+    }
+}
