@@ -18,6 +18,15 @@ extension MemberOptions {
             throw .usage("the certificate of '\(name)' may not be used by a server (extended key usage): swiftwater certs member makes one")
         }
     }
+
+    /// Why no cluster would form with this certificate. `--check-config` fails on these. A start only warns: a lone member may work
+    /// all the same, and the files can be replaced while it runs.
+    public var certificateProblems: [String] {
+        guard let current = credentials?.current else { return [] }
+        let listed = initialCluster.first { $0.name == name ?? current.own?.name }?.address
+        let address = advertise ?? listed ?? (join == nil ? nil : listen)
+        return current.problemsAsMember(at: address?.host).map { "other members would refuse --cert: \($0)" }
+    }
 }
 
 extension Fetch {

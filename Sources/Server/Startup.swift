@@ -47,6 +47,7 @@ public actor Startup {
             identity = try beginRepair(after: error, in: directory)
         }
         try options.checkCertificate(of: identity.name)
+        for problem in options.certificateProblems { log.warning("\(problem)") }
         if identity.configuration.isEmpty { try options.checkFirstAddress(of: identity.name) }
         let server = GRPCServer(loop: loop, options: serverOptions())
         server.unknownMethod = Status(.unavailable, "this member is starting")
@@ -64,7 +65,8 @@ public actor Startup {
             let found = try await findCluster(of: identity, at: address, server, faults)
             recovered = try change(blank, in: directory) { $0.write(token: 1, identity: found) }
         }
-        let node = try await makeNode(recovered, repairingOn: server, directory, at: address)
+        var node = try await makeNode(recovered, repairingOn: server, directory, at: address)
+        node.look(forPeersAt: options.initialCluster)
         try await refuseCopy(node.hello(to: 0))
         let started = StartedMember(
             loop: loop, directory: directory, server: server, door: door, health: health, faults: faults, audit: audit,

@@ -97,20 +97,24 @@ public final class Credentials: @unchecked Sendable {
         }
         guard let shown = SSL_CTX_get0_certificate(context) else { return nil }
         var own = Certificate(shown)
-        for link in chain(of: shown, context) { own.end(with: link) }
+        for link in verify(shown, context).chain { own.end(with: link) }
         return own
     }
 
-    /// The chain that a peer with the same authorities builds, as far as it can be built. Whether it is valid is for the peer to judge.
-    private static func chain(of certificate: OpaquePointer, _ context: OpaquePointer) -> [Certificate] {
+    /// The chain that a peer with the same authorities builds, as far as it can be built. `error` is OpenSSL's verdict.
+    static func verify(
+        _ certificate: OpaquePointer, _ context: OpaquePointer, for purpose: Int32? = nil
+    ) -> (chain: [Certificate], error: Int32) {
         let check = X509_STORE_CTX_new()
         defer {
             X509_STORE_CTX_free(check)
             ERR_clear_error()
         }
         X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), certificate, swiftwater_tls_intermediates(context))
+        X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), SSL_CTX_get_security_level(context))
+        if let purpose { X509_STORE_CTX_set_purpose(check, purpose) }
         X509_verify_cert(check)
-        return Certificate.all(in: X509_STORE_CTX_get0_chain(check))
+        return (Certificate.all(in: X509_STORE_CTX_get0_chain(check)), X509_STORE_CTX_get_error(check))
     }
 }
 
