@@ -124,8 +124,9 @@ extension CommandReference {
             details: ["A missing key has length 0."], options: [consistency, past], arguments: [.key], examples: [("strln greeting", "12")]),
         CommandReference(
             name: "del", chapter: .keys, synopsis: ["K"], summary: "remove a key; prints the value it had",
-            details: ["A missing key prints nothing and exits with 1."], arguments: [.key],
-            examples: [("del greeting", "hello, world")]),
+            details: ["A missing key prints nothing and exits with 1.", "An empty prefix matches every key."],
+            options: [Option(name: "--prefix", value: nil, meaning: "every key that begins with K, in one revision; prints how many")],
+            arguments: [.key], examples: [("del greeting", "hello, world"), ("del --prefix user/", "2")]),
         CommandReference(
             name: "keys", chapter: .keys, synopsis: ["[PREFIX]"], summary: "the keys that begin with PREFIX, in byte order",
             options: [Option(name: "--count", value: nil, meaning: "only how many there are"), consistency, past], arguments: [.key],

@@ -143,6 +143,9 @@ struct Grammar: Sendable {
             return try read(.keys(prefix: arguments.words.first ?? Bytes(), startAfter: Bytes(), limit: 0), arguments)
         case "if":
             return .transaction(Transaction(if: [try Conditions.read(arguments)], []))
+        case "del" where arguments.flags.contains("--prefix"):
+            try arguments.expect(1...1)
+            return .operation(.deleteRange(.prefix(arguments.words[0])))
         case "strln", "del":
             try arguments.expect(1...1)
             let key = try Self.key(arguments.words[0])

@@ -146,7 +146,21 @@ public struct Program: Sendable {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
         options.credentials = try credentials(connection)
         options.token = try token(connection)
-        return Client(endpoints: try endpoints(connection), options: options)
+        let named = connection.endpoints == nil ? try environmentEndpoints()?.endpoints : connection.endpoints
+        return Client(endpoints: named ?? Self.defaultCluster(options), options: options)
+    }
+
+    /// The members of the default endpoint's cluster. If that member is down, they are looked for on the ports that `up` assigns.
+    private static func defaultCluster(_ options: ClientOptions) -> [Endpoint] {
+        var brief = ClientOptions(timeout: min(options.timeout, .milliseconds(500)))
+        brief.credentials = options.credentials
+        let candidates = (0..<UInt16(UpPlan.maxNodes)).map { Endpoint(host: defaultEndpoint.host, port: defaultEndpoint.port + $0) }
+        let client = Client(endpoints: candidates, options: brief)
+        return blocking {
+            let members = await client.cluster(of: defaultEndpoint)
+            await client.close()
+            return members
+        }
     }
 
     /// Nil: without TLS.

@@ -107,7 +107,8 @@ struct ResultPrinter: Sendable {
         case .keys(let keys): Array(JSONText.array(keys.map(Self.json)).text.utf8)
         case .transaction(let results, let succeeded):
             Array((succeeded ? "(" : "else (").utf8) + results.map(line).joined(separator: Array("; ".utf8)) + [UInt8(ascii: ")")]
-        case .range(let page), .rangeDeleted(let page): Array(JSONText.array(page.entries.map(Self.json)).text.utf8)
+        case .rangeDeleted(let page): Array("\(page.count)".utf8)
+        case .range(let page): Array(JSONText.array(page.entries.map(Self.json)).text.utf8)
         case .put(let before): bytes(before?.value)
         }
     }
@@ -199,7 +200,8 @@ extension ResultPrinter {
         case .transaction(let results, let succeeded):
             guard case .transact(let transaction) = operation else { return [] }
             return members(results, of: transaction, succeeded: succeeded)
-        case .range(let page), .rangeDeleted(let page): return [("entries", page.entries.map(Self.json)), ("count", page.count)] + after
+        case .rangeDeleted(let page): return [("deleted", page.count)] + after
+        case .range(let page): return [("entries", page.entries.map(Self.json)), ("count", page.count)] + after
         case .put(let before): return key + [("previous", Self.json(before?.value))] + after
         }
     }

@@ -33,6 +33,15 @@ def told(own, *rest, code=0):
     return json.loads(ask(own, *rest, "--output", "json", code=code).stdout)
 
 
+def check_a_prefix_is_deleted_in_one_revision(own):
+    before = told(own, "get", "ready")["revision"]
+    ask(own, "transaction", "set tree/a 1; set tree/b 2; set tree0 3")
+    equal(told(own, "del", "--prefix", "tree/"), {"deleted": 2, "revision": before + 2})
+    equal(ask(own, "del", "--prefix", "tree/").stdout, b"0\n")
+    equal(ask(own, "transaction", "del --prefix tree; keys tree").stdout, b"1\n[]\n")
+    ask(own, "del", "--prefix", code=64)
+
+
 def check_binary_values_go_in_and_come_out_unchanged(own):
     value = bytes(range(256)) * 1000 + b"\r\n\n"
     (own.directory / "value").write_bytes(value)
