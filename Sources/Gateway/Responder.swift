@@ -28,7 +28,7 @@ struct Responder {
         var incoming = IncomingBody(request, channel, limits)
         var reply: Reply
         // A probe asks by whatever name it knows. A foreign page may send one too, but must not read the answer.
-        let isProbe = Routes.probes.contains(asked.path)
+        let isProbe = Probes.paths.contains(asked.path)
         let refusal = isProbe && origin == nil ? nil : await browsers.refusal(of: request, isSecure: asked.isSecure, member: served.member)
         if refusal != nil { origin = nil }
         if let refusal, !isProbe {
@@ -68,7 +68,7 @@ struct Responder {
     private func guarded(_ asked: inout Asked, of visitor: HTTPVisitor, _ incoming: inout IncomingBody, declared: Int?) async -> Reply {
         let clearance = routes.clearance(of: asked.path)
         guard clearance != .probe else { return await answer(&asked, &incoming) }
-        guard let member = served.member else { return served.excuse(for: asked.path) }
+        guard let member = served.member else { return await served.excuse(for: asked) }
         if clearance == .signIn, visitor.isStranger, asked.method == "POST", declared ?? .max > Member.maxAuthMessageBytes {
             return .invalid("a request to sign in has a Content-Length of at most \(Member.maxAuthMessageBytes)")
         }
@@ -108,9 +108,7 @@ struct Responder {
             reply.headers.append(("Allow", methods.joined(separator: ", ")))
             return reply
         case .handler(let handler, let takesBody):
-            guard let member = served.member else {
-                return asked.path == Routes.livez ? Routes.alive : served.excuse(for: asked.path)
-            }
+            guard let member = served.member else { return await served.excuse(for: asked) }
             var held: [Shares.Place] = []
             defer { withExtendedLifetime(held) {} }
             do {
@@ -155,9 +153,13 @@ final class Served: Sendable {
     }
 
     /// The answer while there is no member. Its users are not known then: the one metric tells no more than `/readyz` does.
-    func excuse(for path: Substring) -> Reply {
-        guard isRepairing.load(ordering: .relaxed) else { return .refusal(.notServing) }
-        guard path == "/metrics" else { return .refusal(Failure(.unavailable, "this member repairs its damaged disk")) }
+    func excuse(for asked: Asked) async -> Reply {
+        let isRepairing = isRepairing.load(ordering: .relaxed)
+        let failure = isRepairing ? Failure(.unavailable, "this member repairs its damaged disk") : .notServing
+        if Probes.paths.contains(asked.path) {
+            return await Probes.answer(asked) { Probes.Condition(notStarted: failure.message, isRepairing: isRepairing) }
+        }
+        guard isRepairing, asked.path == "/metrics" else { return .refusal(failure) }
         return Reply(200, contentType: Metrics.contentType, body: Data(Metrics.whileRepairing.utf8))
     }
 }

@@ -160,32 +160,17 @@ struct Routes: Sendable {
                 add("POST", prefix + name, for: Clearance(method: call)) { asked, member in try await etcd.answer(call, asked, member) }
             }
         }
-        add("GET", "/version", for: .client) { _, _ in
-            Reply(
-                200, contentType: "application/json", body: Data(#"{"etcdserver":"\#(Wire.Etcd.version)","etcdcluster":"3.5.0"}"#.utf8))
-        }
-        add("GET", "/health", for: .probe) { _, member in
-            await member.isReady
-                ? .text(200, #"{"health":"true","reason":""}"#) : .text(503, #"{"health":"false","reason":"RAFT NO LEADER"}"#)
-        }
     }
-
-    /// Answered even before the member has met the others.
-    static let livez = "/livez"
-    static let alive = Reply.text(200, "alive\n")
-    /// What whoever starts and stops processes asks, by whatever name; the answer tells nothing else.
-    static let probes: Set<Substring> = ["/livez", "/readyz"]
 
     /// What is answered however busy the gateway is.
     static func isForOperators(_ target: Substring) -> Bool {
         let path = Substring(target.utf8.prefix { $0 != UInt8(ascii: "?") })
-        return probes.contains(path) || path == "/metrics" || path == "/health"
+        return Probes.paths.contains(path) || path == "/metrics"
     }
 
     private mutating func addOperation() {
-        add("GET", Self.livez, for: .probe) { _, _ in Self.alive }
-        add("GET", "/readyz", for: .probe) { _, member in
-            await member.whyNotReady.map { Reply.text(503, $0 + "\n").retriable } ?? .text(200, "ready\n")
+        for path in Probes.paths {
+            add("GET", String(path), for: .probe) { asked, member in await Probes.answer(asked) { await Probes.Condition(of: member) } }
         }
         add("GET", "/metrics", for: .user) { [traffic] _, member in
             Reply(200, contentType: Metrics.contentType, body: Data(try await Metrics.text(of: member, traffic).utf8))

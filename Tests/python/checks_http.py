@@ -404,7 +404,7 @@ def check_head_is_get_without_a_body(member):
     with socket.create_connection((host, int(port)), timeout=10) as connection:
         # On one connection: a body that nobody expects would be taken for the next answer.
         reader = connection.makefile("rb")
-        for path, status, length in [("/livez", 200, 6), (f"/keys/{key}", 200, 5), ("/keys/nothing", 404, 0), ("/nothing", 404, None), ("/v1/kv/get", 405, None),
+        for path, status, length in [("/livez", 200, 3), (f"/keys/{key}", 200, 5), ("/keys/nothing", 404, 0), ("/nothing", 404, None), ("/v1/kv/get", 405, None),
                                      ("/", 200, None), ("/v1/events", 200, None), ("/metrics", 200, None)]:
             connection.sendall(f"HEAD {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
             head = b"".join(iter(reader.readline, b"\r\n")).decode()
@@ -454,7 +454,7 @@ def check_many_requests_on_one_connection(member):
     with socket.create_connection((host, int(port)), timeout=10) as connection:
         connection.sendall(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n" * 200)
         received = b""
-        while received.count(b"alive") < 200:
+        while received.count(b"\r\n\r\nok\n") < 200:
             chunk = connection.recv(1 << 16)
             true(chunk, "the connection stays")
             received += chunk

@@ -54,7 +54,7 @@ class Etcd3gw:
         equal(other.acquire(), True)
         equal(other.release(), True)
         equal(len(client.members()), 3)
-        true(client.status()["version"].startswith("3.5."), "the status tells a version")
+        true(client.status()["version"].startswith("3.6."), "the status tells a version")
         equal(client.delete_prefix(f"{space}/"), True)
 
 

@@ -83,7 +83,7 @@ def fuzz(options, certificates, cluster):
             contexts[-1].set_alpn_protocols(["x", "h2", "http/1.1"])
             if has_certificate:
                 contexts[-1].load_cert_chain(certificates.file("ann.crt"), certificates.file("ann.key"))
-    serves = lambda: equal(curl(certificates, f"https://{cluster.endpoints[0]}/readyz")[0], "ready\n")  # noqa: E731
+    serves = lambda: equal(curl(certificates, f"https://{cluster.endpoints[0]}/readyz")[0], "ok\n")  # noqa: E731
     patiently(serves, 20)
     until = time.monotonic() + options.seconds
 

@@ -257,7 +257,7 @@ def check_strangers(cluster, certificates):
             code, _ = curl(certificates, f"https://{cluster.endpoints[0]}{path}", version, "-o", "/dev/null", "-w", "%{http_code}",
                            *(["-d", "{}"] if method == "POST" else []), name=None)
             is_sign_in = path.endswith(("/sign-in", "/authenticate"))
-            equal((path, code), (path, "200" if path in ("/livez", "/readyz", "/health") else "400" if is_sign_in else "401"))
+            equal((path, code), (path, "200" if path in ("/livez", "/readyz", "/health", "/version") else "400" if is_sign_in else "401"))
 
 
 def check_members_alone_speak_raft(cluster, certificates):
@@ -396,7 +396,7 @@ def check_many_handshakes(cluster, certificates):
         for connection in connections:
             connection.sendall(hello)
         set_key(kv_of(channel), b"meanwhile", timeout=2)
-        equal(curl(certificates, f"https://{endpoint}/livez", "--max-time", "3")[0], "alive\n")
+        equal(curl(certificates, f"https://{endpoint}/livez", "--max-time", "3")[0], "ok\n")
         equal({connection.recv(1) for connection in connections}, {bytes([22])})
     equal(status()["term"], before)
 
@@ -464,7 +464,7 @@ def check_renegotiation(cluster, certificates):
         client.stdin.write(b"R\n")
         client.stdin.flush()
         patiently(lambda: true("it tries to renegotiate" in (cluster.directory / "n1.log").read_text(), "the log says why"), 10)
-    equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez")[0], "alive\n")
+    equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez")[0], "ok\n")
 
 
 def check_squatters(cluster, certificates):
@@ -633,11 +633,11 @@ def check_greetings_at_the_http_port(binaries, certificates):
             return ["prlimit", "--nofile=512", *super().arguments(i), "--http", f"127.0.0.1:{port}"]
 
     with Narrow(binaries, certificates, members=1) as cluster, contextlib.ExitStack() as stack:
-        patiently(lambda: equal(curl(certificates, f"https://127.0.0.1:{port}/readyz")[0], "ready\n"), 20)
+        patiently(lambda: equal(curl(certificates, f"https://127.0.0.1:{port}/readyz")[0], "ok\n"), 20)
         early = stack.enter_context(socket.create_connection(("127.0.0.1", port), 10, ("127.0.0.2", 0)))
         for _ in range(700):
             stack.enter_context(socket.create_connection(("127.0.0.1", port)))
-        equal(curl(certificates, f"https://127.0.0.1:{port}/readyz", "--max-time", "5")[0], "ready\n")
+        equal(curl(certificates, f"https://127.0.0.1:{port}/readyz", "--max-time", "5")[0], "ok\n")
         true(len(os.listdir(f"/proc/{cluster.processes[0].pid}/fd")) < 200, "it holds them all")
         early.sendall(hello_with(1))
         equal(early.recv(1), b"\x16")
@@ -703,7 +703,7 @@ def check_ended_intermediate(binaries, directory):
     context.load_cert_chain(root.file("clerk.crt"), root.file("clerk.key"))
     with SecureCluster(binaries, root, members=1) as cluster:
         address = tuple(cluster.endpoints[0].split(":"))
-        patiently(lambda: equal(curl(root, f"https://{cluster.endpoints[0]}/readyz")[0], "ready\n"), 20)
+        patiently(lambda: equal(curl(root, f"https://{cluster.endpoints[0]}/readyz")[0], "ok\n"), 20)
         is_served, session, is_resumed = ask(ask()[1])
         equal((is_served, is_resumed), (True, True))
         patiently(lambda: true(is_refused(session), "the resumed session is served"), 25)
@@ -716,7 +716,7 @@ def check_revoked_intermediate(binaries, directory):
         patiently(lambda: set_key(kv_of(channel), b"a"), 20)
         root.make("revoke", "branch")
         patiently(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), 15)
-        equal([curl(root, f"https://{cluster.endpoints[0]}/livez", name=name)[0] for name in ("clerk", "ann")], ["", "alive\n"])
+        equal([curl(root, f"https://{cluster.endpoints[0]}/livez", name=name)[0] for name in ("clerk", "ann")], ["", "ok\n"])
 
 
 def check_revocation_without_descriptors(binaries, directory):

@@ -120,10 +120,11 @@ struct EtcdAPI: Sendable {
         return reply
     }
 
+    /// Has the fields of both etcd 3.5 and 3.6: clients read one set or the other.
     private static func streamError(_ status: Status) -> JSONText {
         let error: [(String, JSONText)] = [
             ("grpc_code", .unsigned(UInt64(status.code.rawValue))), ("http_code", .unsigned(UInt64(status.code.httpStatus))),
-            ("message", .string(status.message)),
+            ("code", .unsigned(UInt64(status.code.rawValue))), ("message", .string(status.message)),
         ]
         return .object([("error", .object(error))])
     }

@@ -36,7 +36,7 @@ extension EtcdAPI {
             "maintenance", "etcdserverpb.Maintenance",
             [
                 "alarm": "Alarm", "status": "Status", "defragment": "Defragment", "hash": "Hash", "snapshot": "Snapshot",
-                "transfer-leadership": "MoveLeader", "downgrade": "Downgrade",
+                "hashkv": "HashKV", "transfer-leadership": "MoveLeader", "downgrade": "Downgrade",
             ]
         ),
         (

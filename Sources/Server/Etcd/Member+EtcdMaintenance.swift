@@ -23,12 +23,13 @@ extension Member {
             call.reply(codec.encode(etcdStatus(), etcdHeader(revision: node.replica.revision)))
         }
         server.register(etcd: "/etcdserverpb.Maintenance/Alarm", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
-            tellAlarms(call, try codec.decodeEtcdAlarm(message))
+            let (action, type) = try codec.decodeEtcdAlarm(message)
+            tellAlarms(call, action, type)
         }
         // There is nothing to be tidied up.
         server.register(etcd: "/etcdserverpb.Maintenance/Defragment", of: self) { call, _ in call.reply(Bytes()) }
         server.register(etcd: "/etcdserverpb.Maintenance/Hash", of: self) { [unowned self] call, _ in
-            read(for: call, .inspect) { keyspace, header in
+            hashLocalStore(for: call) { keyspace, header in
                 Wire.Codec().encodeEtcdHash(UInt32(truncatingIfNeeded: keyspace.digest(at: keyspace.revision)), header)
             }
         }
@@ -53,23 +54,43 @@ extension Member {
         let view = node.replica.view
         var errors: [String] = []
         if view.leader == nil { errors.append(EtcdStatus.noLeader.message) }
-        if node.replica.isDiskFull { errors.append("memberID:\(view.id.rawValue) alarm:NOSPACE ") }
+        if hasSpaceAlarm { errors.append("memberID:\(view.id.rawValue) alarm:NOSPACE ") }
         return Wire.Etcd.Status(
             bytes: node.replica.keptBytes, bytesInUse: node.replica.neededBytes, leader: view.leader ?? 0, commitIndex: view.commitIndex,
             appliedIndex: node.replica.appliedIndex, isLearner: view.configuration[view.id]?.isVoter == false, errors: errors)
     }
 
-    /// A full disk is an alarm, which ends when there is room again: nobody else raises or disarms one.
-    private func tellAlarms(_ call: ServerCall, _ action: Wire.Etcd.AlarmAction) {
-        guard action != .activate else {
-            return call.fail(Status(.failedPrecondition, "an alarm is raised by a full disk, and by nothing else"))
+    /// etcd's NOSPACE alarm. It ends by itself when there is room again.
+    public var hasSpaceAlarm: Bool { node.replica.isDiskFull }
+
+    private func tellAlarms(_ call: ServerCall, _ action: Wire.Etcd.AlarmAction, _ type: Wire.Etcd.AlarmType?) {
+        if action != .get, let refusal = node.replica.refusal(of: .administer, to: call.caller) {
+            return call.fail(Status(etcd: refusal.failure))
         }
-        let full = action == .get && node.replica.isDiskFull ? [node.identity.member] : []
-        call.reply(codec.encodeEtcdAlarms(full: full, etcdHeader(revision: node.replica.revision)))
+        guard action != .activate || type == .unspecified else {
+            return call.fail(Status(.failedPrecondition, "alarms cannot be raised by hand: NOSPACE follows the quota and the disk"))
+        }
+        let isListed = action == .get && hasSpaceAlarm && (type == .unspecified || type == .noSpace)
+        call.reply(codec.encodeEtcdAlarms(full: isListed ? [node.identity.member] : [], etcdHeader(revision: node.replica.revision)))
+    }
+
+    /// Works without a leader, as in etcd: operators compare the survivors of a lost quorum.
+    private func hashLocalStore(
+        for call: ServerCall, _ encode: @escaping @Sendable (FrozenKeyspace, Wire.Etcd.Header) throws(Status) -> Bytes
+    ) {
+        scan(for: call, .inspect, isReady ? .linearizable : .local) { keyspace, header in
+            Result<Bytes, Status> { () throws(Status) in try encode(keyspace, header) }
+        } then: { result in
+            switch result {
+            case .success(.success(let message)): call.reply(message)
+            case .success(.failure(let status)): call.fail(status)
+            case .failure(let failure): call.fail(Dismissal(failure: failure))
+            }
+        }
     }
 
     private func tellHash(_ call: ServerCall, at revision: Int64) {
-        read(for: call, .inspect) { keyspace, header throws(Status) in
+        hashLocalStore(for: call) { keyspace, header throws(Status) in
             let revision = revision <= 0 ? keyspace.revision : UInt64(revision)
             guard revision <= keyspace.revision else { throw EtcdStatus.futureRevision }
             guard revision >= keyspace.compactedRevision else { throw EtcdStatus.compacted }

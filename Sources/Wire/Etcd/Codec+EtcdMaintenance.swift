@@ -30,6 +30,8 @@ extension Wire.Etcd {
 
     public enum AlarmAction: Sendable { case get, activate, deactivate }
 
+    public enum AlarmType: UInt32, Sendable { case unspecified, noSpace, corrupt }
+
     public enum DowngradeAction: Sendable { case validate, enable, cancel }
 }
 
@@ -39,6 +41,8 @@ extension Wire.Codec {
         let message = arena.make(etcdserverpb__status_response__init)
         message.pointee.header = build(header)
         message.pointee.version = arena.copy(Wire.Etcd.version)
+        message.pointee.storageversion = arena.copy(Wire.Etcd.clusterVersion)
+        message.pointee.downgradeinfo = arena.make(etcdserverpb__downgrade_info__init)
         (message.pointee.dbsize, message.pointee.dbsizeinuse) = (Int64(status.bytes), Int64(status.bytesInUse))
         message.pointee.leader = status.leader.rawValue
         message.pointee.raftterm = header.term.rawValue
@@ -48,18 +52,19 @@ extension Wire.Codec {
         return pack(message)
     }
 
-    public func decodeEtcdAlarm(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.Etcd.AlarmAction {
+    public func decodeEtcdAlarm(_ span: RawSpan) throws(Wire.DecodeFailure) -> (action: Wire.Etcd.AlarmAction, type: Wire.Etcd.AlarmType?) {
         try unpack(etcdserverpb__alarm_request__unpack, "AlarmRequest", span) { request throws(Wire.DecodeFailure) in
+            let type = Wire.Etcd.AlarmType(rawValue: request.alarm.rawValue)
             switch request.action {
-            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET: return .get
-            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE: return .activate
-            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE: return .deactivate
+            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET: return (.get, type)
+            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE: return (.activate, type)
+            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE: return (.deactivate, type)
             default: throw .unknownValue("AlarmAction", Int(request.action.rawValue))
             }
         }
     }
 
-    /// `full`: whose disks have no room.
+    /// `full`: the members with a NOSPACE alarm.
     public func encodeEtcdAlarms(full: [MemberID], _ header: Wire.Etcd.Header) -> Bytes {
         let message = arena.make(etcdserverpb__alarm_response__init)
         message.pointee.header = build(header)
@@ -81,7 +86,9 @@ extension Wire.Codec {
         let message = arena.make(etcdserverpb__hash_kvresponse__init)
         message.pointee.header = build(header)
         message.pointee.hash = hash
-        (message.pointee.hash_revision, message.pointee.compact_revision) = (Int64(revision), Int64(compacted))
+        message.pointee.hash_revision = Int64(revision)
+        // etcd reports -1 until the first compaction.
+        message.pointee.compact_revision = compacted > 1 ? Int64(compacted) : -1
         return pack(message)
     }
 
@@ -113,6 +120,7 @@ extension Wire.Codec {
         withExtendedLifetime(piece) {
             let message = arena.make(etcdserverpb__snapshot_response__init)
             message.pointee.remaining_bytes = UInt64(left)
+            message.pointee.version = arena.copy(Wire.Etcd.clusterVersion)
             message.pointee.blob = ProtobufCBinaryData(borrowing: piece)
             return pack(message)
         }
