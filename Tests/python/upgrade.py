@@ -1,18 +1,15 @@
 #!/usr/bin/env python3
-"""A rolling upgrade: a cluster of an older build becomes one of this build, a member at a time, under writes.
+"""A cluster goes from the old build to the new one, back, forward again, and is finalized: a member at a time, under writes.
 
-    upgrade.py OLD-BINARIES NEW-BINARIES [--directory DIR] [--seconds 2]
+    upgrade.py OLD-BINARIES NEW-BINARIES [--directory DIR] [--seconds 0.5]
 
-Three members of the old build; then, one after the other, each is stopped with SIGTERM and started on the same data with the
-new one. After each step every member leads for a while, so that old leaders speak to new followers and new leaders to old
-ones. In the middle a newcomer of the new build joins an old leader, and one of the old build a new leader, both with a snapshot.
-When the last member is of the new build the cluster's feature level rises. Writers write all the time, each write in a session: none
-may fail in the end, none may be lost, and at the end all members hold the same. Exit status 1 when anything is wrong.
+Every member leads in every mixture. A new member joins an old leader, and an old one a new leader, both by snapshot. In each phase
+the cluster gets leases and users, once before a snapshot and once after it. No write may fail or be lost, and every member must hold
+everything after each phase. The new build must have a higher feature level than the old one.
 """
 
 import argparse
 import pathlib
-import re
 import signal
 import sys
 import time
@@ -20,6 +17,8 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 from cluster import ROOT, generate_stubs  # noqa: E402
+from expect import equal, true  # noqa: E402
+from upgrade_contents import Contents  # noqa: E402
 
 
 def main():
@@ -27,7 +26,7 @@ def main():
     parser.add_argument("old", type=pathlib.Path)
     parser.add_argument("new", type=pathlib.Path)
     parser.add_argument("--directory", type=pathlib.Path, default=None)
-    parser.add_argument("--seconds", type=float, default=2, help="how long each member leads each mixture")
+    parser.add_argument("--seconds", type=float, default=0.5, help="how long each member leads each mixture")
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     stubs = generate_stubs()
@@ -38,7 +37,7 @@ def main():
         # Snapshots often, so that newcomers need one.
         with fleets.Fleet(directory, 3, newcomers=2, more=["--snapshot-after", "4MiB"]) as fleet:
             upgrade(fleets, fleet, chosen)
-    except fleets.Wrong as wrong:
+    except (fleets.Wrong, AssertionError) as wrong:
         print(f"upgrade: WRONG: {wrong}\n0 passed, 1 failed")
         return 1
     finally:
@@ -65,17 +64,20 @@ def lead_in_turn(fleets, fleet, writers, chosen):
     print(f"upgrade: each has led: {versions(fleet, chosen.new)} (* the new build), {writers.count} writes", flush=True)
 
 
+def take_snapshots(fleets, fleet, chosen):
+    """Writes until snapshots have replaced all that is in the members' logs now."""
+    last = fleet.wait_for_leader().status().last_log_index
+
+    def are_cut():
+        fleets.bench(chosen.new, fleet.wait_for_leader().endpoint, "--clients", 2, "--inflight", 2, "--value-size", 65536, "--keys", 100,
+                     "--reads", 0, "--seconds", 1)
+        return all(member.status().first_log_index > last for member in fleet.running)
+    fleets.wait_for("every log is cut", are_cut, seconds=300)
+
+
 def join(fleets, fleet, name, binaries, writers, chosen):
     """A newcomer that the log alone does not bring up: a snapshot has taken the place of its beginning."""
     leader = fleet.wait_for_leader()
-    # The log keeps 32 MiB for followers a little behind.
-    for _ in range(20):
-        fleets.bench(chosen.new, leader.endpoint, "--clients", 4, "--inflight", 4, "--value-size", 16384, "--keys", 100, "--reads", 0,
-                     "--seconds", 3)
-        if leader.status().first_log_index > 1:
-            break
-    else:
-        raise fleets.Wrong("the log was not cut, however much was written")
     start(fleet[name], binaries)
     fleet.wait_for_voters([member.name for member in fleet.running])
     fleet.wait_until_caught_up(fleet[name])
@@ -85,36 +87,74 @@ def join(fleets, fleet, name, binaries, writers, chosen):
     print(f"upgrade: {name} has joined with a snapshot from {leader.name}: {versions(fleet, chosen.new)}", flush=True)
 
 
-def level(member):
-    """The highest feature level of which its log tells that all members can follow it."""
-    return max(map(int, re.findall(r"can follow feature level (\d+)", member.log.read_text(errors="replace"))), default=1)
+def roll(fleets, fleet, members, binaries, writers, chosen):
+    """Restarts these members with `binaries`. n2 is killed rather than stopped, so the other build also recovers from a crash."""
+    for member in members:
+        member.kill() if member.name == "n2" else member.stop()
+        writers.wait_for_more(50)
+        start(member, binaries)
+        fleet.wait_until_caught_up(member)
+        lead_in_turn(fleets, fleet, writers, chosen)
+
+
+def expect_refusal(fleet, contents, reason):
+    true(not contents.json("status").get("can_finalize"), "status says that the upgrade can be finalized")
+    for member in fleet.running:
+        said = contents.ask("upgrade", "finalize", at=member, code=2)
+        true(reason in said, f"{member.name} says: {said}")
+
+
+def finalize(fleets, fleet, contents, chosen):
+    fleet["n3"].stop()
+    expect_refusal(fleet, contents, "n3 is unreachable")
+    start(fleet["n3"], chosen.new)
+    fleets.wait_for("status offers to finalize", lambda: "swiftwater upgrade finalize" in contents.ask("status"))
+    fleet.transfer(fleet["n1"])
+    fleet.wait_until_caught_up(fleet["n3"])
+    fleets.wait_for("a follower finalizes", lambda: contents.ask("upgrade", "finalize", at=fleet["n2"], code=None) == "OK\n")
+
+    def is_finalized(status):
+        return status.feature_level == status.supported_feature_level and status.quota_bytes > 0
+    fleets.wait_for("all members are finalized", lambda: all(is_finalized(member.status()) for member in fleet.running))
+    equal(contents.json("status")["can_finalize"], False)
 
 
 def upgrade(fleets, fleet, chosen):
-    for member in fleet.members[:3]:
+    founders = fleet.members[:3]
+    for member in founders:
         start(member, chosen.old)
     fleet.wait_for_leader()
-    writers = fleets.Writers(fleet, rate=400)
-    lead_in_turn(fleets, fleet, writers, chosen)
-    before = max(level(member) for member in fleet.running)
-    for step, member in enumerate(fleet.members[:3]):
-        member.stop()
-        writers.wait_for_more(50)
-        start(member, chosen.new)
-        fleet.wait_until_caught_up(member)
-        lead_in_turn(fleets, fleet, writers, chosen)
-        if step == 0:
-            fleet.transfer(fleet["n2"])
-            join(fleets, fleet, "n4", chosen.new, writers, chosen)
-        if step == 1:
-            fleet.transfer(fleet["n1"])
-            join(fleets, fleet, "n5", chosen.old, writers, chosen)
-    if any(level(member) > before for member in fleet.running):
-        raise fleets.Wrong("the feature level has risen, and n5 cannot follow it")
-    fleet["n5"].stop()
-    start(fleet["n5"], chosen.new)
-    fleets.wait_for("the feature level has risen", lambda: all(level(member) > before for member in fleet.running))
-    lead_in_turn(fleets, fleet, writers, chosen)
+    writers, contents = fleets.Writers(fleet, rate=100), Contents(fleet, chosen.new)
+
+    def phase(name):
+        contents.verify()
+        contents.add(f"{name}-snapshot")
+        take_snapshots(fleets, fleet, chosen)
+        contents.add(f"{name}-log")
+        writers.verify(fleet.running)
+        print(f"upgrade: phase '{name}' has lost nothing", flush=True)
+
+    phase("old")
+    roll(fleets, fleet, founders[:2], chosen.new, writers, chosen)
+    expect_refusal(fleet, contents, "n3 runs an older version")
+    fleet.transfer(fleet["n3"])
+    join(fleets, fleet, "n4", chosen.new, writers, chosen)
+    roll(fleets, fleet, founders[2:], chosen.new, writers, chosen)
+    phase("new")
+    equal(contents.json("status")["can_finalize"], True)
+    join(fleets, fleet, "n5", chosen.old, writers, chosen)
+    roll(fleets, fleet, fleet.members[:4], chosen.old, writers, chosen)
+    phase("old-again")
+    roll(fleets, fleet, fleet.members, chosen.new, writers, chosen)
+    finalize(fleets, fleet, contents, chosen)
+    phase("finalized")
+    # The old build must refuse the directory now, and leave it usable.
+    fleet["n1"].stop()
+    start(fleet["n1"], chosen.old)
+    equal(fleet["n1"].process.wait(60), 65)
+    start(fleet["n1"], chosen.new)
+    roll(fleets, fleet, founders[1:], chosen.new, writers, chosen)
+    contents.verify()
     writers.stop()
     writers.verify(fleet.running)
     fleet.wait_for_leader()
@@ -122,6 +162,7 @@ def upgrade(fleets, fleet, chosen):
     def same():
         return len({(status.applied_index, status.revision) for status in (member.status() for member in fleet.running)}) == 1
     fleets.wait_for("all members have applied the same", same)
+    contents.verify_users()
     print(f"upgrade: {writers.count} writes acknowledged, none lost, {writers.repeated} sent again; the slowest took "
           f"{writers.slowest * 1000:.0f} ms")
 
