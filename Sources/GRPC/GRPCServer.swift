@@ -114,6 +114,7 @@ public final class GRPCServer: @unchecked Sendable {
 
     public func forEachCall(_ body: (ServerCall) -> Void) { for session in sessions { session.calls.forEach(body) } }
 
+    public var options: ServerOptions { core.options }
     public var connectionCount: Int { links.count }
     public var openCallCount: Int { core.openCalls }
     /// Whether a handler still holds a call whose stream is gone.
@@ -291,6 +292,7 @@ public final class GRPCServer: @unchecked Sendable {
     private func lifeTick() {
         core.now = loop.now
         core.lifeSigns.advance(to: core.now)
+        if core.outbound.total >= SessionLink.pauseReadingAbove { core.parkStalledStreams() }
         if core.lifeSigns.count == 0 { lifeTimer.stop() }
     }
 }

@@ -9,8 +9,7 @@ struct HTTP2Setup {
     /// Nil for a client, which takes no streams from a server.
     var maxConcurrentStreams: Int?
 
-    /// Options common to all sessions. `no_http_messaging` stays off: it would switch off the checks of header
-    /// fields that everything above relies on.
+    /// Options common to all sessions.
     static func makeOptions() -> OpaquePointer {
         var options: OpaquePointer?
         precondition(nghttp2_option_new(&options) == 0, "out of memory")

@@ -58,6 +58,12 @@ struct MessageQueue {
         waiting.append(.run(run))
     }
 
+    /// Queues bytes that get no prefix of their own.
+    mutating func append(unframed bytes: Bytes) {
+        bufferedBytes += bytes.count
+        if hasCurrent { waiting.append(.run(bytes)) } else { begin(.run(bytes)) }
+    }
+
     mutating func append(_ message: any MessageSource) {
         bufferedBytes += message.count + prefixBytes
         if hasCurrent { waiting.append(.source(message)) } else { begin(.source(message)) }

@@ -9,7 +9,7 @@ public struct ServerOptions: Sendable {
     /// Longest header list, in bytes as RFC 9113, 6.5.2 counts them. A longer one: RESOURCE_EXHAUSTED for the
     /// call; sixteen times as much in one list closes the connection.
     public var maxHeaderListBytes = 16 << 10
-    /// Calls at a time on one connection, announced to the client; more: REFUSED_STREAM.
+    /// Calls at a time on one connection, announced to the client; more: REFUSED_STREAM. Long-lived calls raise it.
     public var maxConcurrentStreams = 4096
     /// The same for all connections together; connections with few calls may still open more.
     public var maxOpenCalls = 1 << 17
@@ -30,7 +30,7 @@ public struct ServerOptions: Sendable {
     public var maxInboundBytes = 256 << 20
     /// How long a client may leave a message half sent, or read nothing of an answer. Longer ends the call: with
     /// DEADLINE_EXCEEDED, or with a reset (ENHANCE_YOUR_CALM), which a client sees that does not read. Connections are looked
-    /// at every `keepaliveInterval`.
+    /// at every `keepaliveInterval`. A long-lived call may stay unread.
     public var stallTimeout = Interval.seconds(60)
     /// Bytes of answers that clients have not read yet, in all; more closes connections, by `ServerCore.suspicion`. One connection
     /// has no limit of its own: a client that deletes a hundred large values at a time gets a hundred large answers at a time.
@@ -43,6 +43,8 @@ public struct ServerOptions: Sendable {
     public var keepaliveInterval = Interval.seconds(20)
     /// How long the sign of life may take; longer closes the connection.
     public var keepaliveTimeout = Interval.seconds(10)
+    /// The same for a connection with long-lived calls, while its host still acknowledges packets. etcd also waits two hours.
+    public var suspensionTimeout = Interval.seconds(2 * 3_600)
     /// Told what happens to connections; called on the loop's thread.
     public var onEvent: (@Sendable (ConnectionEvent) -> Void)?
     /// Nil: there is no TLS, and whoever reaches the server may call everything.

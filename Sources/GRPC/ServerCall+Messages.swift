@@ -101,8 +101,8 @@ extension ServerCall {
             return nil
         }
         do throws(Compression.Failure) {
-            // 20 ns for each byte that is allowed: several times what a compressor's output needs.
-            let end = message.count > Compression.pieceBytes ? threadTime() + .milliseconds(5 + UInt64(limit) / 50_000) : nil
+            // 20 ns for each byte that is allowed: several times what a compressor's output needs. But less than an election timeout.
+            let end = message.count > Compression.pieceBytes ? threadTime() + .milliseconds(min(5 + UInt64(limit) / 50_000, 300)) : nil
             unpacked = try compression.unpack(message, limit: min(limit, allowed)) { end.map { threadTime() > $0 } ?? false }
             // The storage does not move, and `unpacked` holds it.
             return unpacked.withUnsafeBytes { $0 }

@@ -17,7 +17,7 @@ extension ServerCall {
         if let session, session.failure == nil {
             outgoing.append(message)
             heldBySource = max(bytes, 1)
-            session.core.account(outbound: heldBySource, of: session)
+            countUnread(heldBySource, session)
         }
         end(.ok)
     }
@@ -27,6 +27,23 @@ extension ServerCall {
     public func send(_ message: Bytes) {
         guard phase == .running, let session else { return }
         queue(message)
+        didSend(session)
+    }
+
+    /// Starts a message that is too long to hold in memory. Exactly `length` bytes must follow through `send(part:)`, and nothing else.
+    public func beginMessage(length: Int) {
+        send(part: Bytes([0] + [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: length >> $0) }))
+    }
+
+    /// Sends the next bytes of the message that `beginMessage` started.
+    public func send(part: Bytes) {
+        guard !isClosed, !part.isEmpty, let session else { return }
+        outgoing.append(unframed: part)
+        countUnread(part.count, session)
+        didSend(session)
+    }
+
+    private func didSend(_ session: ServerSession) {
         if !isWritable {
             isBlocked = true
             session.hasWaitingWriters = true
@@ -103,7 +120,7 @@ extension ServerCall {
         // One that is being closed would only hold it.
         guard let session, session.failure == nil else { return }
         outgoing.append(message)
-        session.core.account(outbound: message.count + outgoing.prefixBytes, of: session)
+        countUnread(message.count + outgoing.prefixBytes, session)
     }
 
     var unreadBytes: Int { max(heldBySource, outgoing.bufferedBytes) }
@@ -114,9 +131,9 @@ extension ServerCall {
     func account(gone bytes: Int) {
         guard bytes > 0, let session else { return }
         defer { accountSentPart(session) }
-        guard heldBySource > 0 else { return session.core.account(outbound: -bytes, of: session) }
+        guard heldBySource > 0 else { return countUnread(-bytes, session) }
         guard outgoing.isEmpty else { return }
-        session.core.account(outbound: -heldBySource, of: session)
+        countUnread(-heldBySource, session)
         heldBySource = 0
     }
 
@@ -125,6 +142,13 @@ extension ServerCall {
         guard outgoing.sentPart != heldSentPart else { return }
         session.core.account(unsent: outgoing.sentPart - heldSentPart, of: session)
         heldSentPart = outgoing.sentPart
+    }
+
+    /// Fails a call from outside its handler, and tells the handler through `onCancel`.
+    public func cancel(with status: Status) {
+        guard phase == .running else { return }
+        fail(status)
+        tellCancelled()
     }
 
     /// Ends a call that its handler did not end, and tells it.

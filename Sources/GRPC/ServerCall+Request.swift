@@ -117,6 +117,7 @@ extension ServerCall {
         request.listBytes += nameBytes.count + valueBytes.count + 32
         if request.listBytes > RequestHead.longListBytes, let session { session.unpackedAt = session.bytesReceived }
         guard request.listBytes <= limit else { return request.listBytes <= 16 * limit }
+        syntax.take(name: nameBytes, value: valueBytes)
         switch nameBytes.count {
         case 2 where nameBytes.equals("te"): break
         case 5 where nameBytes.equals(":path"):
@@ -155,6 +156,9 @@ extension ServerCall {
     func headersReceived(isLast: Bool) {
         guard let session else { return }
         isHalfClosed = isLast
+        // Fields beyond the limit are not checked: such a request is refused for its size.
+        let isTooLong = request.listBytes > request.listLimit
+        guard isTooLong || syntax.hasValidHead && (!isLast || syntax.hasWholeBody) else { return rejectMalformed() }
         guard request.isPost, request.isGRPC else {
             // Who calls one of gRPC's methods in another way is told so.
             guard serverMethod == nil, let handler = session.core.onWebRequest else { return refuse(http: request.isPost ? "415" : "405") }
@@ -188,6 +192,16 @@ extension ServerCall {
         if isLast { requestEnded() }
     }
 
+    /// A malformed request is a stream error (RFC 9113, 8.1.1).
+    func rejectMalformed() {
+        guard phase == .opening || phase == .running, let session else { return }
+        reset(NGHTTP2_PROTOCOL_ERROR)
+        tellCancelled()
+        // The stream lives until the client reads the reset.
+        releaseInput(session)
+        request.removeAll()
+    }
+
     func startHandler() {
         guard case .stream(let handler) = serverMethod?.handler else { return }
         handler(self)
@@ -198,6 +212,7 @@ extension ServerCall {
         guard let session else { return }
         let id = streamID
         movedBytes += UInt64(bytes.count)
+        if !syntax.take(bodyBytes: bytes.count) { rejectMalformed() }
         take(bytes, isLastFrame: isLastFrame, session)
         // The handler may have ended the call; the bytes were taken all the same.
         session.consume(bytes.count, stream: id, isHeldBack: isHeldBack)
@@ -242,6 +257,7 @@ extension ServerCall {
     /// The client has said all it will.
     func requestEnded() {
         isHalfClosed = true
+        guard syntax.hasWholeBody else { return rejectMalformed() }
         guard phase == .running, !isDispatched, inputWaits == nil, let serverMethod else { return }
         guard !assembler.isPartial else { return abort(Status(.internal, "the call ends in the middle of a message")) }
         isDispatched = true

@@ -56,6 +56,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var phase = Phase.opening
     var serverMethod: ServerMethod?
     var request = RequestHead()
+    var syntax = RequestSyntax()
     var assembler = MessageAssembler()
     /// Why input is collected in `heldMessage` instead of decoded; nil when it is decoded.
     var inputWaits: InputWait?
@@ -87,6 +88,12 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var heldSentPart = 0
     /// See `countUnsent`.
     var heldByHandler = 0
+    /// Where its unread bytes count, how many they are, and when the client last read or had nothing to read.
+    var lane = OutputLane.Kind.bulk
+    var laneBytes = 0
+    var readAt = Instant.zero
+    /// See `countAsLongLived`.
+    var isLongLived = false
     var headersSent = false
     /// nghttp2 found nothing to send and asks again only when told to.
     var isDeferred = false
@@ -135,17 +142,6 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     /// No answer is wanted any more: it was given, or the call was cancelled, or its deadline passed.
     public var isClosed: Bool { phase != .running || session?.failure != nil }
 
-    /// Whether the client has read enough of what it asked for to be sent more of it.
-    public var hasRoom: Bool { session?.hasRoom ?? true }
-
-    /// Calls `work` when it has, unless the call is closed by then.
-    public func whenRoom(_ work: @escaping () -> Void) {
-        guard let session, !isClosed else { return }
-        countRequest()
-        session.waitingForRoom.append((self, work))
-        session.markDirty()
-    }
-
     /// Whether this call may take a place in a table that all clients share. Beyond `limit`, a fifth more are kept for connections that
     /// hold few, so one connection cannot take them all.
     /// `holding`: the places that this call has already.
@@ -191,6 +187,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         streamID = id
         phase = .opening
         (caller, inputWaits, requestBytes, isRequestCounted) = (.anonymous, nil, 0, false)
+        (syntax, lane, isLongLived) = (RequestSyntax(), .bulk, false)
         if context != nil { context = nil }
         request.listLimit = session.core.options.maxHeaderListBytes
         openedAt = session.core.now
@@ -269,7 +266,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 
     /// Ends the call when its client neither goes on with a message nor reads one for too long.
     func abortIfStalled(at now: Instant, after limit: Interval) {
-        let waits = assembler.isPartial || !outgoing.isEmpty
+        let waits = isLongLived ? assembler.isPartial && !isHeldBack : assembler.isPartial || !outgoing.isEmpty
         if !waits || movedBytes != seenBytes {
             seenBytes = movedBytes
             stalledSince = now

@@ -80,6 +80,8 @@ final class ServerCore {
         callbacks = ServerSession.makeCallbacks()
         nghttp2Options = HTTP2Setup.makeOptions()
         HTTP2Setup.liftLimitsOnClients(nghttp2Options)
+        // `RequestSyntax` checks requests instead.
+        nghttp2_option_set_no_http_messaging(nghttp2Options, 1)
         headers = .allocate(capacity: 2)
         headers.initialize(to: HeaderList.field(":status", "200"))
         (headers + 1).initialize(to: HeaderList.field("content-type", "application/grpc"))
@@ -108,6 +110,8 @@ final class ServerCore {
     func add(_ session: ServerSession) { sessions[ObjectIdentifier(session)] = session }
 
     func remove(_ session: ServerSession) { sessions[ObjectIdentifier(session)] = nil }
+
+    func parkStalledStreams() { for session in sessions.values { session.parkStalledStreams() } }
 
     // MARK: Calls
 

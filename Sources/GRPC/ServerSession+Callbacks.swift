@@ -32,6 +32,8 @@ extension ServerSession {
                 call.headersReceived(isLast: header.isEndOfStream)
             } else if header.isEndOfStream {
                 call(stream: header.stream_id)?.requestEnded()
+            } else {
+                call(stream: header.stream_id)?.rejectMalformed()
             }
         case NGHTTP2_DATA:
             if header.isEndOfStream { call(stream: header.stream_id)?.requestEnded() }

@@ -14,6 +14,9 @@ final class ServerSession: HTTP2Session {
     var openCalls: Int { calls.count }
     /// Calls that are being worked on: not those whose request is not whole, nor those that wait for news.
     var activeCalls = 0
+    private var longLivedCalls = 0
+    /// The last SETTINGS_MAX_CONCURRENT_STREAMS that was sent.
+    private var streamLimit: Int
     private var recentMethods = RecentMethods()
     /// Known before the first call, as TLS is.
     var access = Access.member
@@ -51,12 +54,13 @@ final class ServerSession: HTTP2Session {
 
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
-    private var isPinged = false
+    private var pingedAt: Instant?
     /// The connection closes a second after `makeRoom`. Without that deadline, a stream with no window would keep it open for ever.
     private var isEvicted = false
 
     init(core: ServerCore, peer: String) {
         self.core = core
+        streamLimit = core.options.maxConcurrentStreams
         abandoned = AbandonedCalls(partOf: core.abandoned)
         super.init(peer: peer, flushList: core.flushList)
         abandoned.onFewer = { [unowned(unsafe) self] in markDirty() }
@@ -99,7 +103,7 @@ final class ServerSession: HTTP2Session {
         // Huffman codes unpack to less than twice their size.
         set(&headerBlockBytes, to: 2 * scanner.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))
         // nghttp2's tables of streams never shrink. A refused stream stays in them until its reset is sent.
-        let streams = min(openCalls + queuedFrames, core.options.maxConcurrentStreams)
+        let streams = min(openCalls + queuedFrames, streamLimit)
         set(&streamTableBytes, to: max(streamTableBytes, (streams - Self.uncountedStreams) * Self.tableBytesPerStream))
         return failure == nil
     }
@@ -123,7 +127,7 @@ final class ServerSession: HTTP2Session {
         set(&streamTableBytes, to: 0)
         set(&unfedBytes, to: 0)
         noteBacklog(bytes: 0)
-        waitingForRoom = []
+        (bulk.waiting, prompt.waiting) = ([], [])
         abandoned.onFewer = nil
         if let preferredAs { core.preferred[preferredAs] = core.preferred[preferredAs].flatMap { $0 > 1 ? $0 - 1 : nil } }
         super.end()
@@ -148,6 +152,18 @@ final class ServerSession: HTTP2Session {
 
     static let fairShare = 128
 
+    /// Raises the stream limit before long-lived calls use it up. At the limit a client waits silently for a stream to end.
+    func addLongLivedCall() {
+        longLivedCalls += 1
+        let usual = core.options.maxConcurrentStreams
+        guard streamLimit - longLivedCalls <= usual / 2, let session else { return }
+        streamLimit = longLivedCalls + usual
+        var setting = nghttp2_settings_entry(
+            settings_id: Int32(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS.rawValue), value: UInt32(streamLimit))
+        nghttp2_submit_settings(session, UInt8(NGHTTP2_FLAG_NONE.rawValue), &setting, 1)
+        markDirty()
+    }
+
     func openCall(stream id: Int32) {
         let call = core.takeCall()
         call.open(on: self, stream: id)
@@ -161,6 +177,7 @@ final class ServerSession: HTTP2Session {
     func closeCall(_ data: UnsafeMutableRawPointer) {
         let call = Unmanaged<ServerCall>.fromOpaque(data).takeRetainedValue()
         calls.remove(call)
+        if call.isLongLived { longLivedCalls -= 1 }
         if reading === call { reading = nil }
         call.streamClosed()
         core.recycle(consume call, abandoned)
@@ -185,7 +202,8 @@ final class ServerSession: HTTP2Session {
     func forgetMethods() { recentMethods.removeAll() }
 
     override func flushed() {
-        if !waitingForRoom.isEmpty { useRoom() }
+        if !prompt.waiting.isEmpty { useRoom(in: \.prompt) }
+        if !bulk.waiting.isEmpty { useRoom(in: \.bulk) }
         if isOwn, outboundBytes > core.options.maxOwnOutboundBytes { shedLargestAnswer() }
         // Calls that asked to be told of room: the list is taken first, as a call may ask again.
         guard hasWaitingWriters else { return }
@@ -207,22 +225,8 @@ final class ServerSession: HTTP2Session {
 
     /// Some call's handler waits until it may send again.
     var hasWaitingWriters = false
-    /// What is to be done when the client has read more of its answers.
-    var waitingForRoom: Deque<(call: ServerCall, work: () -> Void)> = []
-
-    /// Few at a time: what they bring comes later, and takes room.
-    private func useRoom() {
-        // Calls that ended meanwhile count as abandoned for as long as they are held here.
-        if !hasRoom { waitingForRoom.removeAll { $0.call.isClosed } }
-        var begun = 0
-        while hasRoom, begun < 8, let (call, work) = waitingForRoom.popFirst() {
-            guard !call.isClosed else { continue }
-            begun += 1
-            work()
-        }
-        // These may have nothing to send, and nothing else would bring the others their turn.
-        if hasRoom, !waitingForRoom.isEmpty { markDirty() }
-    }
+    var bulk = OutputLane()
+    var prompt = OutputLane()
 
     /// A client that connects anew for each burst escapes its connection's bound on abandoned calls.
     var refusesLargeRequests: Bool { core.abandoned.bytes >= core.options.maxInboundBytes && !isPreferred }
@@ -230,9 +234,6 @@ final class ServerSession: HTTP2Session {
     /// See `ServerCall.countUnsent`.
     var unsentBytes = 0
     var heldBytes: Int { outboundBytes + unsentBytes }
-
-    /// The calls of a connection within this process belong to many clients. None waits for another; `shedLargestAnswer` bounds them.
-    var hasRoom: Bool { isOwn || outboundBytes < SessionLink.pauseReadingAbove }
 
     private func shedLargestAnswer() {
         var largest: ServerCall?
@@ -298,16 +299,22 @@ extension ServerSession: TimeoutTarget {
             fail("no \(awaited) within \(options.handshakeTimeout.milliseconds) ms")
         } else if bytesReceived != bytesAtLastSign {
             bytesAtLastSign = bytesReceived
-            isPinged = false
+            pingedAt = nil
             core.lifeSigns.schedule(lifeSign, at: now + options.keepaliveInterval)
-        } else if !isPinged {
-            isPinged = true
+        } else if pingedAt == nil || isSuspended(at: now) {
+            pingedAt = pingedAt ?? now
             ping()
             core.lifeSigns.schedule(lifeSign, at: now + options.keepaliveTimeout)
         } else {
             let silence = options.keepaliveTimeout.milliseconds
             fail("no sign of life within \(silence) ms of being asked; \(outboundBytes) bytes wait for it")
         }
+    }
+
+    /// A client that is busy or stopped answers no ping, but its kernel still acknowledges them. It keeps its long-lived calls.
+    private func isSuspended(at now: Instant) -> Bool {
+        guard longLivedCalls > 0, let pingedAt, now - pingedAt < core.options.suspensionTimeout else { return false }
+        return carrier?.isSilent(for: core.options.keepaliveTimeout) != true
     }
 }
 

@@ -21,6 +21,9 @@ final class SessionLink: SessionCarrier {
     var heardAt = Instant.zero
     /// The kernel takes no more for now.
     private var isBlocked = false
+    /// The peer has read output since its last input. It then gets one read however much output is left, so that large responses on a
+    /// slow link do not hold back its keep-alives.
+    private var hasDrained = false
     private var reason: ConnectionEvent.Kind?
     /// What was read and not fed yet.
     private var rest = Bytes()
@@ -98,6 +101,7 @@ final class SessionLink: SessionCarrier {
     }
 
     private func take(_ bytes: RawSpan) {
+        hasDrained = false
         rest = bytes.withUnsafeBytes { bytes in
             let taken = feed(bytes)
             return taken < bytes.count ? Bytes(copying: UnsafeRawBufferPointer(rebasing: bytes[taken...])) : Bytes()
@@ -170,7 +174,7 @@ final class SessionLink: SessionCarrier {
 
     /// Whether the peer is read from again only when it has read its answers, or when work that it began is done.
     private var mustWait: Bool {
-        session.isOverworked || isBlocked && (hasManyAnswers || hasManyFrames)
+        session.isOverworked || isBlocked && (hasManyAnswers && !hasDrained || hasManyFrames)
     }
 
     /// A client reads on however many requests wait: a leader with a long backlog must hear its follower.
@@ -181,7 +185,7 @@ final class SessionLink: SessionCarrier {
     }
 
     private func drained() {
-        isBlocked = false
+        (isBlocked, hasDrained) = (false, true)
         session.markDirty()
     }
 

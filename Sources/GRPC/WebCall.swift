@@ -29,6 +29,8 @@ extension ServerCall {
     public func respond(status: Int, _ fields: [(name: String, value: String)]) {
         guard phase == .running, !headersSent, let session else { return }
         headersSent = true
+        // Only a stream of events has no length.
+        if !fields.contains(where: { $0.name == "content-length" }) { countAsLongLived() }
         var list = HeaderList()
         list.add(":status", Bytes(utf8: "\(status)"))
         for field in fields { list.add(name: Bytes(utf8: field.name), value: Bytes(utf8: field.value)) }
