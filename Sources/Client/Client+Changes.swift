@@ -170,8 +170,13 @@ final class Watch: @unchecked Sendable {
             if let earliest = message.compacted { failure = ClientError(.compacted(request.from, earliest: earliest)) }
             begun += message.changes
             let count = begun.firstIndex { $0.revision > message.revision } ?? begun.count
-            whole += begun[..<count]
-            begun.removeFirst(count)
+            if count > 0 {
+                // Moved rather than copied: one revision may have millions of changes.
+                let rest = Array(begun[count...])
+                begun.removeLast(rest.count)
+                if whole.isEmpty { swap(&whole, &begun) } else { whole += begun }
+                begun = rest
+            }
             request.from = max(request.from, message.revision &+ 1)
         }
         return whole

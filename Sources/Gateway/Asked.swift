@@ -15,6 +15,8 @@ struct Asked: Sendable {
     /// Who asks, as the header says it.
     var authorization: String?
     var traceparent: String?
+    /// An etcd client wants no answer from a member without a leader.
+    var needsLeader = false
     var client = WorkThreads.Client()
     /// The token in the page's cookie.
     var cookie: String?

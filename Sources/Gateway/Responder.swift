@@ -240,6 +240,7 @@ extension Asked {
         lastEventID = request.headers[.lastEventID]
         authorization = request.headers[.authorization]
         traceparent = request.headers[.traceparent]
+        needsLeader = request.headers[.hasLeader] == "true"
         isCrossSite = request.headers[.fetchSite] == "cross-site"
         self.isSecure = isSecure
         let start = AuthAPI.cookie(isSecure: isSecure) + "="
@@ -262,5 +263,6 @@ extension HTTPField.Name {
     fileprivate static let contentTypeOptions = HTTPField.Name("X-Content-Type-Options")!
     fileprivate static let frameOptions = HTTPField.Name("X-Frame-Options")!
     fileprivate static let traceparent = HTTPField.Name("traceparent")!
+    fileprivate static let hasLeader = HTTPField.Name("Grpc-Metadata-Hasleader")!
     fileprivate static let lastEventID = HTTPField.Name("Last-Event-ID")!
 }

@@ -21,7 +21,7 @@ public struct WatchRequest: Sendable, Hashable {
         /// Whether all changes of one revision come together, however many bytes they are.
         public var isWhole: Bool
 
-        func takes(_ change: KeyChange) -> Bool { only == nil || only == change.kind }
+        public func takes(_ change: KeyChange) -> Bool { only == nil || only == change.kind }
     }
 
     public init(_ keys: KeyRange, wantsBefore: Bool = false, only: KeyChange.Kind? = nil, isWhole: Bool = false) {
@@ -43,6 +43,8 @@ public enum WatchInput: Sendable {
     case end(WatchID)
     /// How far are these, taken together? The first of them is answered, and only if all are up to date.
     case progress(of: [WatchID])
+    /// Tells each of these its progress, if it is up to date.
+    case report(to: [WatchID])
 }
 
 /// The same for all of `watchers`.
@@ -61,8 +63,15 @@ public struct WatchNews: Sendable, Equatable {
     public var revision: UInt64
     /// In order. Empty: nothing has happened to these keys.
     public var changes: [KeyChange] = []
+    /// Replaces `changes` for a watcher that wants revisions whole, when `revision` is too large for one turn.
+    public var large: RevisionReader?
     /// Why nothing more comes.
     public var ending: Ending?
     /// It answers `WatchInput.progress`: all who were named there are told up to this revision.
     public var isCommon = false
+}
+
+extension WatchNews {
+    /// Tells one watcher that it has all its changes through `revision`.
+    public init(progress revision: UInt64, of id: WatchID) { self.init(watchers: [id], revision: revision) }
 }

@@ -16,22 +16,11 @@ struct Watchers: Sendable {
         var toldAt: Instant
     }
 
-    fileprivate struct Laggard: Sendable, Identifiable {
-        let id: WatchID
-        let client: String
-        let request: WatchRequest
-        var cursor: ChangeCursor
-        /// It has not heard yet where it begins.
-        var isNew = false
-        /// The first changes of a revision that it wants whole, and that is too large for one turn.
-        var begun: [KeyChange] = []
-    }
-
     /// When this member has applied `revision`, the early watcher can go on.
     private struct Wake: Sendable, Comparable {
         let revision: UInt64
         let id: WatchID
-        init(_ watcher: Laggard) { (revision, id) = (watcher.cursor.revision, watcher.id) }
+        init(_ watcher: WatchLaggard) { (revision, id) = (watcher.cursor.revision, watcher.id) }
         static func < (a: Wake, b: Wake) -> Bool { (a.revision, a.id) < (b.revision, b.id) }
     }
 
@@ -39,19 +28,6 @@ struct Watchers: Sendable {
         /// The first of the watchers.
         let id: WatchID
         let watchers: [WatchID]
-    }
-
-    /// What may be done in one turn.
-    private struct Budget {
-        private var looks: Int
-        private var bytes: Int
-        init(_ limits: ReplicaLimits) { (looks, bytes) = (limits.watchLooksPerTurn, limits.watchBytesPerTurn) }
-        var isLeft: Bool { looks > 0 && bytes > 0 }
-        /// One change may concern very many audiences.
-        var isOverdrawn: Bool { bytes < -(4 << 20) }
-        mutating func spendOnMessage() { bytes -= 256 }
-        mutating func spend(looks: Int) { self.looks -= looks }
-        mutating func spend(on change: KeyChange) { bytes -= change.size }
     }
 
     private let limits: ReplicaLimits
@@ -66,16 +42,19 @@ struct Watchers: Sendable {
     /// The audience of each watcher who is up to date, and its seat there.
     private var places: [WatchID: (audience: UInt64, seat: Int, client: String)] = [:]
     /// In the order of their turns.
-    private var laggards = FairLine<String, Laggard>()
-    /// Laggards at a revision that they want whole and that is too large for one turn. Only the first gathers its changes, which
-    /// bounds their memory; other laggards do not wait for it.
-    private var gatherers = Line<Laggard>()
+    private var laggards = FairLine<String, WatchLaggard>()
+    private var large: LargeRevisions
     private var outbox = WatchOutbox()
     /// Watchers that wait for a future revision. `wakes` also names some that have left.
-    private var early = Line<Laggard>()
+    private var early = Line<WatchLaggard>()
     private var wakes = Heap<Wake>()
     /// Those who cannot take more.
-    private var busy: [WatchID: Laggard] = [:]
+    private var busy: [WatchID: WatchLaggard] = [:]
+    /// The same in the middle of a large revision, and when to check next whether they may keep it.
+    private var busyReaders = Line<WatchLaggard>()
+    private var nextReaderCheck = Instant.zero
+    /// Watchers that are due a report of their own progress.
+    private var reports: [WatchID] = []
     /// Whose common progress is asked for.
     private var questions = Line<Question>()
     private var nextProgress = Instant.zero
@@ -90,13 +69,15 @@ struct Watchers: Sendable {
     /// A member whose disk hangs keeps its watchers for so long: their clients would come back at once.
     private static let dismissalDelay = Interval.milliseconds(250)
 
-    init(_ limits: ReplicaLimits = ReplicaLimits()) { self.limits = limits }
+    init(_ limits: ReplicaLimits = ReplicaLimits()) { (self.limits, large) = (limits, LargeRevisions(limits)) }
 
-    var count: Int { places.count + laggards.count + gatherers.count + early.count + busy.count }
+    var count: Int { places.count + laggards.count + busyReaders.count + early.count + busy.count }
     /// Somebody could be told more at once.
-    var hasMore: Bool { isBehind && !places.isEmpty || !laggards.isEmpty || !gatherers.isEmpty || !outbox.isEmpty }
+    var hasMore: Bool { isBehind && !places.isEmpty || !laggards.isEmpty || !reports.isEmpty || !outbox.isEmpty }
     /// When watchers who have heard nothing for long are told how far they are.
     var deadline: Instant { places.isEmpty && early.isEmpty ? .never : nextProgress }
+
+    func progress(of id: WatchID) -> UInt64? { outbox.isEmpty && places[id] != nil ? cursor.revision : nil }
 }
 
 // Who watches.
@@ -106,15 +87,18 @@ extension Watchers {
         case .begin(let id, let request, let from, _, let client):
             // No change is of revision 1, at which a store begins: from there on is from the beginning.
             let first = max(from, 2) + (limits.sabotage == .watchMissesFirst ? 1 : 0)
-            laggards.append(Laggard(id: id, client: client, request: request, cursor: ChangeCursor(after: first - 1), isNew: true))
-        case .busy(let id): busy[id] = remove(id)
+            laggards.append(WatchLaggard(id: id, client: client, request: request, cursor: ChangeCursor(after: first - 1), isNew: true))
+        case .busy(let id):
+            guard let laggard = remove(id) else { return }
+            if laggard.reader == nil { busy[id] = laggard } else { busyReaders.append(laggard) }
         case .ready(let id):
-            guard var laggard = busy.removeValue(forKey: id) else { return }
+            guard var laggard = busy.removeValue(forKey: id) ?? busyReaders.remove(id) else { return }
             if limits.sabotage == .busyWatcherSkips, !places.isEmpty { laggard.cursor = cursor }
             laggards.append(laggard)
         case .end(let id):
             _ = remove(id)
             outbox.forget(id)
+        case .report(let ids): reports += ids
         case .progress(let ids):
             // It replaces earlier questions of the same client, which may not know of a watcher that has begun since.
             if !questions.isEmpty { for id in ids { _ = questions.remove(id) } }
@@ -122,15 +106,15 @@ extension Watchers {
         }
     }
 
-    private mutating func remove(_ id: WatchID) -> Laggard? {
+    private mutating func remove(_ id: WatchID) -> WatchLaggard? {
         if let place = places.removeValue(forKey: id) {
             let known = limits.sabotage == .watchToldTwice ? ChangeCursor(after: max(cursor.revision, 1) - 1) : cursor
-            return leave(place.audience, seat: place.seat).map { Laggard(id: id, client: place.client, request: $0, cursor: known) }
+            return leave(place.audience, seat: place.seat).map { WatchLaggard(id: id, client: place.client, request: $0, cursor: known) }
         }
-        return busy.removeValue(forKey: id) ?? laggards.remove(id) ?? gatherers.remove(id) ?? early.remove(id)
+        return busy.removeValue(forKey: id) ?? laggards.remove(id) ?? busyReaders.remove(id) ?? early.remove(id)
     }
 
-    private mutating func join(_ laggard: Laggard, now: Instant) {
+    private mutating func join(_ laggard: WatchLaggard, now: Instant) {
         let (id, request) = (laggard.id, laggard.request)
         let place: UInt64
         if let known = byRequest[request] {
@@ -172,33 +156,6 @@ extension Watchers {
     }
 }
 
-extension FairLine<String, Watchers.Laggard> {
-    fileprivate mutating func append(_ laggard: Element) { append(laggard, of: laggard.client) }
-}
-
-/// The few different values that many have.
-private struct Tally<Value: Equatable & Sendable>: Sendable {
-    private(set) var values: [Value] = []
-    private var counts: [Int] = []
-
-    mutating func add(_ value: Value) {
-        if let place = values.firstIndex(of: value) {
-            counts[place] += 1
-        } else {
-            values.append(value)
-            counts.append(1)
-        }
-    }
-
-    mutating func remove(_ value: Value) {
-        guard let place = values.firstIndex(of: value) else { return }
-        counts[place] -= 1
-        guard counts[place] == 0 else { return }
-        values.remove(at: place)
-        counts.remove(at: place)
-    }
-}
-
 // What they hear.
 extension Watchers {
     /// This member is known to lag for a while yet: watchers are sent away soon, without a second look.
@@ -210,6 +167,7 @@ extension Watchers {
     /// Tells what has changed since the last call, as far as a turn has time for it.
     mutating func tell(_ keyspace: borrowing Keyspace, now: Instant, isFollowing: Bool, into news: inout [WatchNews]) {
         if isFollowing || count == 0 { wasLeaderless = false }
+        releaseRevisions(keyspace, now)
         if outbox.isEmpty {
             var found: [WatchNews] = []
             find(keyspace, now, isFollowing, &found)
@@ -226,8 +184,23 @@ extension Watchers {
             wakes.removeMin()
             if let one = early.remove(wake.id) { laggards.append(one) }
         }
-        if !laggards.isEmpty || !gatherers.isEmpty { tellLaggards(keyspace, now, &news) }
+        if !laggards.isEmpty { tellLaggards(keyspace, now, &news) }
         if now >= deadline { tellProgress(now, isFollowing, &news) }
+        guard !reports.isEmpty else { return }
+        news.append(WatchNews(watchers: reports.filter { places[$0] != nil }, revision: cursor.revision))
+        reports = []
+    }
+
+    /// A watcher that has stopped reading must not keep a compacted revision in memory for ever.
+    private mutating func releaseRevisions(_ keyspace: borrowing Keyspace, _ now: Instant) {
+        large.forget(before: keyspace.earliestChange)
+        guard !busyReaders.isEmpty, now >= nextReaderCheck else { return }
+        nextReaderCheck = now + .milliseconds(100)
+        for var laggard in busyReaders.all {
+            guard let reader = laggard.reader.take(), keyspace.hasOutgrown(reader) else { continue }
+            _ = busyReaders.remove(laggard.id)
+            busy[laggard.id] = laggard
+        }
     }
 
     private mutating func tellAudiences(_ keyspace: borrowing Keyspace, _ now: Instant, _ news: inout [WatchNews]) {
@@ -236,12 +209,14 @@ extension Watchers {
             // This member has taken a snapshot of another, or was far behind.
             return endAudiences(.compacted(earliest: keyspace.compactedRevision), &news)
         }
-        var budget = Budget(limits)
+        var budget = WatchBudget(limits)
         var touched: [UInt64] = []
         var passed: [UInt64] = []
         var cursor = cursor
+        var last: UInt64 = 0
         let (both, sets, deletes) = (spans[nil], spans[.set], spans[.delete])
         keyspace.forEachChange(after: &cursor) { key, position in
+            last = position
             func tell(_ place: UInt64) {
                 guard !budget.isOverdrawn else { return passed.append(place) }
                 guard let form = audiences[place]?.request.form,
@@ -269,17 +244,41 @@ extension Watchers {
             for id in audiences[place]?.watchers ?? [] { if let watcher = remove(id) { laggards.append(watcher) } }
         }
         self.cursor = cursor
-        isBehind = cursor.revision < keyspace.revision
+        let next = cursor.revision + 1
+        let frozen = keyspace.revisionOfChange(at: last) == next ? large.freeze(next, in: keyspace) : nil
+        deliver(to: touched, skipsNext: frozen != nil, now, &news)
+        if let frozen { skip(frozen, keyspace) }
+        isBehind = self.cursor.revision < keyspace.revision
+    }
+
+    /// Moves the shared cursor past a large revision. The watchers that it concerns read it by themselves, and the others do not wait.
+    private mutating func skip(_ frozen: FrozenRevision, _ keyspace: borrowing Keyspace) {
+        cursor = ChangeCursor(after: frozen.revision - 1)
+        for place in audiences.numbers(where: { frozen.mayChange($0.request.keys) }) {
+            guard let audience = audiences[place] else { continue }
+            let reader = RevisionReader(frozen, of: audience.request.keys, in: keyspace)
+            for id in audience.watchers {
+                guard var watcher = remove(id) else { continue }
+                watcher.reader = reader
+                laggards.append(watcher)
+            }
+        }
+        cursor = ChangeCursor(after: frozen.revision)
+    }
+
+    /// Turns the changes that audiences have gathered into news. `skipsNext`: leaves out those of the revision after the cursor's.
+    private mutating func deliver(to touched: [UInt64], skipsNext: Bool, _ now: Instant, _ news: inout [WatchNews]) {
+        let cursor = cursor
         for place in touched {
             let parted = audiences.update(place) { audience in
-                let cut = audience.request.form.isWhole ? audience.changes.firstIndex { $0.revision > cursor.revision } : nil
+                let cut = skipsNext || audience.request.form.isWhole ? audience.changes.firstIndex { $0.revision > cursor.revision } : nil
                 if let cut { audience.changes.removeSubrange(cut...) }
                 if !audience.changes.isEmpty {
                     news.append(WatchNews(watchers: audience.watchers, revision: cursor.revision, changes: audience.changes))
                 }
                 audience.changes = []
                 audience.toldAt = now
-                return cut == nil ? [] : audience.watchers
+                return cut == nil || skipsNext ? [] : audience.watchers
             }
             // The turn ends within a revision that they want whole: they read it by themselves.
             for id in parted ?? [] {
@@ -292,68 +291,41 @@ extension Watchers {
 
     private mutating func tellLaggards(_ keyspace: borrowing Keyspace, _ now: Instant, _ news: inout [WatchNews]) {
         if places.isEmpty { (cursor, isBehind) = (keyspace.present, false) }
-        var budget = Budget(limits)
+        var budget = WatchBudget(limits)
         var left = laggards.count
         while left > 0, budget.isLeft, let laggard = laggards.popFirst() {
             left -= 1
-            guard var stuck = advance(laggard, keyspace, now, &budget, &news) else { continue }
-            if !gatherers.isEmpty { (stuck.begun, stuck.cursor) = ([], ChangeCursor(after: stuck.cursor.revision)) }
-            gatherers.append(stuck)
-        }
-        budget = Budget(limits)
-        while budget.isLeft, let first = gatherers.popFirst() {
-            if let stuck = advance(first, keyspace, now, &budget, &news) { return gatherers.prepend(stuck) }
+            advance(laggard, keyspace, now, &budget, &news)
         }
     }
 
-    /// Tells a laggard as much as the budget allows, and puts it where it belongs then. Returns it instead when the budget has ended
-    /// within the first revision, which it wants whole.
+    /// Tells a laggard as much as the budget allows, and puts it where it belongs then.
     private mutating func advance(
-        _ laggard: consuming Laggard, _ keyspace: borrowing Keyspace, _ now: Instant, _ budget: inout Budget, _ news: inout [WatchNews]
-    ) -> Laggard? {
+        _ laggard: consuming WatchLaggard, _ keyspace: borrowing Keyspace, _ now: Instant, _ budget: inout WatchBudget,
+        _ news: inout [WatchNews]
+    ) {
         var laggard = laggard
         budget.spend(looks: 10)
-        let (id, request) = (laggard.id, laggard.request)
+        let id = laggard.id
         guard laggard.cursor.revision <= keyspace.revision || limits.sabotage == .futureWatchGoesBack else {
             if laggard.isNew { news.append(WatchNews(watchers: [id], revision: laggard.cursor.revision)) }
             laggard.isNew = false
             early.append(laggard)
             wakes.insert(Wake(laggard))
             if wakes.count > 2 * early.count + 16 { wakes = Heap(early.all.map(Wake.init)) }
-            return nil
+            return
         }
         if limits.sabotage == .watchSkipsCompacted, laggard.cursor.revision < keyspace.compactedRevision {
             laggard.cursor = ChangeCursor(after: keyspace.compactedRevision)
         }
-        guard laggard.cursor.revision + 1 >= keyspace.earliestChange else {
+        if let reader = laggard.reader, keyspace.hasOutgrown(reader) { laggard.reader = nil }
+        guard laggard.reader != nil || laggard.cursor.revision + 1 >= keyspace.earliestChange else {
             let ending = WatchNews.Ending.compacted(earliest: keyspace.compactedRevision)
             news.append(WatchNews(watchers: [id], revision: laggard.cursor.revision, ending: ending))
-            return nil
+            return
         }
-        var changes: [KeyChange] = []
-        swap(&changes, &laggard.begun)
-        let start = laggard.cursor.revision
-        keyspace.forEachChange(after: &laggard.cursor) { key, position in
-            budget.spend(looks: 1)
-            if request.keys.contains(key), let change = keyspace.change(at: position, withBefore: request.form.wantsBefore),
-                request.form.takes(change)
-            {
-                budget.spend(on: change)
-                changes.append(change)
-            }
-            return budget.isLeft
-        }
-        if request.form.isWhole, let last = changes.last, last.revision > laggard.cursor.revision {
-            guard laggard.cursor.revision > start else {
-                laggard.begun = changes
-                return laggard
-            }
-            changes.removeAll { $0.revision == last.revision }
-            laggard.cursor = ChangeCursor(after: laggard.cursor.revision)
-        }
-        if laggard.isNew || !changes.isEmpty {
-            news.append(WatchNews(watchers: [id], revision: laggard.cursor.revision, changes: changes))
-        }
+        let found = laggard.read(keyspace, &large, &budget)
+        if laggard.isNew || !found.changes.isEmpty || found.large != nil { news.append(found) }
         laggard.isNew = false
         // The audiences may be behind themselves.
         if laggard.cursor.revision == keyspace.revision, !isBehind {
@@ -361,7 +333,6 @@ extension Watchers {
         } else {
             laggards.append(laggard)
         }
-        return nil
     }
 
     private mutating func tellProgress(_ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {

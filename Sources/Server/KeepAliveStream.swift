@@ -81,6 +81,7 @@ struct KeepAlives {
 extension Member {
     func acceptKeepAlives(_ call: ServerCall, fromEtcd isEtcd: Bool = false) {
         let number = keepAlives.streams.add(KeepAliveStream(call, isEtcd: isEtcd))
+        call.countAsLongLived()
         call.onWritable = { [unowned self] in advanceKeepAlives(number) }
         call.onCancel = { [unowned self] in _ = keepAlives.streams.take(number) }
         call.onHalfClose = { [unowned self] in
@@ -142,6 +143,6 @@ extension Member {
 
     /// A member that stops says so at once: its clients go on with another.
     func endKeepAlives(_ failure: Failure) {
-        for stream in keepAlives.streams.takeAll() { stream.call.fail(Status(failure)) }
+        for stream in keepAlives.streams.takeAll() { stream.call.fail(stream.isEtcd ? Status(etcd: failure) : Status(failure)) }
     }
 }

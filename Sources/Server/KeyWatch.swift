@@ -8,12 +8,14 @@ public import Replica
 ///
 /// Confined to the member's loop.
 public final class KeyWatch: @unchecked Sendable {
-    let caller = Visit.current?.caller ?? .anonymous
+    let caller: Caller
     fileprivate var id = WatchID(0)
     /// What came in one turn.
     private var news: [WatchNews] = []
     private var isOver = false
     private var waiter: CheckedContinuation<Void, Never>?
+
+    fileprivate init(by caller: Caller) { self.caller = caller }
 
     func hear(_ more: WatchNews) {
         if case .forbidden = more.ending { return }
@@ -43,10 +45,12 @@ public final class KeyWatch: @unchecked Sendable {
 extension Member {
     /// Begins to watch; `leave` must be called in the end. `from`: the first revision whose changes are wanted; 0: those from now on.
     /// The caller limits how many watches it has.
-    public func watch(_ request: WatchRequest, from: UInt64, within patience: Interval) async throws(Failure) -> KeyWatch {
+    public func watch(_ request: WatchRequest, from: UInt64, within patience: Interval, as user: Caller? = nil) async throws(Failure)
+        -> KeyWatch
+    {
         var first = from
         if from == 0 { first = try await submit(Self.presentRevision, within: patience).outcome.get().revision + 1 }
-        let watch = KeyWatch()
+        let watch = KeyWatch(by: user ?? Visit.current?.caller ?? .anonymous)
         let refusal = await refusal(of: .read(request.keys), to: watch.caller)
         guard !isStopping else { throw .stopping }
         guard node.replica.featureLevel >= .history else { throw .pastUnknown }

@@ -27,8 +27,12 @@ extension Member {
 
     /// Any number of messages, and of answers: `next` gives them. Without `patience` it may take for ever, until `end`.
     /// `room` counts each answer as it arrives; if it returns nil, the call ends with RESOURCE_EXHAUSTED.
-    public func open(_ path: String, _ messages: [Bytes], within patience: Interval?, room: @escaping OwnStream.Room) -> OwnStream {
-        let (number, metadata) = handOver(Visit.current)
+    public func open(
+        _ path: String, _ messages: [Bytes], within patience: Interval?, needsLeader: Bool = false, room: @escaping OwnStream.Room
+    ) -> OwnStream {
+        let (number, handover) = handOver(Visit.current)
+        var metadata = handover
+        if needsLeader { metadata.add("hasleader", "true") }
         let stream = OwnStream(channel.stream(MethodPath(path), timeout: patience, metadata: metadata), room) { [unowned self] in
             if let number { _ = gate.handedOver.take(number) }
         }

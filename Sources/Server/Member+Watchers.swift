@@ -14,7 +14,11 @@ enum WatchListener {
     case etcd(EtcdWatch)
 
     var caller: Caller {
-        if case .local(let watch) = self { watch.caller } else { call?.caller ?? .anonymous }
+        switch self {
+        case .call(let call): call.caller
+        case .local(let watch): watch.caller
+        case .etcd(let watch): watch.user
+        }
     }
 
     var call: ServerCall? {
@@ -33,8 +37,8 @@ enum WatchListener {
 struct WatchedBytes {
     private var sizes: [WatchID: Int] = [:]
     private var total = 0
+    var limit = 0
 
-    private static let limit = 64 << 20
     /// Shorter ones are not counted, so long ones cannot keep them out.
     private static let long = 512
 
@@ -42,8 +46,8 @@ struct WatchedBytes {
     mutating func add(_ id: WatchID, _ keys: KeyRange, for listener: WatchListener) -> Bool {
         let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
         guard size >= Self.long, sizes[id] == nil else { return true }
-        let hasPlace = listener.call?.mayTakePlace(taken: total, of: Self.limit, holding: listener.siblings)
-        guard hasPlace ?? (total < Self.limit + Self.limit / 5) else { return false }
+        let hasPlace = listener.call?.mayTakePlace(taken: total, of: limit, holding: listener.siblings)
+        guard hasPlace ?? (total < limit + limit / 5) else { return false }
         sizes[id] = size
         total += size
         return true
@@ -58,11 +62,13 @@ extension Member {
     static let maxWatchers = 100_000
 
     func registerWatch() {
+        watchedBytes.limit = min(64 << 20, server.options.maxInboundBytes / 4)
         server.register(reading: Wire.Path.kvWatch) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let request = try codec.decodeWatch(message)
             guard call.mayTakePlace(taken: listeners.count, of: Self.maxWatchers) else { return call.fail(Failure.tooManyWatchers) }
             let id = WatchID(listeners.add(.call(call)))
             call.countAsIdle()
+            call.countAsLongLived()
             call.onWritable = { [unowned self] in input.turn.watches.append(.ready(id)) }
             call.onCancel = { [unowned self] in leave(id) }
             let wanted = WatchRequest(request.keys, wantsBefore: request.wantsBefore, only: request.only)
@@ -154,11 +160,16 @@ extension Member {
     /// A member that stops, or was removed, says so at once: its clients go on with another.
     func endStreams(_ failure: Failure) {
         endKeepAlives(failure)
+        endEtcdWatches()
+        // Clients resume from the last revision that they were told, so it should be recent.
+        for id in listeners.numbers(where: { _ in true }).map({ WatchID($0) }) {
+            if let revision = node.replica.progress(of: id) { tell(WatchNews(progress: revision, of: id)) }
+        }
         for listener in listeners.takeAll() {
             switch listener {
-            case .call(let call): call.fail(failure)
+            case .call(let call): call.finish(Status(failure), trailers: failure.notApplied ? .notApplied : Metadata())
             case .local(let watch): watch.end()
-            case .etcd(let watch): watch.stream.call.fail(EtcdStatus.stopped)
+            case .etcd: break
             }
         }
     }

@@ -43,7 +43,7 @@ struct WatchersTests {
             return 0
         }
 
-        func heard(_ id: WatchID) -> [KeyChange] { news.filter { $0.watchers.contains(id) }.flatMap(\.changes) }
+        func heard(_ id: WatchID) -> [KeyChange] { news.filter { $0.watchers.contains(id) }.flatMap(\.allChanges) }
         func keys(_ id: WatchID) -> [Bytes] { heard(id).map(\.key) }
         func last(_ id: WatchID) -> WatchNews? { news.last { $0.watchers.contains(id) } }
     }
@@ -141,7 +141,7 @@ struct WatchersTests {
         #expect(Set(hall.keys(1)).count == 21)
         #expect(hall.news.allSatisfy { $0.changes.count <= 4 })
         // Until the last of them comes, the revision is not told.
-        for news in hall.news.dropLast() { #expect(news.revision == 21) }
+        #expect(hall.news.drop { $0.revision == 21 }.map(\.changes.last?.key) == ["19", "after"])
         #expect(hall.news.last?.revision == 23)
     }
 
@@ -161,7 +161,7 @@ struct WatchersTests {
         hall.settle()
         for (id, first) in [(1, 2), (3, 3), (4, 3)] as [(WatchID, UInt64)] {
             for revision in first...6 {
-                let telling = hall.news.filter { $0.watchers.contains(id) && $0.changes.contains { $0.revision == revision } }
+                let telling = hall.news.filter { $0.watchers.contains(id) && $0.allChanges.contains { $0.revision == revision } }
                 #expect(telling.count == (id == 3 && revision % 2 == 0 ? 0 : 1), "revision \(revision) to \(id)")
                 #expect(telling.allSatisfy { $0.revision >= revision })
             }
@@ -190,16 +190,16 @@ struct WatchersTests {
         #expect(hall.news.filter { $0.watchers.contains(9_997) }.map(\.isCommon) == [false, true, false])
     }
 
-    @Test("A new watcher does not wait until others have gathered a large revision")
+    @Test("A new watcher does not wait until others have read a large revision")
     func behindLargeRevision() throws {
         var hall = try Hall()
         try hall.write((0..<100).map { .set(key: Bytes(utf8: "k\($0)"), value: .data(Bytes(repeatElement(7, count: 100_000)))) })
         for id in [1, 2, 3] as [WatchID] { hall.watchers.take(.begin(id, .init(.prefix(""), isWhole: true), from: 2)) }
         hall.turn(.begin(4, Self.all, from: 3))
         for _ in 0..<3 { hall.turn() }
-        #expect(hall.news.map(\.watchers) == [[4]])
+        #expect(hall.last(4) != nil)
         hall.settle()
-        for id in [1, 2, 3] as [WatchID] { #expect(hall.heard(id).count == 100 && hall.last(id)?.changes.count == 100) }
+        for id in [1, 2, 3] as [WatchID] { #expect(hall.heard(id).count == 100 && hall.last(id)?.allChanges.count == 100) }
     }
 
     @Test("The common progress of some watchers is told when all of them are up to date")
@@ -351,5 +351,17 @@ struct WatchersTests {
             hall.turn()
         }
         #expect(hall.watchers.count == 1)
+    }
+}
+
+extension WatchNews {
+    /// With those of a large revision.
+    fileprivate var allChanges: [KeyChange] {
+        var (all, reader) = (changes, large)
+        reader?.read(withBefore: true) { change in
+            if let change { all.append(change) }
+            return true
+        }
+        return all
     }
 }

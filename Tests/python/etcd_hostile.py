@@ -527,7 +527,7 @@ def check_a_list_is_no_leader_of_an_election(_, store):
     true("holds a list" in store.elections.Leader.future(election_pb2.LeaderRequest(name=b"office"), timeout=20).details(), "it is refused")
 
 
-def check_large_events_are_encoded_a_few_at_a_time_and_lists_count_as_json(cluster, store):
+def check_large_events_are_encoded_as_their_client_reads(cluster, store):
     """The ten lists are 60 MB as JSON. Forty streams watch their deletion, and none is read."""
     for number in range(10):
         append_item(store, b"l%d" % number, b"\1" * 1_000_000)
@@ -535,9 +535,8 @@ def check_large_events_are_encoded_a_few_at_a_time_and_lists_count_as_json(clust
     with flood(cluster, WATCH, watch.SerializeToString(), 40) as connection:
         wait_for_headers(connection, 40)
         store.kv.DeleteRange(rpc.DeleteRangeRequest(key=b"l", range_end=b"m"), timeout=20)
-        eventually(lambda: peak_mib(cluster) > 150, "an event is encoded", 20)
         eventually(lambda: idle_turns(cluster) < 50, "the member rests", 30)
-    true(peak_mib(cluster) < 500, f"{peak_mib(cluster)} MiB")
+    true(peak_mib(cluster) < 300, f"{peak_mib(cluster)} MiB")
 
 
 def check_repeats_of_a_lock_that_are_given_up_do_not_each_look_at_its_queue(cluster, store):

@@ -76,7 +76,7 @@ class Store:
             await self.ask(("Txn", self.rpc.TxnRequest(success=puts)))
             deletes = [self.rpc.RequestOp(request_delete_range=self.rpc.DeleteRangeRequest(key=key)) for key in keys]
             deleted, = await self.ask(("Txn", self.rpc.TxnRequest(success=deletes)))
-            revision = deleted.header.revision
+            revision = self.watches.revision = deleted.header.revision
             # The last event of a watch is the deletion, or with NODELETE the put before it.
             last = {number: revision - (1 in create.filters) for number, create in watches.items()}
             await self.watches.wait(patience, lambda: all(
@@ -93,6 +93,8 @@ class Watches:
         # Those that can be canceled, and of them those that are over, as what they want is compacted.
         self.known, self.over = {}, set()
         self.asked, self.controls, self.events = None, [], {}
+        # The store has reached at least this revision.
+        self.revision = 0
         self.changed = asyncio.Event()
         self.reader = asyncio.create_task(self.read())
 
@@ -128,6 +130,10 @@ class Watches:
         return condition()
 
     async def ask(self, request, patience):
+        is_synced = self.known and not self.over and all(create.start_revision <= self.revision for create in self.known.values())
+        if request.HasField("progress_request") and not is_synced:
+            # etcd 3.6 does not answer then.
+            return "nothing"
         self.asked = request
         nothing = request.HasField("cancel_request") and request.cancel_request.watch_id not in self.known
         await self.stream.write(request)

@@ -166,7 +166,8 @@ class Requests:
     def watch(self):
         create = self.rpc.WatchCreateRequest(**self.key_and_end(0.4), prev_kv=self.chance(0.5), fragment=self.chance(0.3))
         if self.chance(0.5):
-            create.start_revision = self.revision() if self.chance(0.8) else self.now + self.random.randrange(30)
+            # etcd's versions disagree about negative revisions.
+            create.start_revision = abs(self.revision()) if self.chance(0.8) else self.now + self.random.randrange(30)
         if self.chance(0.3):
             # Who is told nothing cannot be awaited, and so must not come from the past.
             create.filters.extend(self.random.sample([0, 1], 1 if create.start_revision else self.random.choice([1, 2])))

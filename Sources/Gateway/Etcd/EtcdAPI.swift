@@ -34,7 +34,7 @@ struct EtcdAPI: Sendable {
         }
         let waits = call.answersInStream || Self.waiting.contains(path)
         let host = asked.client.host
-        let stream = await member.open(path, messages, within: waits ? nil : limits.patience) { [traffic] in
+        let stream = await member.open(path, messages, within: waits ? nil : limits.patience, needsLeader: asked.needsLeader) { [traffic] in
             traffic.room(for: $0, to: host)
         }
         // A half-close cancels these calls. A keep-alive is short, so it is still answered.
@@ -42,24 +42,27 @@ struct EtcdAPI: Sendable {
         guard await member.hasNext(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
             await member.end(stream)
-            return try await nextAnswer(of: stream, call, member).map { Self.json(200, $0) } ?? Self.refusal(stream.status)
+            return try await nextAnswer(of: stream, call, member) { Data($0.text.utf8) }.map { Self.json(200, $0) }
+                ?? Self.refusal(stream.status)
         }
         var reply = Reply(200, contentType: "application/json")
         reply.stream = ReplyStream {
             await member.end(stream)
         } run: { write in
-            while let line = try await nextAnswer(of: stream, call, member) { try await send(line, to: host, write) }
+            var lines = EtcdResultLines()
+            while let text = try await nextAnswer(of: stream, call, member, { lines.add($0) }) { try await send(text, to: host, write) }
+            if lines.isWithinLine { try await write(Data("\n".utf8)) }
             if !stream.status.isOK { try await send(Self.line(Self.streamError(stream.status)), to: host, write) }
         }
         return reply
     }
 
-    private func nextAnswer(of stream: OwnStream, _ call: Schema.Call, _ member: Member) async throws -> Data? {
+    private func nextAnswer(of stream: OwnStream, _ call: Schema.Call, _ member: Member, _ encode: (JSONText) -> Data) async throws -> Data?
+    {
         guard let message = await member.next(stream) else { return nil }
         defer { withExtendedLifetime(message.room) {} }
         return try await WorkThreads.run(weight: message.bytes.count) {
-            let json = try schema.json(message.bytes, as: call.answer)
-            return call.answersInStream ? Self.line(.object([("result", json)])) : Data(json.text.utf8)
+            encode(try schema.json(message.bytes, as: call.answer))
         }
     }
 

@@ -9,6 +9,7 @@ import Wire
 /// Confined to the member's loop.
 final class EtcdWatchStream: @unchecked Sendable {
     let call: ServerCall
+    let output: EtcdWatchOutput
     /// The client would rather lose the stream than hear from a member that knows no leader.
     let needsLeader: Bool
     var watches: [Int64: EtcdWatch] = [:]
@@ -20,18 +21,22 @@ final class EtcdWatchStream: @unchecked Sendable {
     var answering = 0
     /// Watches that had something to tell while the client did not read.
     var paused = Line<EtcdWatch>()
-    /// A `whenRoom` callback is pending.
-    var waitsForRoom = false
+    /// Work on its backlog or its paused watches is pending.
+    var isScheduled = false
     /// A watch has begun since the client last asked for the common progress: the question does not know of it.
     var isGrowing = false
-    /// A large revision is being encoded for one of its watches, which is paused meanwhile.
-    var isEncoding = false
+    /// The client sends no more requests.
+    var isHalfClosed = false
     private var nextID: Int64 = 0
 
     init(_ call: ServerCall) {
         self.call = call
+        output = EtcdWatchOutput(call)
         needsLeader = call.needsLeader
     }
+
+    /// Nothing can ever be sent on it again.
+    var isSpent: Bool { isHalfClosed && watches.isEmpty && requests.isEmpty && !output.hasBacklog }
 
     /// Those that still hear something.
     var live: [EtcdWatch] { watches.values.filter { !$0.isCompacted } }
@@ -55,7 +60,7 @@ final class EtcdWatchStream: @unchecked Sendable {
             call.countUnsent(-requestBytes)
             (requests, requestBytes) = ([], 0)
         }
-        if !requests.isEmpty || !call.isWritable { call.holdInput() } else { call.resumeInput() }
+        if !requests.isEmpty || !output.isWritable { call.holdInput() } else { call.resumeInput() }
     }
 
     /// The smallest that is free, and was not given before.
@@ -73,6 +78,14 @@ final class EtcdWatch: Identifiable, @unchecked Sendable {
     let request: WatchRequest
     let wantsProgress: Bool
     let takesFragments: Bool
+    /// The user who created it. As in etcd, a watch outlives that user's token.
+    let user: Caller
+    /// The revision that the client asked to start at; 0: the present.
+    let start: UInt64
+    /// The revision from which etcd's Go client would resume it after losing the stream.
+    var resumesAt: UInt64 = 0
+    /// All its events through this revision are sent. Nil until the replica has reported since the watch last began.
+    var sentThrough: UInt64?
     /// As the replica knows it.
     var listener = WatchID(0)
     /// When it last heard something.
@@ -82,7 +95,9 @@ final class EtcdWatch: Identifiable, @unchecked Sendable {
     /// It ended because what it wanted to hear is compacted. As in etcd it keeps its id until the client cancels it.
     var isCompacted = false
 
-    init(_ stream: EtcdWatchStream, id: Int64, _ request: WatchRequest, _ wanted: Wire.Etcd.WatchCreation, now: Instant) {
+    init(_ stream: EtcdWatchStream, id: Int64, _ request: WatchRequest, _ wanted: Wire.Etcd.WatchCreation, user: Caller, now: Instant) {
+        self.user = user
+        start = UInt64(clamping: wanted.from)
         self.stream = stream
         self.id = id
         self.request = request

@@ -17,6 +17,7 @@ extension Member {
         registerEtcdLocks()
         registerEtcdElections()
         registerEtcdAuth()
+        superviseEtcdStreams()
     }
 
     /// Fails the call and returns false when it needs a leader and there is none, or when this member has left its cluster. A removed
@@ -27,9 +28,21 @@ extension Member {
             call.fail(EtcdStatus.noConnection)
             return false
         }
-        guard node.replica.leader == nil else { return true }
-        if call.needsLeader { call.fail(EtcdStatus.noLeader) }
-        return !call.needsLeader
+        guard node.replica.leader == nil, call.needsLeader else { return true }
+        // Followers notice a leader's death at once, and etcd's do not. The watchers that move here from that leader must get in.
+        if call.isEtcdStream, counters.leaderChanges > 0, !hasLostLeader { return true }
+        call.fail(call.isEtcdStream ? leaderlessStatus : EtcdStatus.noLeader)
+        return false
+    }
+
+    /// For a stream that requires a leader. "No leader" ends a Go client's watches for good, and a restarted etcd never says it: it
+    /// serves no client until it has had a leader.
+    var leaderlessStatus: Status { counters.leaderChanges > 0 ? EtcdStatus.noLeader : EtcdStatus.noConnection }
+
+    /// The caller as a user, whatever becomes of its token.
+    func user(of call: ServerCall) -> Caller {
+        let user = node.replica.auth.userID(of: call.caller)
+        return call.caller.isStranger ? user.asStranger : user
     }
 
     /// Asks for a client of etcd's, who gets what `encode` makes of the outcome.
@@ -63,6 +76,16 @@ extension GRPCServer {
 }
 
 extension ServerCall {
+    private static let etcdStreams: [MethodPath] = [
+        "/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive", "/v3electionpb.Election/Observe",
+        "/etcdserverpb.Maintenance/Snapshot", "/etcdserverpb.KV/RangeStream",
+    ]
+
+    var isEtcdStream: Bool { Self.etcdStreams.contains(method) }
+
+    /// Whether the result of a read may be sent now.
+    func hasRoom(for result: Answer.Result) -> Bool { hasRoom(forBytes: (try? result.outcome.get().size) ?? 0) }
+
     /// Its client wants no answer from a member that knows no leader.
     var needsLeader: Bool { metadata("hasleader")?.utf8.elementsEqual("true".utf8) == true }
 }

@@ -51,8 +51,9 @@ extension Member {
 
     private func proclaim(_ call: ServerCall, _ value: Bytes, as candidacy: Wire.Etcd.Candidacy) {
         let isOwn = Condition(.key(candidacy.key), .equal, .created(candidacy.revision))
-        let put = Operation.setLeased(key: candidacy.key, value: .data(value), lease: .granted(id: candidacy.lease))
         answer(call, waits: false) { [self] () throws(Status) in
+            let lease = try await sessionLease(candidacy.lease)
+            let put = Operation.setLeased(key: candidacy.key, value: .data(value), lease: .granted(id: lease))
             let outcome = try await transact(Transaction(if: [isOwn], [put]))
             guard case .transaction(_, succeeded: true) = outcome.result else { throw EtcdStatus.notElected }
             return codec.encodeEtcd(etcdHeader(revision: outcome.revision))
@@ -92,21 +93,43 @@ extension Member {
         }
     }
 
-    /// Each leader, and each new value; of several that follow each other quickly perhaps the last alone, as from etcd.
+    /// Sends each leader and every value that it proclaims. As in etcd, a leader that resigns at once may be missed.
     private func tellLeaders(of name: Bytes, to call: ServerCall) async throws(Status) {
-        var told: KeyEntry?
-        while true {
-            let (leader, revision) = try await findLeader(of: name, for: call)
-            if let leader, leader != told {
-                guard call.isWritable, call.hasRoom else {
-                    // Its client reads slowly, and must still hear the last one.
-                    do { try await Task.sleep(for: .milliseconds(500)) } catch { throw Status(.cancelled) }
-                    continue
-                }
-                call.send(codec.encodeEtcdLeader(leader, etcdHeader(revision: revision)))
-                told = leader
+        let user = user(of: call)
+        var told: (key: Bytes, modified: UInt64)?
+        // The leader's key, while all its values through `revision` are sent.
+        var followed: Bytes?
+        var revision: UInt64 = 0
+        while !Task.isCancelled {
+            guard call.isWritable, call.hasRoom else {
+                try? await Task.sleep(for: .milliseconds(100))
+                continue
             }
-            try await waitForChange(of: WatchRequest(.prefix(name.appending("/"))), after: revision)
+            if let key = followed {
+                let changes = try await nextChanges(of: WatchRequest(.key(key)), after: revision, as: user)
+                if changes.isEmpty { followed = nil }
+                for change in changes where call.isWritable && call.hasRoom {
+                    guard let leader = change.now, leader.value.kind != .list else {
+                        followed = nil
+                        break
+                    }
+                    call.send(codec.encodeEtcdLeader(leader, etcdHeader(revision: change.revision)))
+                    (told, revision) = ((key, change.revision), change.revision)
+                }
+                continue
+            }
+            var found = try await findLeader(of: name, for: call)
+            if found.picked == nil {
+                let candidates = WatchRequest(.prefix(name.appending("/")), only: .set)
+                guard let first = try await nextChanges(of: candidates, after: found.revision, as: user).first else { continue }
+                found = (first.now, first.revision)
+            }
+            guard let leader = found.picked, leader.value.kind != .list, call.hasRoom else { continue }
+            if told?.key != leader.key || told?.modified != leader.modified {
+                call.send(codec.encodeEtcdLeader(leader, etcdHeader(revision: found.revision)))
+            }
+            let key = leader.key.compacted()
+            (told, followed, revision) = ((key, leader.modified), key, found.revision)
         }
     }
 }

@@ -2,6 +2,7 @@ import Base
 import EventLoop
 import GRPC
 import Keyspace
+import Node
 import Replica
 import Wire
 
@@ -63,6 +64,7 @@ extension Member {
         if waits {
             etcdWaiters += 1
             call.countAsIdle()
+            call.countAsLongLived()
         }
         call.countRequest()
         let task = Visit.$current.withValue(call.visit ?? Visit(call)) {
@@ -102,11 +104,7 @@ extension Member {
         guard name.count <= Self.longestLockName else {
             throw Status(.invalidArgument, "the name of a lock or an election has at most \(Self.longestLockName) bytes")
         }
-        var lease = lease
-        if lease == 0 {
-            let granted = try await etcdOutcome(.grantLease(ttlMs: Self.etcdSessionMs))
-            do { lease = try granted.lease().id } catch { throw Status(etcd: error) }
-        }
+        let lease = try await sessionLease(lease)
         let key = name.appending("/").appending(Bytes(utf8: String(lease, radix: 16)))
         let make = Operation.setLeased(key: key, value: .data(value ?? Bytes()), lease: .granted(id: lease))
         let rewrite = Operation.put(KeyPut(key, value.map { .data($0) }, lease: nil, wantsBefore: true))
@@ -117,6 +115,13 @@ extension Member {
         return place
     }
 
+    /// Grants a lease for a client that names none.
+    func sessionLease(_ named: UInt64) async throws(Status) -> UInt64 {
+        guard named == 0 else { return named }
+        let granted = try await etcdOutcome(.grantLease(ttlMs: Self.etcdSessionMs))
+        do { return try granted.lease().id } catch { throw Status(etcd: error) }
+    }
+
     /// Gives back the store's revision when there is no older key.
     func waitForTurn(_ place: EtcdPlace, _ call: ServerCall) async throws(Status) -> UInt64 {
         while !Task.isCancelled {
@@ -125,16 +130,26 @@ extension Member {
                 return queue.filter { $0.created < place.created }.max { $0.created < $1.created }
             }
             guard let next else { return revision }
-            try await waitForChange(of: WatchRequest(.key(next.key), only: .delete), after: revision)
+            _ = try await nextChanges(of: WatchRequest(.key(next.key), only: .delete), after: revision, as: user(of: call))
         }
         throw Status(.cancelled)
     }
 
-    /// Also returns when the watch ends: its revision is compacted, or this member has no leader.
-    func waitForChange(of request: WatchRequest, after revision: UInt64) async throws(Status) {
+    /// Waits for changes, also while there is no leader. Returns none when the watch ends for another reason, such as a compaction.
+    func nextChanges(of request: WatchRequest, after revision: UInt64, as user: Caller) async throws(Status) -> [KeyChange] {
+        var revision = revision
+        while let news = try await nextNews(of: request, after: revision, as: user) {
+            guard news.ending == .leaderless, !node.replica.lagsByDisk else { return news.changes }
+            revision = news.revision
+        }
+        return []
+    }
+
+    /// The first news with changes or an ending.
+    private func nextNews(of request: WatchRequest, after revision: UInt64, as user: Caller) async throws(Status) -> WatchNews? {
         let watch: KeyWatch
         do {
-            watch = try await self.watch(request, from: revision + 1, within: Self.etcdPatience)
+            watch = try await self.watch(request, from: revision + 1, within: Self.etcdPatience, as: user)
         } catch {
             throw Status(etcd: error)
         }
@@ -146,7 +161,8 @@ extension Member {
             } onCancel: {
                 watch.end()
             }
-            guard let news, !news.contains(where: { !$0.changes.isEmpty }) else { return }
+            guard let news else { return nil }
+            if let first = news.first(where: { !$0.changes.isEmpty || $0.ending != nil }) { return first }
         }
         throw Status(.cancelled)
     }

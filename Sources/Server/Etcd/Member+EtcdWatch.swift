@@ -11,27 +11,22 @@ import Wire
 extension Member {
     /// Bytes of one fragment: what etcd lets a request have, and a little.
     private static let etcdFragmentBytes = 2 << 20
-    /// Bytes of the changes of one revision, which come together. A watch that would have to tell more is canceled.
-    private static let mostEtcdEventBytes = 256 << 20
     /// For the requests of one stream in one turn.
     private static let etcdWatchTime = Interval.milliseconds(2)
     /// Two keys, and a little.
     private static let etcdWatchRequestBytes = 132 << 10
-    /// Each watch gets a copy of its own. Those that a turn has no time for read on by themselves.
-    private static let etcdEventBytesPerTurn = 64 << 20
-    /// More would hold up the loop.
-    private static let largeEtcdEventBytes = 1 << 20
-    /// After so long without news a watch that wants to know its progress is told, as by etcd.
-    private static let etcdProgressInterval = Interval.seconds(600)
 
     func registerEtcdWatch() {
         server.register(stream: "/etcdserverpb.Watch/Watch", maxMessageBytes: Self.etcdWatchRequestBytes) { [unowned self] call in
             guard admitsEtcd(call) else { return }
             let stream = EtcdWatchStream(call)
+            etcdStreams.watching[ObjectIdentifier(stream)] = stream
+            call.countAsLongLived()
             call.onCancel = { [unowned self] in drop(stream) }
-            call.onWritable = { [unowned self] in
-                stream.holdOrResume()
-                resume(stream)
+            call.onWritable = { [unowned self] in advance(stream) }
+            call.onHalfClose = { [unowned self] in
+                stream.isHalfClosed = true
+                advance(stream)
             }
             call.onMessage = { [unowned self] span in
                 do throws(Wire.DecodeFailure) {
@@ -49,6 +44,8 @@ extension Member {
     private func obeyRequests(of stream: EtcdWatchStream) {
         guard stream.answering == 0, !stream.requests.isEmpty else { return }
         stream.answering = stream.requests.count
+        // A read would only wait for a leader, and fail.
+        if hasLostLeader { return postpone(for: stream.call) { [self] in obeyRequests(of: stream, at: node.replica.revision) } }
         let waiter = PendingCalls.Waiter.then { [self] answer in
             // Without a leader it is what this member knows, as from etcd.
             let revision = (try? answer.outcome.get().revision) ?? node.replica.revision
@@ -67,7 +64,7 @@ extension Member {
         }
         stream.answering = 0
         guard !stream.call.isClosed else { return }
-        stream.holdOrResume()
+        advance(stream)
         obeyRequests(of: stream)
     }
 
@@ -75,8 +72,8 @@ extension Member {
         switch request {
         case .create(let wanted): create(wanted, on: stream, at: revision)
         case .cancel(let id): if let watch = stream.watches[id] { cancel(watch, at: revision) }
-        case .progress where stream.live.isEmpty:
-            stream.call.send(codec.encode(Wire.Etcd.WatchResponse(etcdHeader(revision: revision), id: Wire.Etcd.WatchResponse.noWatch)))
+        // etcd does not answer while a watch is compacted or has yet to start: the answer would speak for that watch too.
+        case .progress where stream.watches.values.contains(where: { $0.start > revision || $0.isCompacted }): break
         case .progress:
             stream.isGrowing = false
             input.turn.watches.append(.progress(of: stream.live.map(\.listener)))
@@ -90,12 +87,13 @@ extension Member {
         let refusal = refusal(of: wanted, on: stream)
         guard refusal == nil, let keys = wanted.keys else {
             (response.isCanceled, response.reason) = (true, refusal ?? "")
-            return stream.call.send(codec.encode(response))
+            return stream.output.send(codec.encode(response))
         }
         response.id = wanted.id == 0 ? stream.freeID() : wanted.id
-        stream.call.send(codec.encode(response))
+        stream.output.send(codec.encode(response))
         let request = WatchRequest(keys, wantsBefore: wanted.wantsBefore, only: wanted.only, isWhole: true)
-        let watch = EtcdWatch(stream, id: response.id, request, wanted, now: loop.now)
+        let watch = EtcdWatch(stream, id: response.id, request, wanted, user: user(of: stream.call), now: loop.now)
+        watch.resumesAt = watch.start == 0 ? revision : watch.start
         watch.listener = WatchID(listeners.add(.etcd(watch)))
         stream.watches[watch.id] = watch
         // Every store begins at revision 1: no change is older than 2.
@@ -103,12 +101,13 @@ extension Member {
     }
 
     private func begin(_ watch: EtcdWatch, from revision: UInt64) {
-        watch.stream.isGrowing = true
+        (watch.stream.isGrowing, watch.sentThrough) = (true, nil)
         begin(watch.listener, watch.request, from: revision)
     }
 
     /// In etcd's words; nil when there is nothing against it.
     private func refusal(of wanted: Wire.Etcd.WatchCreation, on stream: EtcdWatchStream) -> String? {
+        guard wanted.from >= 0 else { return EtcdStatus.compacted.message }
         guard let keys = wanted.keys else { return "mvcc: watcher range is empty" }
         let refusal = node.replica.refusal(of: .read(keys), to: stream.call.caller)
         // The stream may go on for days, and end well: each watch has a line of its own in the audit trail.
@@ -133,10 +132,12 @@ extension Member {
         }
         var response = Wire.Etcd.WatchResponse(etcdHeader(revision: revision), id: watch.id)
         (response.isCanceled, response.compacted, response.reason) = (true, compacted, reason)
-        watch.stream.call.send(codec.encode(response))
+        watch.stream.output.send(codec.encode(response))
     }
 
-    private func drop(_ stream: EtcdWatchStream) {
+    func drop(_ stream: EtcdWatchStream) {
+        etcdStreams.watching[ObjectIdentifier(stream)] = nil
+        stream.output.discard()
         let watches = stream.watches.values.map(\.listener)
         stream.watches = [:]
         for first in stride(from: 0, to: watches.count, by: 1_000) {
@@ -168,58 +169,39 @@ extension Member {
         case .forbidden(let refusal): return cancel(watch, at: node.replica.revision, reason: Status(etcd: refusal).etcdReason)
         // etcd's Go client goes on at another member. Here a waiter for a lock would hold up all behind it.
         case .leaderless where node.replica.lagsByDisk: return end(stream, EtcdStatus.noConnection)
-        case .leaderless where stream.needsLeader: return end(stream, EtcdStatus.noLeader)
+        case .leaderless where stream.needsLeader:
+            return end(stream, node.replica.leader == nil ? EtcdStatus.noLeader : EtcdStatus.noConnection)
         case .leaderless: return begin(watch, from: news.revision + 1)
         case nil: break
         }
-        var response = Wire.Etcd.WatchResponse(etcdHeader(revision: news.revision), id: watch.id)
-        if news.changes.isEmpty {
-            if news.isCommon {
-                // The client takes it for all watches of the stream. As from etcd, it gets no answer while one of them is behind.
-                guard stream.paused.isEmpty, !stream.isGrowing else { return }
-                response.id = Wire.Etcd.WatchResponse.noWatch
-            } else {
-                guard watch.wantsProgress, loop.now - watch.toldAt >= Self.etcdProgressInterval else { return }
-                watch.toldAt = loop.now
-            }
-            return stream.call.send(codec.encode(response))
-        }
-        guard stream.call.isWritable, stream.call.hasRoom, !stream.isEncoding, etcdEventBytes < Self.etcdEventBytesPerTurn else {
-            return pause(watch, at: news.changes[0].revision)
-        }
-        watch.toldAt = loop.now
-        // Only a watcher that reads by itself gets more than a turn's worth.
-        let size = news.watchers.count > 1 ? 0 : news.changes.reduce(0) { $0 + $1.mostEtcdBytes }
-        if size > Self.mostEtcdEventBytes {
-            cancel(watch, at: news.revision, reason: "etcdserver: a revision is too large to be told")
-        } else if size > Self.largeEtcdEventBytes {
-            guard etcdEventBytesOnThreads < Self.etcdEventBytesPerTurn else { return pause(watch, at: news.changes[0].revision) }
-            tellLarge(watch, news, response, size: size)
-        } else {
+        let response = Wire.Etcd.WatchResponse(etcdHeader(revision: news.revision), id: watch.id)
+        if let reader = news.large {
+            guard stream.output.takesLarge else { return pause(watch, at: news.revision) }
+            stream.output.send(LargeWatchResponse(reader, for: watch, head: response))
+            watch.resumesAt = news.revision + 1
+            advance(stream)
+        } else if let last = news.changes.last {
+            // Each watch gets a copy of its own. Those that a turn has no memory for read on by themselves.
+            let hasRoom = stream.output.hasRoom(forBytes: news.changes.reduce(0) { $0 + $1.size })
+            guard hasRoom, etcdEventBytes < etcdStreams.eventBytesPerTurn else { return pause(watch, at: news.changes[0].revision) }
             watch.answer(response, events(), codec) { message in
                 etcdEventBytes += message.count
-                stream.call.send(message)
+                stream.output.send(message)
             }
+            (watch.toldAt, watch.resumesAt) = (loop.now, last.revision + 1)
+        } else if news.isCommon {
+            // The client takes it for all watches of the stream. As from etcd, it gets no answer while one of them is behind.
+            guard stream.paused.isEmpty, !stream.isGrowing else { return }
+            return stream.output.send(codec.encode(Wire.Etcd.WatchResponse(response.header, id: Wire.Etcd.WatchResponse.noWatch)))
+        } else if isProgressDue(watch), news.revision >= watch.start {
+            sendProgress(news.revision, to: watch)
         }
+        watch.sentThrough = news.revision
     }
 
-    /// Encodes on a thread where nobody waits for it.
-    private func tellLarge(_ watch: EtcdWatch, _ news: WatchNews, _ response: Wire.Etcd.WatchResponse, size: Int) {
-        let stream = watch.stream
-        stream.isEncoding = true
-        pause(watch, at: news.revision + 1)
-        let isUnderWay = loop.work {
-            var messages: [Bytes] = []
-            let codec = Wire.Codec()
-            watch.answer(response, codec.encodeEtcdEvents(news.changes, partBytes: Self.etcdFragmentBytes), codec) { messages.append($0) }
-            return messages
-        } then: { [self] (messages: [Bytes]) in
-            stream.isEncoding = false
-            etcdEventBytesOnThreads -= size
-            if stream.watches[watch.id] === watch { messages.forEach(stream.call.send) }
-            if stream.call.isWritable { resume(stream) }
-        }
-        if isUnderWay { etcdEventBytesOnThreads += size } else { end(stream, EtcdStatus.tooManyRequests) }
+    func sendProgress(_ revision: UInt64, to watch: EtcdWatch) {
+        (watch.toldAt, watch.resumesAt) = (loop.now, revision + 1)
+        watch.stream.output.send(codec.encode(Wire.Etcd.WatchResponse(etcdHeader(revision: revision), id: watch.id)))
     }
 
     /// Its client reads slowly. Nothing is kept for it: it reads on from the history, when there is room.
@@ -227,17 +209,37 @@ extension Member {
         input.turn.watches.append(.end(watch.listener))
         watch.next = revision
         watch.stream.paused.append(watch)
-        let (stream, call) = (watch.stream, watch.stream.call)
-        guard call.isWritable, !stream.waitsForRoom else { return }
-        stream.waitsForRoom = true
-        call.whenRoom { [unowned self] in
-            stream.waitsForRoom = false
-            resume(stream)
+        advance(watch.stream)
+    }
+
+    /// Schedules whatever the stream can do next. Called after each change to its requests or its output.
+    private func advance(_ stream: EtcdWatchStream) {
+        let call = stream.call
+        guard !call.isClosed else { return }
+        guard !stream.isSpent else {
+            // jetcd closes a watcher this way, and never cancels the stream.
+            drop(stream)
+            return call.finish()
         }
+        stream.holdOrResume()
+        guard call.isWritable, !stream.isScheduled, stream.output.hasBacklog || !stream.paused.isEmpty else { return }
+        stream.isScheduled = true
+        if call.hasRoom { postponeStep(stream) } else { call.whenRoom { [unowned self] in postponeStep(stream) } }
+    }
+
+    private func postponeStep(_ stream: EtcdWatchStream) { postpone(for: stream.call) { [self] in step(stream) } }
+
+    private func step(_ stream: EtcdWatchStream) {
+        stream.isScheduled = false
+        guard !stream.call.isClosed else { return }
+        if stream.call.hasRoom {
+            do { try stream.output.step(codec) } catch { return end(stream, error) }
+        }
+        if !stream.output.hasBacklog { resume(stream) }
+        advance(stream)
     }
 
     private func resume(_ stream: EtcdWatchStream) {
-        guard !stream.isEncoding else { return }
         let paused = stream.paused.all
         stream.paused = Line()
         for watch in paused where stream.watches[watch.id] === watch {
@@ -246,12 +248,8 @@ extension Member {
     }
 }
 
-extension KeyChange {
-    fileprivate var mostEtcdBytes: Int { 64 + key.count + (now?.value.mostAnswerBytes ?? 0) + (before?.value.mostAnswerBytes ?? 0) }
-}
-
 extension EtcdWatch {
-    /// One message with all events, or one for each part of them. On any thread.
+    /// One message with all events, or one for each part of them.
     fileprivate func answer(_ response: Wire.Etcd.WatchResponse, _ events: [Bytes], _ codec: Wire.Codec, _ send: (Bytes) -> Void) {
         guard takesFragments else { return send(codec.encode(response, events: events)) }
         var response = response
