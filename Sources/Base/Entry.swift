@@ -30,6 +30,8 @@ public struct Entry: Sendable, Equatable {
         public static let mirror = Kind(rawValue: 10)
         /// Users, roles or tokens change.
         public static let auth = Kind(rawValue: 11)
+        /// The store's quota and the other settings that decide what later entries do.
+        public static let settings = Kind(rawValue: 12)
     }
 
     public let term: Term

@@ -67,6 +67,7 @@ extension Entry {
         case (.mirror, ...1): .mirrors
         case (.auth, ...1): .users
         case (.command, 6): .allowances
+        case (.settings, ...1), (.mirror, 2): .quotas
         default: nil
         }
     }

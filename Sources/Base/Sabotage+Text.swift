@@ -16,7 +16,7 @@ extension Sabotage {
         case .learnerRefusesVotes: 12
         case .removedLeaderCountsItself, .removedLeaderStays: 13
         case .readBeforeNoop: 14
-        case .readWithoutRound, .readNumberReused: 15
+        case .readWithoutRound, .readPassesLongEntry, .readNumberReused: 15
         case .leaseOnArrival, .leaseOutlivesTransfer, .promiseForgotten, .leaseUnasked, .ownSilence: 16
         case .singleNotDurable: 17
         case .lateCompletion: 19
@@ -38,7 +38,7 @@ extension Sabotage {
         case .commitMinusOne, .electMinusOne, .learnerCounts: 35
         case .acknowledgeBeforeDurable, .acknowledgeUnverified, .ownCopyNotDurable, .logNotSynced, .sentBeforeSync: 36
         case .backUpTooFew: 37
-        case .fullDiskDecidesApply, .fullDiskCompacts: 38
+        case .fullDiskDecidesApply, .fullDiskCompacts, .ownQuotaDecidesApply: 38
         case .forwardRetried, .forwardsNotSplit: 39
         case .campaignsDoNotWait: 42
         case .changeWithoutQuorum, .changeWithoutTrial: 43
@@ -132,6 +132,8 @@ extension Sabotage {
         case .forwardsNotSplit: "all writes that waited for a leader are passed on in one call, larger than it takes"
         case .clockDecidesApply: "an entry that is old by this member's wall clock is not applied"
         case .fullDiskDecidesApply: "a member whose disk is full does not apply commands"
+        case .ownQuotaDecidesApply: "a member applies commands by its own quota, not by the one in the log"
+        case .readPassesLongEntry: "a read does not wait for an entry that is being applied on another thread"
         case .givenUpApplied: "a write is applied that its client gave up, after later ones of the same session"
         case .logByWallClock: "entries bear their leader's wall time: one wrong clock ends everybody's session"
         case .historyByWallClock: "a member forgets the past by its own wall clock, not by the log's time"
@@ -205,7 +207,8 @@ extension Sabotage {
         case .backUpTooFew: "dissertation 3.5"
         case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: "Alagappan et al., FAST'18"
         case .lossIgnored: "Swiftwater itself; dissertation 3.8"
-        case .fullDiskDecidesApply: "dissertation 3.5: state machines are deterministic"
+        case .readPassesLongEntry: "dissertation 6.4"
+        case .fullDiskDecidesApply, .ownQuotaDecidesApply: "dissertation 3.5: state machines are deterministic"
         case .forwardRetried: "dissertation 6.3"
         case .levelRaisedUnasked, .logByWallClock, .forwardsNotSplit, .unknownEntryTaken, .logNotKept: "Swiftwater itself"
         case .watchMissesFirst: "etcd, issue 19179"

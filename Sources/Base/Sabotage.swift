@@ -110,6 +110,8 @@
     case forwardsNotSplit = "forwards-not-split"
     case clockDecidesApply = "clock-decides-apply"
     case fullDiskDecidesApply = "full-disk-decides-apply"
+    case ownQuotaDecidesApply = "own-quota-decides-apply"
+    case readPassesLongEntry = "read-passes-long-entry"
     case levelRaisedUnasked = "level-raised-unasked"
     case givenUpApplied = "given-up-applied"
     case logByWallClock = "log-by-wall-clock"

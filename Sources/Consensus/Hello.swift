@@ -56,6 +56,13 @@ public struct Hello: Equatable, Sendable {
         self.succession = succession
     }
 
+    /// How a member announces its quota, in bytes, among its features.
+    public static let quotaFeature = "quota="
+
+    public var quota: Int? {
+        features.first { $0.hasPrefix(Self.quotaFeature) }.flatMap { Int($0.dropFirst(Self.quotaFeature.count)) }.map { max($0, 1) }
+    }
+
     /// How a member announces its HTTP gateway among its features.
     public static let httpFeature = "http="
 

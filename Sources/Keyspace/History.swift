@@ -34,10 +34,12 @@ struct History: Sendable {
     private var mostExcess = Int.max
     /// False below `FeatureLevel.countedKeys`.
     private var countsKeysOfAppends = false
+    /// What a deleted key's entry in `deleted` counts; 0 below `FeatureLevel.quotas`.
+    private var tombstoneCost = 0
     private(set) var limits = HistoryLimits()
     /// The earliest revision that can be read; changes after it are known.
     private(set) var compacted: UInt64 = 0 { didSet { knowsCompacted = false } }
-    /// The changes of that revision itself are known, too. No part of the state: a member that was sent a snapshot knows less.
+    /// The changes of that revision itself are known, too. Snapshots keep this only from `FeatureLevel.quotas` on.
     private var knowsCompacted = false
     /// The earliest revision whose changes are known.
     var earliestChange: UInt64 { knowsCompacted ? compacted : compacted + 1 }
@@ -55,7 +57,7 @@ struct History: Sendable {
 
     /// For the head of a snapshot.
     var past: SnapshotHead.Past? {
-        isOn ? .init(compacted: compacted, limits: limits, number: firstNumber + UInt64(first)) : nil
+        isOn ? .init(compacted: compacted, limits: limits, number: firstNumber + UInt64(first), knowsCompacted: knowsCompacted) : nil
     }
 
     init() {}
@@ -65,6 +67,7 @@ struct History: Sendable {
         raise(to: max(level, .history), at: past.compacted)
         limits = past.limits
         firstNumber = past.number
+        knowsCompacted = past.knowsCompacted
     }
 
     mutating func setLimits(_ limits: HistoryLimits) { self.limits = limits }
@@ -77,6 +80,12 @@ struct History: Sendable {
         shortensCreations = level >= .ranges
         countsKeysOfAppends = level >= .countedKeys
         if level >= .boundedPast { mostExcess = Self.mostExcessBytes }
+        if level >= .quotas, tombstoneCost == 0 {
+            tombstoneCost = StoreSpace.bytesPerRecord / 2
+            limits.adoptDefaultsOfQuotas()
+            // Members may have differed in this so far.
+            knowsCompacted = false
+        }
     }
 }
 
@@ -170,6 +179,8 @@ extension History {
         }
         if deletes {
             setTombstone(Bytes(copying: key), revision: revision, last: position)
+            pieces[pieces.count - 1].cost += tombstoneCost
+            cost += tombstoneCost
         }
         return change.flags.contains(.creates) ? 0 : position
     }
@@ -230,9 +241,16 @@ extension History {
         while first < pieces.count {
             let age = max(timeMs, pieces[first].timeMs) - pieces[first].timeMs
             let excess = cost - Int(clamping: limits.bytes)
-            guard age > limits.ageMs || excess > (age > 1_000 ? 0 : mostExcess) && first < pieces.count - 1 else { return }
+            let isExpired = limits.ageMs > 0 && age > limits.ageMs
+            guard isExpired || excess > (age > 1_000 ? 0 : mostExcess) && first < pieces.count - 1 else { return }
             dropFirst()
         }
+    }
+
+    /// Drops the oldest pieces until the rest fits into `room`. Changes of the last ten seconds may take `slack` more, so that watchers
+    /// of a full store still see them.
+    mutating func fit(into room: Int, slack: Int, at timeMs: UInt64) {
+        while cost > room, first < pieces.count - 1, cost > room + slack || timeMs > pieces[first].timeMs &+ 10_000 { dropFirst() }
     }
 
     /// Forgets all before `revision`, which stays readable; `keepsChanges`: those of that revision stay known, as in etcd.
@@ -254,6 +272,7 @@ extension History {
 
     /// Whether there is memory to be given back.
     var hasWaste: Bool { first > swept }
+    var wastedPieces: Int { first - swept }
 
     /// Gives back the memory of one piece that is over: up to a millisecond of work.
     mutating func sweep() {

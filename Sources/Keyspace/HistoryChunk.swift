@@ -1,7 +1,7 @@
 import Base
 
 /// Memory for changes that lie one behind the other. What is written stays as it is, but for a change's link to the next one of
-/// its key, which only the keyspace itself reads and sets: so a frozen version may read on another thread what it knew, while
+/// its key, which each version ignores beyond its own end: so a frozen version may read on another thread what it knew, while
 /// more is written behind that.
 final class HistoryChunk: @unchecked Sendable {
     let capacity: Int

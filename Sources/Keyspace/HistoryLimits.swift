@@ -2,14 +2,21 @@ import Base
 
 /// How much of the past stays readable. The log says it, so that all members keep the same.
 public struct HistoryLimits: Sendable, Equatable {
-    /// What is older goes, in milliseconds of the log's time.
+    /// What is older goes, in milliseconds of the log's time; 0: age does not matter.
     public var ageMs: UInt64
     /// And what is beyond so many bytes of earlier values; 0: nothing is kept.
     public var bytes: UInt64
 
+    /// The defaults are those below `FeatureLevel.quotas`.
     public init(ageMs: UInt64 = 10 * 60_000, bytes: UInt64 = 256 << 20) {
         self.ageMs = ageMs
         self.bytes = bytes
+    }
+
+    /// Limits that are still at their defaults become etcd's: no age, and the 2 GiB of its default quota.
+    mutating func adoptDefaultsOfQuotas() {
+        if ageMs == HistoryLimits().ageMs { ageMs = 0 }
+        if bytes == HistoryLimits().bytes { bytes = 2 << 30 }
     }
 
     /// The past goes in such pieces.
@@ -26,14 +33,14 @@ public struct HistoryChange: Sendable, Equatable {
         self.bytes = bytes
     }
 
-    /// A second to a year.
+    /// A second to a year; or 0.
     public static let ages: ClosedRange<UInt64> = 1_000...366 * 86_400_000
     /// A mebibyte to a tebibyte; or 0.
     public static let sizes: ClosedRange<UInt64> = 1 << 20...1 << 40
 
     /// Why nobody may ask for that; nil when somebody may.
     public var refusal: Failure? {
-        if let ageMs, !Self.ages.contains(ageMs) {
+        if let ageMs, ageMs != 0, !Self.ages.contains(ageMs) {
             return Failure(.invalidArgument, "the past can be kept for a second to 366 days, not for \(ageMs) ms")
         }
         if let bytes, bytes != 0, !Self.sizes.contains(bytes) {

@@ -30,7 +30,7 @@ extension Keyspace {
             contents.enter(entry)
             return refusal
         }
-        if entry.kind == .command, entry.sessionID == 0, !contents.isMirror,
+        if entry.kind == .command, entry.sessionID == 0, !contents.isMirror, !contents.isFull,
             let outcome = contents.applyPlainSet(entry, wantsResult: wantsResult)
         {
             return outcome
@@ -42,16 +42,7 @@ extension Keyspace {
         let outcome: Outcome
         switch entry.kind {
         case .command:
-            let command = try Self.read(entry) { entry throws(Command.Failure) in
-                try Command(decoding: entry.data, version: entry.version)
-            }
-            let parts = try Self.read(entry) { entry throws(Command.Failure) in try Command.unfold(entry.data, version: entry.version) }
-            // An allowance does not change the answer.
-            let version = parts.allowance == nil ? entry.version : Command.neededVersion(parts.command)
-            contents.enter(entry)
-            outcome = contents.apply(
-                command, of: entry, awaited: parts.awaited, tellsHistory: version >= Command.conditionalVersion, wantsResult: wantsResult,
-                within: Allowance(parts.allowance))
+            outcome = try applyCommand(entry, wantsResult: wantsResult)
         case .noOperation, .configuration:
             contents.enter(entry)
             outcome = Outcome(revision: contents.revision, result: .none)
@@ -60,7 +51,8 @@ extension Keyspace {
                 try SessionLimits(decoding: entry.data, version: entry.version)
             }
             contents.enter(entry)
-            let id = contents.sessions.open(entry.index, limits, owner: contents.auth.userID(of: entry.caller), timeMs: contents.timeMs)
+            let owner = contents.auth.userID(of: entry.caller)
+            let id = contents.sessions.open(entry.index, contents.fitted(limits), owner: owner, timeMs: contents.timeMs)
             outcome = Outcome(revision: contents.revision, result: wantsResult ? .session(id) : .none)
         case .closeSession:
             contents.enter(entry)
@@ -88,9 +80,11 @@ extension Keyspace {
             let level = try Self.read(entry) { entry throws(Command.Failure) in try FeatureLevel(decoding: entry.data) }
             guard level <= .newest else { throw .unknownKind(index: entry.index, kind: entry.kind.rawValue) }
             contents.enter(entry)
-            contents.featureLevel = max(contents.featureLevel, level)
-            contents.sessions.raise(to: level, timeMs: contents.timeMs)
-            contents.raiseHistory(to: contents.featureLevel)
+            contents.raise(to: level)
+            outcome = Outcome(revision: contents.revision, result: .none)
+        case .settings:
+            contents.settings = try Self.read(entry) { entry throws(Command.Failure) in try StoreSettings(decoding: entry.data) }
+            contents.enter(entry)
             outcome = Outcome(revision: contents.revision, result: .none)
         case .compaction:
             let revision = try Self.read(entry) { entry throws(Command.Failure) in try Compaction.decode(entry.data) }
@@ -104,6 +98,20 @@ extension Keyspace {
             throw .unknownKind(index: entry.index, kind: entry.kind.rawValue)
         }
         return outcome
+    }
+
+    private mutating func applyCommand(_ entry: Entry, wantsResult: Bool) throws(Unapplicable) -> Outcome {
+        let command = try Self.read(entry) { entry throws(Command.Failure) in try Command(decoding: entry.data, version: entry.version) }
+        let parts = try Self.read(entry) { entry throws(Command.Failure) in try Command.unfold(entry.data, version: entry.version) }
+        // An allowance does not change the answer.
+        let version = parts.allowance == nil ? entry.version : Command.neededVersion(parts.command)
+        contents.enter(entry)
+        let isLong = parts.allowance == LongEntry.allowance && contents.featureLevel >= .quotas
+        if isLong { contents.ceilings = contents.longCeilings(passes: 2, mostBytes: Outcome.longResultCeiling) }
+        defer { contents.ceilings = Ceilings() }
+        return contents.apply(
+            command, of: entry, awaited: parts.awaited, tellsHistory: version >= Command.conditionalVersion, wantsResult: wantsResult,
+            within: Allowance(isLong ? nil : parts.allowance))
     }
 
     private static func read<T>(
@@ -124,8 +132,14 @@ extension KeyspaceContents {
         timeMs = max(timeMs, entry.timeMs)
         sessions.expire(at: timeMs)
         auth.expireTokens(at: timeMs)
-        history.age(to: timeMs)
+        trimHistory()
         leases.beginEntry()
+    }
+
+    mutating func raise(to level: FeatureLevel) {
+        featureLevel = max(featureLevel, level)
+        sessions.raise(to: level, timeMs: timeMs)
+        raiseHistory(to: featureLevel)
     }
 
     /// The short way for one `set` of data without a session; nil, and nothing is done, when the entry is something else, or when the
@@ -217,10 +231,12 @@ extension KeyspaceContents {
             return apply(transaction, tellsHistory: tellsHistory, wantsResult: wantsResult, within: allowance)
         case .single(let operation):
             var (changes, allowance) = ([Change](), allowance)
+            let usedBefore = usedBytes
             do {
                 let result = try apply(operation, at: 0, tellsHistory: tellsHistory, within: allowance, &changes)
                 work += result.work
                 try allowance.charge(for: result)
+                try checkGrowth(from: usedBefore, by: changes)
                 if !changes.isEmpty { finish(changes) }
                 return Outcome(revision: revision, result: wantsResult ? .single(result) : .none)
             } catch {
@@ -245,7 +261,7 @@ extension KeyspaceContents {
             changes.append(try set(key, value, lease: id, at: number))
             return .set
         case .setLeased(let key, let value, .own(let ttlMs)):
-            var change = try set(key, value, lease: leases.freeID(appliedIndex), at: number)
+            var change = try set(key, value, lease: freeLeaseID(), at: number)
             change.ttlMs = ttlMs
             changes.append(change)
             return .set
@@ -286,7 +302,7 @@ extension KeyspaceContents {
         var length: UInt64 = 0
         var size = first.size
         var copied = 0
-        let ceiling = featureLevel >= .boundedAppends ? Value.largestLimit : Value.sizeCeiling - key.count
+        let ceiling = featureLevel >= .boundedAppends ? settings.largestValue : Value.sizeCeiling - key.count
         let old = try map.update(key) { (old) throws(OperationFailure) -> Record in
             guard (old?.valueSize ?? 0) + first.size <= ceiling else { throw .tooLarge(key, number) }
             guard var record = old else {

@@ -76,10 +76,11 @@ extension Keyspace {
     public borrowing func change(at position: UInt64, withBefore: Bool) -> KeyChange? {
         guard let change = contents.history.change(at: position) else { return nil }
         let key = contents.history.withKey(of: change, at: position) { Bytes(copying: $0) }
+        // A `LongEntry` may have linked it to a change that this version does not have.
         let now: Record? =
             if change.flags.contains(.creates) {
                 contents.record(for: key, at: change.revision)
-            } else if change.next != 0 {
+            } else if change.next != 0, change.next < contents.history.end {
                 contents.history.record(before: change.next)
             } else {
                 change.flags.contains(.deletes) ? nil : contents.map.record(for: key)

@@ -66,10 +66,8 @@ extension Keyspace {
                 for range in command.rangesDeleted { contents.map.forEach(in: range) { keys.append($0.key) } }
                 return keys
             case .lease:
-                switch try LeaseChange(decoding: entry.data, version: entry.version) {
-                case .grant: return []
-                case .revoke(let id): return contents.leases.keys(of: id, most: .max)
-                case .end(let ids): return ids.flatMap { contents.leases.keys(of: $0, most: .max) }
+                return try LeaseChange(decoding: entry.data, version: entry.version).ended.flatMap {
+                    contents.leases.keys(of: $0, most: .max)
                 }
             default: return []
             }

@@ -4,8 +4,10 @@ extension Keyspace {
     /// Whether memory of a past that is over waits to be given back.
     public var hasWaste: Bool { contents.history.hasWaste }
 
-    /// Gives some of it back: less than a millisecond of work.
-    public mutating func sweep() { contents.history.sweep() }
+    /// Gives some of it back: less than a millisecond of work, or a few when writes make waste faster than that.
+    public mutating func sweep() {
+        for _ in 0...min(contents.history.wastedPieces / 8, 7) { contents.history.sweep() }
+    }
 
     /// What the past takes, in memory and in a snapshot.
     public var pastBytes: Int { contents.history.cost }

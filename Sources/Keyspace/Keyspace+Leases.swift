@@ -12,7 +12,7 @@ extension Keyspace {
 
     /// What the entry that revokes a lease would cost in the store as it is, in the unit of `work`.
     public func work(ofRevoking lease: UInt64) -> Int {
-        contents.leases.keys(of: lease, most: LeaseChange.mostKeys).count * KeyspaceContents.workPerLeasedKey
+        min(contents.leases.keyCount(of: lease), contents.mostLeasedKeys) * KeyspaceContents.workPerLeasedKey
     }
 
     /// Visits the leases behind an id in order, with the same, until `visit` says false.
@@ -43,12 +43,18 @@ extension KeyspaceContents {
     /// Removing a key changes the map, the history, and the lease's keys.
     fileprivate static let workPerLeasedKey = 100
 
+    /// The most keys that one entry deletes with their leases.
+    fileprivate var mostLeasedKeys: Int { featureLevel >= .quotas ? .max : LeaseChange.mostKeys }
+
+    mutating func freeLeaseID() -> UInt64 { leases.freeID(from: settings.leaseBase &+ appliedIndex.rawValue) }
+
     mutating func apply(_ change: LeaseChange, wantsResult: Bool) -> Outcome {
         guard !isMirror else { return failure(.mirrors) }
         switch change {
         case .grant(let wanted, let ttlMs):
             guard wanted == 0 || leases.terms(of: wanted) == nil else { return failure(.leaseExists(wanted)) }
-            let id = wanted == 0 ? leases.freeID(appliedIndex) : wanted
+            guard !isFull else { return failure(.noSpace) }
+            let id = wanted == 0 ? freeLeaseID() : wanted
             leases.set(id, LeaseTable.Terms(ttlMs: ttlMs))
             work += 10
             return Outcome(revision: revision, result: wantsResult ? .lease(Lease(id: id, ttlMs: ttlMs, leftMs: ttlMs)) : .none)
@@ -66,18 +72,19 @@ extension KeyspaceContents {
 
     /// Deletes the keys of these leases, in one revision. Those for which that would be too much stay, are of no use to anybody, and
     /// are ended again.
-    private mutating func end(_ ids: [UInt64]) {
+    mutating func end(_ ids: [UInt64]) {
         var changes: [Change] = []
         var ended: [UInt64] = []
         for id in ids {
             guard var terms = leases.terms(of: id) else { continue }
-            let keys = leases.keys(of: id, most: LeaseChange.mostKeys - changes.count)
+            let keys = leases.keys(of: id, most: mostLeasedKeys - changes.count)
+            if changes.isEmpty { changes.reserveCapacity(keys.count) }
             for key in keys {
                 // It counts as still attached: nothing else is to be done about that.
                 if let previous = map.remove(key) { changes.append(Change(key: key, previous: previous, lease: id)) }
                 leases.drop(key, of: id)
             }
-            if changes.count < LeaseChange.mostKeys || leases.keys(of: id, most: 1).isEmpty {
+            if changes.count < mostLeasedKeys || leases.keys(of: id, most: 1).isEmpty {
                 ended.append(id)
             } else {
                 terms.isOver = true

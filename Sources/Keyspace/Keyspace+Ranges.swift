@@ -2,7 +2,7 @@ import Base
 
 // Entries that read and delete ranges of keys, and puts that keep what is there.
 extension KeyRange {
-    /// What one command may delete by its ranges: some 200 ms of every member's time, in which nobody hears from a leader.
+    /// What a command that is no `LongEntry` may delete by its ranges: some 200 ms of every member's time, in which nobody hears from a leader.
     static let mostDeleted = 50_000
     /// In the unit of `Keyspace.work`. Removing a key changes the map and the history.
     static let workPerDeleted = 20
@@ -10,7 +10,7 @@ extension KeyRange {
 
 extension KeyspaceContents {
     func read(_ query: RangeQuery, at number: Int, _ budget: inout Int) throws(OperationFailure) -> OperationResult {
-        .range(try find(query, at: number, maxBytes: Outcome.resultCeiling, &budget))
+        .range(try find(query, at: number, maxBytes: ceilings.isLong ? .max : Outcome.resultCeiling, &budget))
     }
 
     /// What a transaction looks at before its first change. The key comes first, and the lease where the put stands alone: as in etcd.
@@ -59,23 +59,28 @@ extension KeyspaceContents {
     ) throws(OperationFailure) -> OperationResult {
         let (start, end) = keys.bounds
         let count = map.count(from: start, before: end)
-        guard changes.count + count <= KeyRange.mostDeleted else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
+        // A session would remember the ceiling's failure, and the command could not be proposed again as a long one.
+        if featureLevel >= .quotas { try allowance.require(count * KeyRange.workPerDeleted) }
+        guard ceilings.isLong || changes.count + count <= KeyRange.mostDeleted else {
+            throw OperationFailure(operation: number, reason: .looksTooMuch)
+        }
         try allowance.require(count * KeyRange.workPerDeleted)
-        var found: [Record] = []
-        var left = Condition.costCeiling - surcharge
+        var found: [Change] = []
+        found.reserveCapacity(count)
+        var surcharge = surcharge
+        let level = featureLevel
         map.forEach(in: keys) { record in
-            found.append(record)
-            left -= record.withKey { featureLevel.surcharge(ofKey: $0.count) }
+            found.append(Change(key: record.key, previous: record))
+            surcharge += record.withKey { level.surcharge(ofKey: $0.count) }
         }
-        guard left >= 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
+        if featureLevel >= .quotas { try allowance.require(10 * surcharge) }
+        guard surcharge <= ceilings.looks else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
         // Removing a key compares it with some ten others.
-        try allowance.require(10 * (Condition.costCeiling - left))
-        let page = KeyPage(wantsBefore ? found.map { KeyEntry($0) } : [], count: UInt64(found.count))
-        guard page.size <= Outcome.resultCeiling else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
-        for record in found {
-            map.remove(record.key)
-            changes.append(Change(key: record.key, previous: record))
-        }
+        try allowance.require(10 * surcharge)
+        let page = KeyPage(wantsBefore ? found.compactMap { $0.previous.map { KeyEntry($0) } } : [], count: UInt64(found.count))
+        guard page.size <= ceilings.resultBytes else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
+        for change in found { map.remove(change.key) }
+        if changes.isEmpty { changes = found } else { changes += found }
         return .rangeDeleted(page)
     }
 }

@@ -5,6 +5,8 @@ extension Keyspace {
     public borrowing func refusal(
         encoded bytes: Bytes, version: UInt64, limits: Limits
     ) throws(Command.Failure) -> Failure? {
+        // The encoding may add a few bytes to a request that was within the limit.
+        if let most = limits.requestSize, bytes.count > most + 32 { return .overRequestSize }
         let passes = bytes.withUnsafeBytes { bytes in
             guard let set = PlainSet(bytes, version: version) else { return false }
             return !set.key.isEmpty && set.key.count <= limits.keySize && set.data.count <= limits.valueSize
@@ -15,11 +17,12 @@ extension Keyspace {
 
     /// Judges a command before it is proposed, or a read before it is answered; nil when it may pass. What an append
     /// would leave behind is judged by the state applied so far: entries on their way may let a value grow
-    /// over the limit, up to `Value.largestLimit`. Whether a value is of the right kind is decided when the entry is applied.
+    /// over the limit, up to `StoreSettings.largestValue`. Whether a value is of the right kind is decided when the entry is applied.
     public borrowing func refusal(for command: Command, limits: Limits) -> Failure? {
         var sizes: [Bytes: Int]?
         switch command {
         case .single(.transact(let transaction)), .transaction(let transaction):
+            if let most = limits.width, transaction.width > most { return .tooManyOperations }
             let count = transaction.stepCount
             guard count <= limits.operations else {
                 return Failure(
@@ -163,6 +166,9 @@ extension Keyspace {
 }
 
 extension Failure {
+    public static let overRequestSize = Failure(.resourceExhausted, "request is too large: split it, or raise --max-request-size")
+    public static let tooManyOperations = Failure(.invalidArgument, "too many operations in txn request: split it, or raise --max-txn-ops")
+
     /// Says where in a transaction it is.
     fileprivate func at(_ place: String) -> Failure { Failure(code, "\(place): \(message)", notApplied: notApplied) }
 }

@@ -13,19 +13,22 @@ private struct Course {
     private var branchesTaken = 0
     /// What the reads of the past have found, in the order in which they are done.
     private var found: ArraySlice<OperationResult> = []
-    /// Of the first range that could not be read: puts that cannot be done are told first, as etcd does.
+    /// Of the first range that could not be read: puts that cannot be done are told first, as etcd 3.5 does. From
+    /// `FeatureLevel.quotas` on the first failing step counts, as in etcd 3.6.
     var rangeFailure: OperationFailure?
     /// What the steps have cost, in the unit of `Keyspace.work`.
     var work = 0
-    /// Towards `Outcome.resultCeiling`. It is counted whether the results are wanted or not: whether a transaction fails cannot
+    /// Towards `Ceilings.resultBytes`. It is counted whether the results are wanted or not: whether a transaction fails cannot
     /// depend on who asks.
     private var resultSize = 0
-    /// What is left of `Condition.costCeiling`.
-    private var budget = Condition.costCeiling
+    private let mostResultBytes: Int
+    /// What is left of `Ceilings.looks`.
+    private var budget: Int
     /// The surcharge for the first `count` of `changes`.
     private var charged = (count: 0, sum: 0)
 
-    init(tellsHistory: Bool, wantsResults: Bool, allowance: Allowance) {
+    init(tellsHistory: Bool, wantsResults: Bool, allowance: Allowance, ceilings: Ceilings) {
+        (budget, mostResultBytes) = (ceilings.looks, ceilings.resultBytes)
         self.tellsHistory = tellsHistory
         self.wantsResults = wantsResults
         self.allowance = allowance
@@ -34,7 +37,7 @@ private struct Course {
     mutating func add(_ result: OperationResult, at number: Int) throws(OperationFailure) {
         resultSize += result.size
         work += result.work
-        guard resultSize <= Outcome.resultCeiling else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
+        guard resultSize <= mostResultBytes else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
         try allowance.charge(for: result)
     }
 
@@ -91,13 +94,15 @@ extension KeyspaceContents {
     /// All or none: what was done is remembered (the records before it share their storage with the map, so this
     /// copies nothing), and put back when an operation fails.
     mutating func apply(_ transaction: Transaction, tellsHistory: Bool, wantsResult: Bool, within allowance: Allowance) -> Outcome {
-        var course = Course(tellsHistory: tellsHistory, wantsResults: wantsResult, allowance: allowance)
+        var course = Course(tellsHistory: tellsHistory, wantsResults: wantsResult, allowance: allowance, ceilings: ceilings)
+        let usedBefore = usedBytes
         defer { work += course.work }
         if history.hasWaste { passTombstones(seenBy: transaction) }
         do throws(OperationFailure) {
             try look(transaction, at: nil, &course)
             if let failure = course.rangeFailure { throw failure }
             let (results, succeeded) = try apply(transaction, at: nil, &course)
+            try checkGrowth(from: usedBefore, by: course.changes)
             if !course.changes.isEmpty { finish(course.changes) }
             return Outcome(revision: revision, result: wantsResult ? .transaction(results, succeeded: succeeded) : .none)
         } catch {
@@ -153,6 +158,7 @@ extension KeyspaceContents {
                     }
                 } catch {
                     if case .overAllowance = error.reason { throw error }
+                    guard featureLevel < .quotas else { throw error }
                     course.rangeFailure = error
                 }
             default: break

@@ -11,6 +11,9 @@ struct KeyspaceContents: Sendable {
     var history = History()
     var leases = LeaseTable()
     var auth = AuthTable()
+    var settings = StoreSettings()
+    /// Of the command that is being applied. No part of the state.
+    var ceilings = Ceilings()
     /// See `Keyspace.isMirror`.
     var isMirror = false
     /// See `Keyspace.work`. No part of the state: it is in no snapshot.

@@ -18,6 +18,8 @@ public struct Lease: Hashable, Sendable {
 
     /// A second to a year.
     public static let timesToLive: ClosedRange<UInt64> = 1_000...365 * 86_400_000
+    /// What etcd's clients may ask for, from `FeatureLevel.quotas` on: up to etcd's `MaxLeaseTTL`.
+    public static let etcdTimesToLive: ClosedRange<UInt64> = 1_000...9_000_000_000_000
 }
 
 /// To which lease a key is attached.
@@ -39,8 +41,16 @@ public enum LeaseChange: Hashable, Sendable {
     /// The most leases that one entry ends: some 5 ms of each member's time.
     public static let mostEnded = 250
     /// The most keys that go with one entry. A lease that has more ends in several, the first of which makes it unusable.
-    /// Part of what an entry of version 1 means.
+    /// Applies below `FeatureLevel.quotas` only.
     public static let mostKeys = 250
+
+    var ended: [UInt64] {
+        switch self {
+        case .grant: []
+        case .revoke(let id): [id]
+        case .end(let ids): ids
+        }
+    }
 }
 
 // `Entry.data`, version 1: a byte of kind, then varints.
@@ -77,7 +87,7 @@ extension LeaseChange {
         var fields = FieldReader(bytes, mostElements: Self.mostEnded)
         switch try fields.byte() {
         case Code.grant:
-            self = .grant(id: try fields.number(), ttlMs: try fields.timeToLive())
+            self = .grant(id: try fields.number(), ttlMs: try fields.timeToLive(in: Lease.etcdTimesToLive))
         case Code.revoke:
             self = .revoke(id: try fields.number())
         case Code.end:
@@ -89,9 +99,9 @@ extension LeaseChange {
 }
 
 extension FieldReader {
-    mutating func timeToLive() throws(Command.Failure) -> UInt64 {
+    mutating func timeToLive(in range: ClosedRange<UInt64> = Lease.timesToLive) throws(Command.Failure) -> UInt64 {
         let ttlMs = try number()
-        guard Lease.timesToLive.contains(ttlMs) else { throw .unknownTimeToLive(ttlMs) }
+        guard range.contains(ttlMs) else { throw .unknownTimeToLive(ttlMs) }
         return ttlMs
     }
 }

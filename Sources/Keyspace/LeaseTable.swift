@@ -9,6 +9,8 @@ struct LeaseTable: Sendable {
         var isOwn = false
         /// It has ended, and has more keys than one entry deletes.
         var isOver = false
+        /// It came from an etcd where its holder may still renew it, and does not expire here until it is released.
+        var isHeld = false
     }
 
     /// By id, big-endian; `Terms` says what stands in a record.
@@ -34,11 +36,11 @@ struct LeaseTable: Sendable {
     /// Whether keys can be attached to it.
     func isAlive(_ id: UInt64) -> Bool { terms(of: id).map { !$0.isOver } ?? false }
 
-    /// An id that nobody has: the index of the entry that asks, or a number that no later entry tries first.
-    mutating func freeID(_ index: Index) -> UInt64 {
+    /// An id that nobody has: `first`, which differs for each entry, or a number that no later entry tries first.
+    mutating func freeID(from first: UInt64) -> UInt64 {
         while true {
             // Below 2^53, as JavaScript knows no more. The step is odd: every number is tried before one comes again.
-            let id = (index.rawValue &+ chosen &* (1 << 40 + 1)) & (1 << 53 - 1)
+            let id = (first &+ chosen &* (1 << 40 + 1)) & (1 << 53 - 1)
             chosen += 1
             if id != 0, terms(of: id) == nil { return id }
         }
@@ -76,6 +78,11 @@ struct LeaseTable: Sendable {
         guard terms(of: id)?.isOwn == true, keys(of: id, most: 1).isEmpty else { return }
         remove(id)
     }
+
+    /// O(log n).
+    func keyCount(of id: UInt64) -> Int { attached.count(from: Self.key(id), before: id == .max ? nil : Self.key(id + 1)) }
+
+    static func bytes(ofAttaching key: Bytes) -> Int { 8 + key.count + StoreSpace.bytesPerRecord }
 
     /// The first keys of a lease behind `key`, in byte order.
     func keys(of id: UInt64, after key: Bytes = Bytes(), most: Int, maxBytes: Int = .max) -> [Bytes] {
@@ -117,10 +124,10 @@ extension LeaseTable.Terms {
     }
 
     init(ttlMs: UInt64, flags: UInt64) {
-        self.init(ttlMs: ttlMs, isOwn: flags & 1 != 0, isOver: flags & 2 != 0)
+        self.init(ttlMs: ttlMs, isOwn: flags & 1 != 0, isOver: flags & 2 != 0, isHeld: flags & 4 != 0)
     }
 
-    var flags: UInt64 { (isOwn ? 1 : 0) | (isOver ? 2 : 0) }
+    var flags: UInt64 { (isOwn ? 1 : 0) | (isOver ? 2 : 0) | (isHeld ? 4 : 0) }
 
     func digest(_ id: UInt64) -> UInt64 {
         var digest: UInt64 = 0
@@ -141,8 +148,8 @@ extension LeaseTable {
 
     mutating func restore(from fields: inout FieldReader) throws(Command.Failure) {
         let at = fields.offset
-        let (id, ttlMs, flags) = (try fields.number(), try fields.timeToLive(), try fields.number())
-        guard id != 0, terms(of: id) == nil, flags < 4 else { throw .tooLong(at: at) }
+        let (id, ttlMs, flags) = (try fields.number(), try fields.timeToLive(in: Lease.etcdTimesToLive), try fields.number())
+        guard id != 0, terms(of: id) == nil, flags < 8 else { throw .tooLong(at: at) }
         set(id, Terms(ttlMs: ttlMs, flags: flags))
         touched = []
     }

@@ -9,6 +9,9 @@ public struct Limits: Sendable {
     public var valueSize = 3 << 19
     /// The most operations in a transaction.
     public var operations = 10_000
+    /// The most operations as etcd counts them (`Transaction.width`), and the largest encoded command. Nil: the operator has set none.
+    public var width: Int?
+    public var requestSize: Int?
     /// The most keys that all `keys` operations of a transaction may list together: some 10 ms of every member's time.
     public var listedKeys: UInt64 = 100_000
     /// The most deleted keys that a transaction's scans of the past may walk over together. One pass over all of them is always allowed.

@@ -251,7 +251,7 @@ extension Node {
     /// What `put` did.
     enum Put {
         /// `lease`: the one that the key was attached to, or 0.
-        case replaced(lease: UInt64)
+        case replaced(lease: UInt64, oldSize: Int)
         case inserted
         /// Nothing: the key is new, and the leaf has no room for it without a split.
         case full
@@ -276,8 +276,9 @@ extension Node {
                 history.add(key, ($0.baseAddress! + at, before), revision: revision, timeMs: timeMs)
             }
         }
+        let oldSize = records.holdings.withUnsafeBufferPointer { $0[at].valueSize }
         records.set(data, at: at, revision: revision, now)
-        return .replaced(lease: before.lease)
+        return .replaced(lease: before.lease, oldSize: oldSize)
     }
 
     func insert(_ record: Record, _ key: UnsafeRawBufferPointer, at: Int) {

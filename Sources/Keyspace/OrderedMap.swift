@@ -7,11 +7,13 @@ import Base
 /// Every operation on a key is O(log n) in time and in nodes copied; nothing is ever rebuilt as a whole.
 struct OrderedMap: Sendable {
     private(set) var root = Node()
+    /// What the records count against the quota.
+    private(set) var bytes = 0
 
     init() {}
 
     /// A tree whose invariants the caller vouches for.
-    init(root: Node) { self.root = root }
+    init(root: Node, bytes: Int) { (self.root, self.bytes) = (root, bytes) }
 
     var count: Int { root.recordCount }
 
@@ -43,7 +45,13 @@ struct OrderedMap: Sendable {
     mutating func update<E: Error>(
         _ key: Bytes, _ make: (Record?) throws(E) -> Record
     ) throws(E) -> Record? {
-        let (old, split) = try Self.update(&root, key, make)
+        var added = 0
+        let (old, split) = try Self.update(&root, key) { (old) throws(E) in
+            let record = try make(old)
+            added = record.quotaBytes
+            return record
+        }
+        bytes += added - (old?.quotaBytes ?? 0)
         if let split { root = Node(separator: split.separator, root, split.right) }
         return old
     }
@@ -87,8 +95,12 @@ struct OrderedMap: Sendable {
             return node._withUnsafeGuaranteedRef { $0.put(key, data, revision: revision, timeMs: timeMs, keeping: &history) }
         }
         switch put {
-        case .replaced(let lease): return lease
-        case .inserted: countInsertion(key)
+        case .replaced(let lease, let oldSize):
+            bytes += data.count - oldSize
+            return lease
+        case .inserted:
+            bytes += key.count + data.count + StoreSpace.bytesPerRecord
+            countInsertion(key)
         case .full:
             let last = history.isOn ? history.add(key, nil, revision: revision, timeMs: timeMs) : 0
             update(Bytes(copying: key)) { _ in Record(key: key, data: data, revision: revision, last: last) }
@@ -124,6 +136,7 @@ struct OrderedMap: Sendable {
     @discardableResult
     mutating func remove(_ key: Bytes) -> Record? {
         guard let old = Self.remove(&root, key) else { return nil }
+        bytes -= old.quotaBytes
         // Only here does the tree grow lower.
         while root.children.count == 1 { root = root.children[0] }
         return old

@@ -207,6 +207,7 @@ extension OperationFailure {
         static let mirrors: UInt8 = 32
         static let auth: UInt8 = 33
         static let overAllowance: UInt8 = 34
+        static let noSpace: UInt8 = 35
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -247,6 +248,8 @@ extension OperationFailure {
         case .keyMissing(let key):
             writer.write(Code.keyMissing)
             writer.writeCounted(key)
+        case .noSpace:
+            writer.write(Code.noSpace)
         case .mirrors:
             writer.write(Code.mirrors)
         case .auth(let refusal):
@@ -292,6 +295,8 @@ extension OperationFailure {
             reason = .leaseExists(try fields.number())
         case Code.keyMissing:
             reason = .keyMissing(try fields.counted())
+        case Code.noSpace:
+            reason = .noSpace
         case Code.mirrors:
             reason = .mirrors
         case Code.auth:

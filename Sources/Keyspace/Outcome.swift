@@ -119,7 +119,7 @@ public struct OperationFailure: Error, Hashable, Sendable {
     public enum Reason: Hashable, Sendable {
         /// An item cannot be appended to data, nor bytes to a list.
         case wrongKind(key: Bytes, holds: Value.Kind)
-        /// The value would grow over `Value.largestLimit`, or with its key over `Value.sizeCeiling`.
+        /// The value would grow over `StoreSettings.largestValue`, or with its key over `Value.sizeCeiling`.
         case valueTooLarge(key: Bytes)
         /// The answers together would be over `Outcome.resultCeiling`, or the keys more than `Outcome.keysCeiling`.
         case resultTooLarge
@@ -145,6 +145,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case leaseExists(UInt64)
         /// The store follows an etcd: see `Keyspace.isMirror`.
         case mirrors
+        /// The store is at its quota, and the command would grow it.
+        case noSpace
         case auth(AuthRefusal)
         /// The entry would cost at least so much, which is more than its `Allowance`. The member that was asked proposes it again.
         case overAllowance(needed: UInt64)
@@ -170,7 +172,7 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case .valueTooLarge(let key):
             return Failure(
                 .resourceExhausted,
-                "\(place)the value of \(key.brief) would be over \(Value.largestLimit) bytes\(nothing)")
+                "\(place)the value of \(key.brief) would be over the limit (--max-value-size)\(nothing)")
         case .resultTooLarge:
             return Failure(
                 .resourceExhausted,
@@ -206,6 +208,8 @@ public struct OperationFailure: Error, Hashable, Sendable {
             return Failure(.notFound, "\(place)there is no lease \(id), or no more: grant another one\(nothing)")
         case .leaseExists(let id):
             return Failure(.alreadyExists, "there is a lease \(id) already: choose another id, or none")
+        case .noSpace:
+            return .noSpace
         case .auth(let refusal):
             return refusal.failure
         case .overAllowance:

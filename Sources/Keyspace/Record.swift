@@ -34,6 +34,7 @@ struct Record: Sendable {
     var kind: Value.Kind { holding.kind }
     var length: UInt64 { holding.length }
     var valueSize: Int { holding.valueSize }
+    var quotaBytes: Int { holding.cell.count + StoreSpace.bytesPerRecord }
     var modified: UInt64 { holding.modified }
     var created: UInt64 { lineage.created }
     var version: UInt64 { lineage.version }

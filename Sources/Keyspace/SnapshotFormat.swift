@@ -25,12 +25,14 @@ public struct SnapshotHead: Sendable, Equatable {
     public internal(set) var isMirror = false
     /// Nil in a backup, and below `FeatureLevel.successions`.
     public internal(set) var succession: Succession?
+    var settings = StoreSettings()
 
     struct Past: Sendable, Equatable {
         var compacted: UInt64
         var limits: HistoryLimits
         /// Of its first piece.
         var number: UInt64
+        var knowsCompacted = false
     }
 
     init(_ contents: KeyspaceContents, term: Term, configurationIndex: Index, configuration: Bytes) {
@@ -46,7 +48,9 @@ public struct SnapshotHead: Sendable, Equatable {
         limits = contents.sessions.limits
         firstSessionID = contents.sessions.firstID
         past = contents.history.past
+        if featureLevel < .quotas { past?.knowsCompacted = false }
         isMirror = contents.isMirror
+        settings = contents.settings
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -58,13 +62,21 @@ public struct SnapshotHead: Sendable, Equatable {
         if format > 1 { writer.writeVarint(featureLevel.rawValue) }
         guard let past else { return }
         for number in [past.compacted, past.limits.ageMs, past.limits.bytes, past.number, firstSessionID] { writer.writeVarint(number) }
-        guard let succession else { return }
+        guard format > 4 else { return }
         writer.writeVarint(isMirror ? 1 : 0)
-        writer.writeCounted(succession.encode())
+        if format > 5 {
+            writer.writeCounted(settings.encode(headroom: 0))
+            writer.writeVarint(past.knowsCompacted ? 1 : 0)
+            writer.writeVarint(succession == nil ? 0 : 1)
+        }
+        if let succession { writer.writeCounted(succession.encode()) }
     }
 
     /// Members of the version before read what is said as they say it; so a lower level has the format that it always had.
-    var format: Int { succession != nil && past != nil ? 5 : isMirror ? 4 : past != nil ? 3 : featureLevel > .first ? 2 : 1 }
+    var format: Int {
+        if featureLevel >= .quotas { return 6 }
+        return succession != nil && past != nil ? 5 : isMirror ? 4 : past != nil ? 3 : featureLevel > .first ? 2 : 1
+    }
 
     init(from fields: inout FieldReader, format: Int) throws(Command.Failure) {
         index = Index(try fields.number())
@@ -92,9 +104,12 @@ public struct SnapshotHead: Sendable, Equatable {
             firstSessionID = try fields.number()
             guard past!.compacted <= revision, past!.number < 1 << 40, firstSessionID < 1 << 53 else { throw .tooLong(at: fields.offset) }
         }
-        isMirror = format == 4
-        if format > 4 {
-            isMirror = try fields.number() != 0
+        isMirror = format > 4 ? try fields.number() != 0 : format == 4
+        if format > 5 {
+            settings = try StoreSettings(decoding: try fields.counted())
+            past?.knowsCompacted = try fields.number() != 0
+        }
+        if format > 5 ? try fields.number() != 0 : format == 5 {
             let bytes = try fields.counted()
             do { succession = try Succession(decoding: bytes) } catch { throw .malformed(error) }
         }
@@ -127,7 +142,7 @@ public enum SnapshotFault: Error, Sendable, Equatable, CustomStringConvertible {
 /// | offset | bytes | |
 /// | --- | --- | --- |
 /// | 0 | 4 | `SWsk` |
-/// | 4 | 2 | format: 1; 2 when the head ends with a feature level; 3 when there is a history; 4 when the store follows an etcd, too; 5 when the head ends with a flag for that, and a succession |
+/// | 4 | 2 | format: 1; 2 when the head ends with a feature level; 3 when there is a history; 4 when the store follows an etcd, too; 5 when the head ends with a flag for that, and a succession; 6 when it has the store's settings |
 /// | 6 | 1 | kind: 1 head, 2 sessions, 7 users, 6 leases, 3 keys, 5 history, 4 end |
 /// | 7 | 1 | 1 when the chunk's only record goes on in the next chunk, else 0 |
 /// | 8 | 4 | bytes of payload behind the head |
@@ -137,7 +152,7 @@ public enum SnapshotFault: Error, Sendable, Equatable, CustomStringConvertible {
 /// sessions and leases in order of their ids, keys in byte order, changes in order, and one end, which counts sessions and keys. A snapshot of the same state has
 /// the same bytes on every member.
 public enum SnapshotFormat {
-    public static let version = 5
+    public static let version = 6
     public static let chunkHeadBytes = 16
     /// The payload of the chunks that members write. A chunk is the unit of repair, so it is as small as a disk's block. Members compare
     /// their snapshots: another size needs another `Entry.snapshotMarkVersion`.

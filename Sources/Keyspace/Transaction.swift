@@ -47,6 +47,12 @@ public struct Transaction: Hashable, Sendable {
             }
     }
 
+    /// Operations as etcd's `--max-txn-ops` counts them: the longest of the three lists, plus the widest nested transaction.
+    var width: Int {
+        max(conditions.count, operations.count, otherwise.count)
+            + steps.reduce(0) { if case .transact(let inner) = $1 { max($0, inner.width) } else { $0 } }
+    }
+
     /// Memory of its steps, without their keys and values. A step may come in two bytes.
     public var stepBytes: Int { stepCount * max(MemoryLayout<Condition>.stride, MemoryLayout<Operation>.stride) }
 

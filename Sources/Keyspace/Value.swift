@@ -47,7 +47,7 @@ public enum Value: Hashable, Sendable {
     /// The most that a key and its value may take together, whatever a member's flags say, in bytes. It is part of
     /// what a version 1 command means, and so the same in every member: an append beyond it fails everywhere.
     public static let sizeCeiling = 1 << 30
-    /// The largest value limit that a member may have. A leader judges an append without the appends that are under way, so from
+    /// The default of `StoreSettings.largestValue`. A leader judges an append without the appends that are under way, so from
     /// `FeatureLevel.boundedAppends` on an append beyond this size also fails when it is applied.
     public static let largestLimit = 4 << 20
 }

@@ -123,7 +123,9 @@ extension Node {
                 return complain(
                     id, "has committed other entries from \(first) on: a directory was put back (docs/RECOVERY.md)", into: &effects)
             }
-            for group in turns.indices { turns[group].greetings.append(Greeting(member: id, level: hello.featureLevel)) }
+            for group in turns.indices {
+                turns[group].greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota))
+            }
             if hello.isReceiverRemoved { turns[0].removedAt = hello.configuration?.index ?? 0 }
             update(id) {
                 $0.isGreeted = true

@@ -9,7 +9,8 @@ extension Replica {
     /// `isWriting`: this turn has a write for the disk, which starts when the turn ends.
     mutating func applyCommitted(isWriting: Bool, into effects: inout ReplicaEffects) {
         if let began = costlyTurnAt.take() { restsUntil = now + min(now - began, limits.longestRest) }
-        guard keyspace.appliedIndex < raft.commitIndex, !isLoadingToApply, now >= restsUntil, effects.failure == nil else { return }
+        guard keyspace.appliedIndex < raft.commitIndex, !isLoadingToApply, longEntry == nil, now >= restsUntil, effects.failure == nil
+        else { return }
         let from = keyspace.appliedIndex.next
         let through = raft.commitIndex
         // The leader waits for a follower's write, not for its store. So a follower applies a large batch in the next turn, during the sync.
@@ -40,7 +41,9 @@ extension Replica {
             keyspace.touch(group)
             for entry in group where entry.index > keyspace.appliedIndex {
                 // What is left is found again in the next turn.
-                guard effects.failure == nil, effort - workBefore < limits.workPerTurn else { return }
+                guard effects.failure == nil, longEntry == nil, effort - workBefore < limits.workPerTurn else { return }
+                // Watchers get this turn's changes before a compaction removes them.
+                guard entry.kind != .compaction || effort == workBefore || watchers.count == 0 else { return }
                 apply(entry, into: &effects)
             }
             first = group.endIndex
@@ -55,7 +58,7 @@ extension Replica {
 
     /// A member that was cut off, or whose disk hung, has a backlog like one that restarts.
     mutating func noteBacklog() {
-        if keyspace.appliedIndex >= applying.through { applying = (raft.commitIndex, now) }
+        if keyspace.appliedIndex >= applying.through || longEntry != nil { applying = (raft.commitIndex, now) }
         if keyspace.appliedIndex >= raft.commitIndex {
             hasBacklog = false
         } else if raft.role != .leader, now - applying.since >= limits.backlogPatience {
@@ -72,6 +75,7 @@ extension Replica {
         return switch sabotage {
         case .clockDecidesApply where entry.timeMs + 5_000 < input.wallMs: entry.emptied
         case .fullDiskDecidesApply where isDiskFull: entry.emptied
+        case .ownQuotaDecidesApply where keyspace.space.usedBytes >= limits.quota ?? .max: entry.emptied
         case .givenUpApplied: entry.awaitingNothing
         default: entry
         }
@@ -79,6 +83,11 @@ extension Replica {
 
     private mutating func apply(_ entry: Entry, into effects: inout ReplicaEffects) {
         let isOurs = proposed.first?.index == entry.index
+        guard !keyspace.isLong(entry, leasedKeys: limits.leasedKeysPerTurn) else {
+            longEntry = LongEntry(entry, on: keyspace, wantsResult: isOurs)
+            effects.longEntry = longEntry
+            return
+        }
         let outcome: Outcome
         do {
             outcome =
@@ -90,6 +99,23 @@ extension Replica {
             effects.failure = .unapplicable(error)
             return
         }
+        noteApplied(entry, outcome, into: &effects)
+    }
+
+    mutating func finishLongEntry(into effects: inout ReplicaEffects) {
+        guard let long = longEntry.take() else { preconditionFailure("a long entry has run that nobody began") }
+        defer { effects.released = long.release() }
+        // The wait was no sign that this member lags.
+        for place in confirmed.indices { confirmed[place].expiry = now + limits.leaderWait }
+        // A leader's snapshot may have overtaken it.
+        guard long.entry.index == keyspace.appliedIndex.next else { return }
+        do { noteApplied(long.entry, try long.commit(to: &keyspace), into: &effects) } catch { effects.failure = .unapplicable(error) }
+    }
+
+    /// A long entry's copy holds the same waste, so sweeping would free nothing.
+    var hasWaste: Bool { keyspace.hasWaste && longEntry == nil }
+
+    private mutating func noteApplied(_ entry: Entry, _ outcome: Outcome, into effects: inout ReplicaEffects) {
         if limits.sabotage == .historyByWallClock { keyspace.ageHistory(to: input.wallMs) }
         record?.note(entry, keyspace)
         successionRecord.note(entry)
@@ -97,7 +123,7 @@ extension Replica {
         if entry.isSnapshotMark { marked = freezeSnapshot(isMarked: true) }
         if leases.term != 0, !keyspace.touchedLeases.isEmpty { leases.note(keyspace.touchedLeases, keyspace, now: now) }
         if entry.kind == .featureLevel, isWatched { effects.events.append(.featureLevelRaised(keyspace.featureLevel)) }
-        guard isOurs, let write = proposed.popFirst() else { return }
+        guard proposed.first?.index == entry.index, let write = proposed.popFirst() else { return }
         // The index alone does not make it ours: another leader's entry may stand there.
         let result: Answer.Result = write.term == entry.term ? .outcome(outcome) : .failed(.overtaken)
         answer(write.id, size: write.size, result, into: &effects)

@@ -1,5 +1,6 @@
 @_spi(Sabotage) import Base
 import Consensus
+import DequeModule
 import Keyspace
 import Storage
 
@@ -32,10 +33,24 @@ extension Replica {
         guard raft.role == .leader || limits.sabotage == .oldLeaderEndsLeases, leases.term == raft.term, now >= leasesDue else {
             return nil
         }
-        let ids = leases.takeDue(now: now)
+        var ids = leases.takeDue(now: now)
+        if !ids.isEmpty, !confirmed.isEmpty {
+            let renewed = leasesBeingRenewed
+            if ids.contains(where: renewed.contains) { leases.giveBack(ids.filter(renewed.contains), now: now) }
+            ids.removeAll(where: renewed.contains)
+        }
         guard !ids.isEmpty else { return nil }
         input.proposals.append(Proposal(kind: .lease, version: LeaseChange.version, caller: .member, data: LeaseChange.end(ids).encode()))
         return (ids, input.proposals.count - 1)
+    }
+
+    /// Leases whose keep-alive waits only for entries to be applied. A long entry must not make them expire.
+    private var leasesBeingRenewed: Set<UInt64> {
+        var ids = Set<UInt64>()
+        for round in confirmed {
+            for waiting in round.requests { if case .lease(.keepAlive(let id), _) = waiting.request.body { ids.insert(id) } }
+        }
+        return ids
     }
 
     mutating func settleEnds(_ ending: (ids: [UInt64], place: Int)?, into effects: inout ReplicaEffects) {

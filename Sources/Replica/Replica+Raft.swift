@@ -10,6 +10,7 @@ extension Replica {
         gatherReads()
         let proposing = propose()
         raiseFeatureLevel()
+        proposeSettings()
         let ending = endLeases()
         tick()
         relieveDisks()

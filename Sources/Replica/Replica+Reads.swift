@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import DequeModule
 import Keyspace
@@ -72,8 +72,9 @@ extension Replica {
     /// Answers reads once their index is applied. Fails them after `leaderWait`, or at once when the disk hangs or has no room.
     mutating func answerConfirmedReads(into effects: inout ReplicaEffects) {
         while let round = confirmed.first {
-            let isApplied = round.index <= keyspace.appliedIndex
-            guard isApplied || round.expiry <= now || lagsByHungDisk || isDiskFull && round.index > raft.lastIndex else { return }
+            let isApplied = round.index <= keyspace.appliedIndex || limits.sabotage == .readPassesLongEntry && longEntry != nil
+            let isLate = round.expiry <= now && longEntry == nil
+            guard isApplied || isLate || lagsByHungDisk || isDiskFull && round.index > raft.lastIndex else { return }
             confirmed.removeFirst()
             for waiting in round.requests {
                 if !isApplied {

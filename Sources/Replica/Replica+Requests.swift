@@ -71,6 +71,9 @@ extension Replica {
     ) {
         // A member that has just started or joined may not have applied the cluster's feature level: it catches up as for a read.
         if isAwaitedUnknown(proposal) { return gather(request, expiry) }
+        if proposal.kind == .featureLevel, let result = answerWithoutFinalizing(proposal) {
+            return answer(request.id, size: request.body.size, result, into: &effects)
+        }
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > keyspace.featureLevel {
             // A new cluster raises its level a moment after it is ready, and a joiner learns it from the log.
@@ -80,6 +83,7 @@ extension Replica {
                 case .history: .needsUpgrade
                 case .leases: .leasesUnknown
                 case .users: .usersUnknown
+                case .quotas: .needsFinalizing("this request")
                 default: .rangesUnknown
                 }
             return answer(request.id, size: request.body.size, .failed(failure), into: &effects)
@@ -142,6 +146,7 @@ extension Replica {
             switch proposal.kind {
             case .mirror:
                 let batch = try MirrorBatch(decoding: proposal.data, version: proposal.version)
+                if keyspace.space.isFull, batch.changes.contains(where: { $0.now != nil }) { return .noSpace }
                 return keyspace.isMirror || batch.begins ? nil : .mirrorsNothing
             case .command:
                 guard proposal.sessionID == 0 || proposal.sequence > 0 else {
@@ -151,7 +156,7 @@ extension Replica {
             case .openSession:
                 _ = try SessionLimits(decoding: proposal.data, version: proposal.version)
                 return nil
-            case .closeSession:
+            case .closeSession, .featureLevel:
                 return nil
             case .compaction:
                 guard let revision = try Compaction.decode(proposal.data) else { return .noRequest }
@@ -163,10 +168,13 @@ extension Replica {
                 _ = try AuthChange(decoding: proposal.data, version: proposal.version)
                 return nil
             case .historyLimits:
-                _ = try HistoryChange(decoding: proposal.data)
-                return nil
+                let isAgeless = try HistoryChange(decoding: proposal.data).ageMs == 0
+                return isAgeless && keyspace.featureLevel < .quotas ? .needsFinalizing("history without an age limit") : nil
             case .lease:
                 let change = try LeaseChange(decoding: proposal.data, version: proposal.version)
+                if case .grant(_, let ttlMs) = change, !Lease.timesToLive.contains(ttlMs), keyspace.featureLevel < .quotas {
+                    return .needsFinalizing("a lease of over 365 days")
+                }
                 if case .end = change, limits.sabotage != .oldLeaderEndsLeases { return .noRequest }
                 return nil
             default:

@@ -20,6 +20,9 @@ extension Replica {
     public var revision: UInt64 { keyspace.revision }
     /// Whether the lease has ended and keys of it are left.
     public func isEnding(lease id: UInt64) -> Bool { keyspace.timeToLive(of: id) == 0 }
+    public var space: StoreSpace { keyspace.space }
+    /// The quota that this member announces to the others.
+    public var ownQuota: Int? { limits.quota }
     public var historyStatus: HistoryStatus { keyspace.historyStatus }
     public var earliestChange: UInt64 { keyspace.earliestChange }
     /// The earliest revision that can be read here.

@@ -79,8 +79,11 @@ public struct Replica: ~Copyable {
     var refusedEntry: Index = 0
     /// What the other members that are connected have said of themselves.
     var greeted: [Greeting] = []
-    /// When a leader may next propose a higher feature level, and a no-op for the log's time to go on.
+    /// This process began with the empty log of a new cluster.
+    let isFounder: Bool
+    /// When a leader may next propose a higher feature level or other settings, and a no-op for the log's time to go on.
     var raisesLevelAt = Instant.zero
+    var checksSettingsAt = Instant.zero
     var ticksAt = Instant.zero
     /// When this process first knew a leader.
     var firstLeaderAt: Instant?
@@ -89,6 +92,8 @@ public struct Replica: ~Copyable {
     var relievesAt = Instant.zero
     /// Whether entries to be applied are being read from disk.
     var isLoadingToApply = false
+    /// The next entry, while another thread applies it. Invariant: no other entry is applied meanwhile.
+    var longEntry: LongEntry?
     /// Whether the last turn left its committed entries to this one.
     var hasPostponedApply = false
     /// The last entry of the log at the start. Nil once it is applied, with all that was committed meanwhile.
@@ -212,6 +217,7 @@ public struct Replica: ~Copyable {
         now: Instant
     ) {
         replayEnd = raft.lastIndex
+        isFounder = raft.lastIndex == 0 && !raft.configuration.members.isEmpty
         self.raft = raft
         self.firstIndex = firstIndex
         self.storage = storage
@@ -241,6 +247,7 @@ public struct Replica: ~Copyable {
         workBefore = effort
         answerPostponedReads(into: &effects)
         hear(log, into: &effects)
+        if exchange(&turn.hasLongEntryRun, with: false) { finishLongEntry(into: &effects) }
         if effects.failure != nil { return }
         note(&turn.greetings)
         swap(&input.messages, &turn.messages)
@@ -276,7 +283,7 @@ public struct Replica: ~Copyable {
         noteEndOfReplay()
         noteBacklog()
         watchLeases()
-        keyspace.sweep()
+        if hasWaste { keyspace.sweep() }
         watchRights.pass(turn.watches, to: &watchers)
         turn.watches.clear()
         watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
@@ -316,7 +323,7 @@ public struct Replica: ~Copyable {
         if let first = held.first {
             next = min(next, raft.leader != nil ? mayRedispatch ? now : redispatchAt : waitsInVain ? now : first.expiry)
         }
-        if let round = confirmed.first { next = min(next, round.expiry) }
+        if longEntry == nil, let round = confirmed.first { next = min(next, round.expiry) }
         if storage.snapshotBacklogBytes < limits.snapshotBacklogBytes { next = min(next, nextSnapshotPiece) }
         if !gathered.isEmpty, issued == durable { next = min(next, writableAt) }
         next = min(next, doubtExpiry, watchers.deadline, min(leasesDue, scrubDeadline))
@@ -331,9 +338,9 @@ public struct Replica: ~Copyable {
 
     /// Whether the last turn left work that only its budget kept from being done.
     private var hasMoreToDo: Bool {
-        keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply && now >= restsUntil
+        keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply && longEntry == nil && now >= restsUntil
             || !gathered.isEmpty && issued == durable && writableAt <= now
-            || keyspace.hasWaste || watchers.hasMore || watchRights.holdsNews || leases.isFilling
+            || hasWaste || watchers.hasMore || watchRights.holdsNews || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
             || !postponedReads.isEmpty || !postponedWrites.isEmpty || hasUndecodedPiece
     }

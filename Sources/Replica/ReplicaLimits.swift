@@ -94,6 +94,10 @@ public struct ReplicaLimits: Sendable {
     public var lendingPatience = Interval.seconds(5)
     /// What this member accepts when it leads.
     public var keyspace = Limits()
+    /// The largest store that this member can hold. Nil: it has no limit, and proposes no `StoreSettings` when it leads.
+    public var quota: Int?
+    /// An entry that deletes more keys of leases than this is applied on another thread.
+    public var leasedKeysPerTurn = 2_000
     /// How long a leader waits for a higher feature level to be committed before it proposes it again.
     public var levelRetry = Interval.seconds(1)
     /// How long a leader waits at least from one no-op that it writes for the log's time to the next.

@@ -32,6 +32,8 @@ public struct Turn: Sendable {
     public var removedAt: Index?
     /// The end of `ReplicaEffects.snapshotWork`.
     public var snapshotWork: SnapshotWork.Done?
+    /// `ReplicaEffects.longEntry` has run.
+    public var hasLongEntryRun = false
     /// How the sending of `ReplicaEffects.snapshotsToSend` ended.
     public var snapshotsSent: [SnapshotSent] = []
     public var snapshotReads: [SnapshotRead] = []
@@ -49,7 +51,7 @@ public struct Turn: Sendable {
     @inlinable public var isEmpty: Bool {
         requests.isEmpty && messages.isEmpty && partFrom == nil && forwardResults.isEmpty && unreachable.isEmpty
             && greetings.isEmpty && watches.isEmpty && hungUp.isEmpty && removedAt == nil && !electionTimerExpires && snapshotWork == nil
-            && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty && fetches.isEmpty
+            && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty && fetches.isEmpty && !hasLongEntryRun
     }
 }
 
@@ -66,6 +68,8 @@ public struct ReplicaEffects: Sendable {
     public var events: [Event] = []
     /// Work for another thread; its end comes back as `Turn.snapshotWork`. There is one at a time.
     public var snapshotWork: SnapshotWork?
+    /// To be run on another thread, and reported by `Turn.hasLongEntryRun`. There is one at a time.
+    public var longEntry: LongEntry?
     public var snapshotsToSend: [SnapshotToSend] = []
     /// Answers to `Turn.snapshotReads`.
     public var snapshotPieces: [SnapshotPiece] = []
@@ -75,7 +79,7 @@ public struct ReplicaEffects: Sendable {
     public var fetched: [(call: UInt64, answer: Fetched)] = []
     /// A leader's entries were ignored, as they would replace committed ones.
     public var isContradicted = false
-    /// A state that a snapshot has replaced, to be let go of on another thread (`FrozenKeyspace.dismantled`).
+    /// A state that a snapshot or a long entry has replaced, to be let go of on another thread (`FrozenKeyspace.dismantled`).
     public var released: FrozenKeyspace?
     /// The member must stop, and its process with it.
     public var failure: ReplicaFailure?
@@ -89,6 +93,7 @@ public struct ReplicaEffects: Sendable {
         news.clear()
         events.clear()
         if case .some = snapshotWork { snapshotWork = nil }
+        longEntry = nil
         snapshotsToSend.clear()
         snapshotPieces.clear()
         snapshotReplies.clear()

@@ -121,7 +121,8 @@ final class KeyStream: @unchecked Sendable {
     /// Ends it when its client reads too slowly for what it costs.
     func endIfCostly(_ member: isolated Member) {
         // Among many versions each change may copy a whole leaf, which has four times the bytes that a change counts.
-        let limit = member.listings.count > Self.manyListings ? Self.maxBytesKept / 4 : Self.maxBytesKept
+        let most = member.options.buffer(6, atMost: Self.maxBytesKept)
+        let limit = member.listings.count > Self.manyListings ? most / 4 : most
         guard member.node.replica.bytesWritten - written > limit else { return }
         release(member)
         call.fail(Status(.resourceExhausted, "\(limit >> 20) MiB were written since this listing began: go on behind the last key"))

@@ -25,6 +25,8 @@ struct CostlyWrite {
     var estimate: (() -> Int)?
     var session: CallQueue.Session?
     var needsAllowance = false
+    /// It becomes a `LongEntry` where it would otherwise fail at a ceiling: deletions of ranges, and the transactions of etcd's clients.
+    var mayRunLong = false
     /// Places for each unit of work.
     var weight = 1
     /// Grows after each attempt whose allowance was too small.
@@ -59,7 +61,8 @@ extension Member {
 
     /// `command`: of a write that may be costly.
     func ask(write body: Request.Body, _ command: Command? = nil, by call: ServerCall, for waiter: PendingCalls.Waiter) {
-        guard let write = costlyWrite(body, command, of: call.caller) else { return ask(body, by: call, for: waiter) }
+        guard var write = costlyWrite(body, command, of: call.caller) else { return ask(body, by: call, for: waiter) }
+        if case .etcdWrite = waiter { write.mayRunLong = true }
         if case .transaction(let transaction) = command { call.noteDecodedRequest(bytes: transaction.stepBytes) }
         enqueue(write, by: call, for: waiter)
     }
@@ -88,7 +91,9 @@ extension Member {
         func expectedWork() -> Int { judging + (command.map(estimate) ?? 0) }
         if needsAllowance || expectedWork() >= CostlyWrite.leastWork {
             let weight = command?.readsPast == true ? CostlyWrite.weightOfPast : 1
-            return CostlyWrite(body: body, estimate: expectedWork, session: session, needsAllowance: needsAllowance, weight: weight)
+            return CostlyWrite(
+                body: body, estimate: expectedWork, session: session, needsAllowance: needsAllowance,
+                mayRunLong: command?.deletesRanges == true, weight: weight)
         }
         return costlyWrites.holdsCall(of: session) ? CostlyWrite(body: body, session: session) : nil
     }
@@ -124,11 +129,22 @@ extension Member {
             // Time in the queue without a leader counts as waiting for one. Otherwise queued writes would be refused a few at a time.
             let sendBy = leaderlessSince.map { max($0, arrival) + options.replicaLimits.leaderWait } ?? .never
             let allowance = places / write.weight
-            guard let again, write.needsAllowance, allowance < CostlyWrite.mostWork, node.replica.featureLevel >= .allowances else {
+            let level = node.replica.featureLevel
+            guard let again, write.needsAllowance, allowance < CostlyWrite.mostWork || write.mayRunLong, level >= .allowances else {
                 return send(write.body, sendBy, .queued(costlyWrites, waiter, places: places))
             }
-            let allowed = PendingCalls.Waiter.allowed(waiter) { again(write.retry(after: allowance, needed: $0)) }
-            send(write.body.allowing(allowance), sendBy, .queued(costlyWrites, allowed, places: places))
+            let isLast = allowance >= CostlyWrite.mostWork
+            let allowed = PendingCalls.Waiter.allowed(waiter) { [self] result in
+                guard case .outcome(let outcome) = result else { return result }
+                let needsLong = write.mayRunLong && outcome.isOverCeiling
+                if needsLong, node.replica.featureLevel < .quotas {
+                    return .failed(.needsFinalizing("a deletion or transaction this large"))
+                }
+                guard !isLast, let needed = needsLong ? CostlyWrite.mostWork : outcome.neededAllowance else { return result }
+                again(write.retry(after: allowance, needed: needed))
+                return nil
+            }
+            send(write.body.allowing(isLast ? LongEntry.allowance : allowance), sendBy, .queued(costlyWrites, allowed, places: places))
         }
     }
 }

@@ -35,14 +35,14 @@ public actor Member {
     let server: GRPCServer
     let health: HealthService
     var healthTimer: EventLoop.Timer!
-    private var credentialWatch: CredentialWatch?
+    var credentialWatch: CredentialWatch?
     var gate = Gate()
     let passwords: Passwords
     var audit: AuditTrail
-    private let door: HTTPDoor?
+    let door: HTTPDoor?
     /// To this member's own services.
     let channel: Channel
-    let codec = Wire.Codec()
+    let codec: Wire.Codec
     var node: Node
     var disk: DiskRunner!
 
@@ -72,6 +72,9 @@ public actor Member {
     var readIndexCalls: [MemberID: (requestID: UInt64, call: ServerCall)] = [:]
     /// The thread that encodes this member's own snapshots.
     var encoders: SnapshotEncoders!
+    /// The thread that applies long entries, started with the first one.
+    private lazy var applier = WorkerThread<LongEntry, Void>(
+        loop, name: "long-entries", capacity: 1, work: { $0.run() }, onOutcomes: { [unowned self] _ in input.turn.hasLongEntryRun = true })
     /// Pieces of a leader's snapshot that are not answered.
     var snapshotCalls = Slots<(call: ServerCall, from: MemberID)>()
     /// Other members' questions about this one's disk that are not answered.
@@ -120,12 +123,10 @@ public actor Member {
 
     /// Between members: a batch of 1 MiB, the largest entry that a segment holds, and what is around them.
     static let maxPeerMessageBytes = 18 << 20
-    /// From clients.
-    static let maxClientMessageBytes = 5 << 20
     /// To tasks of this process.
     static let maxOwnAnswerBytes = 64 << 20
 
-    private var turns: TurnEnd?
+    var turns: TurnEnd?
     var isStopping = false
     /// Requests of tasks in this process, such as the gateway's, that wait for their answers.
     var localRequests: [ObjectIdentifier: LocalCall] = [:]
@@ -135,6 +136,7 @@ public actor Member {
         loop = started.loop
         self.options = options
         self.log = log
+        codec = Wire.Codec(etcdLimits: options.etcdLimits)
         logsEveryEvent = log.logLevel <= .trace
         directory = started.directory
         server = started.server
@@ -241,6 +243,10 @@ public actor Member {
             let taken = encoders.submit(taking: &effects.groups[0].snapshotWork)
             precondition(taken, "the replica hands out one piece of work at a time")
         }
+        if let long = effects.groups[0].longEntry {
+            let taken = applier.submit(long)
+            precondition(taken, "the replica hands out one long entry at a time")
+        }
         for reply in effects.groups[0].snapshotReplies { give(reply) }
         for (call, answer) in effects.groups[0].fetched { fetchCalls.take(call)?.reply(codec.encode(answer)) }
         if case .some = effects.groups[0].released, let released = effects.groups[0].released.take() { loop.letGo(of: released) }
@@ -290,8 +296,7 @@ public actor Member {
             queue.leave(places: places)
             give(answer, to: waiter)
         case .allowed(let waiter, let again):
-            if case .outcome(let outcome) = answer.result, let needed = outcome.neededAllowance { return again(needed) }
-            give(answer, to: waiter)
+            if let result = again(answer.result) { give(Answer(id: answer.id, result: result), to: waiter) }
         case .unary(let call): reply(to: call, answer.result, answer.age)
         case .read(let call, let command, let freshness): reply(to: call, command, freshness, answer)
         case .keys(let stream): stream.receive(answer.result, answer.age, self)
@@ -315,86 +320,6 @@ public actor Member {
     public var servedAddress: String { node.address }
     /// Where it listens.
     public var listenAddress: HostPort { options.listen }
-
-    // MARK: The end
-
-    /// Hands leadership over, answers what is in flight, closes. At most about four seconds.
-    public func stop() async {
-        guard !isStopping else { return }
-        isStopping = true
-        door?.isStopping = true
-        tap.close()
-        log.info("shutting down")
-        healthTimer.close()
-        gate.timer?.close()
-        meters.timer?.close()
-        credentialWatch?.close()
-        setHealth(.notServing)
-        // The gateway closes after two seconds, and needs time to send the last answers.
-        let deadline = loop.now + .milliseconds(1_700)
-        await handOver(until: deadline)
-        // The server below waits only for calls of gRPC.
-        while !localRequests.isEmpty, loop.now < deadline { await pause(.milliseconds(5)) }
-        for call in localRequests.values { call.answer(Answer(id: RequestID(0), result: .failed(.inDoubt("this member stops")))) }
-        endStreams(.stopping)
-        // This fails the gateway's own calls, such as those under /v3, while it can still answer their clients.
-        OneShot(loop).start(after: deadline - loop.now) { [channel] in channel.close() }
-        // A write that enters the log later may get no answer.
-        OneShot(loop).start(after: .seconds(1)) { [costlyWrites] in costlyWrites.close() }
-        await withCheckedContinuation { continuation in
-            server.shutdown(grace: .seconds(2)) { continuation.resume() }
-        }
-        channel.close()
-        for connection in connections.values { connection.close() }
-        connections = [:]
-        for transfer in transfers.values { transfer.close() }
-        transfers = [:]
-        // The threads deliver their last outcomes as they stop. A turn on those would hand them new work.
-        turns?.cancel()
-        timer.close()
-        encoders.stop()
-        disk.stop()
-        audit.flush()
-        await exportLastSpans()
-        log.info("stopped")
-    }
-
-    /// Gives leadership to whoever is best, so that writers wait milliseconds and not an election timeout.
-    private func handOver(until deadline: Instant) async {
-        guard node.replica.heir != nil else { return }
-        let started = loop.now
-        input.turn.requests.append(Request(id: calls.add(.none), caller: .member, body: .transferLeadership(to: nil)))
-        while node.replica.role == .leader, loop.now - started < .seconds(1) {
-            await pause(.milliseconds(5))
-        }
-        // What was passed on to the new leader comes back first.
-        while calls.count > 0, loop.now < deadline { await pause(.milliseconds(5)) }
-    }
-
-    /// Waits half a second at most for the gateway's last answers to leave this process.
-    public func finishSendingHTTP() async {
-        let deadline = loop.now + .milliseconds(500)
-        while door?.isSending == true, loop.now < deadline { await pause(.milliseconds(5)) }
-    }
-
-    private func exportLastSpans() async {
-        let deadline = loop.now + .milliseconds(300)
-        while tracer?.exporter.isIdle == false, loop.now < deadline {
-            tracer?.exporter.flush()
-            await pause(.milliseconds(5))
-        }
-    }
-
-    private func pause(_ interval: Interval) async {
-        await withCheckedContinuation { continuation in
-            var timer: EventLoop.Timer?
-            timer = EventLoop.Timer(loop) {
-                timer?.close()
-                continuation.resume()
-            }
-            timer?.start(after: interval)
-        }
-    }
 }
 
 typealias SnapshotEncoders = WorkerThread<SnapshotWork, SnapshotWork.Done>

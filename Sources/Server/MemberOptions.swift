@@ -1,6 +1,5 @@
 public import Base
 import Consensus
-import Keyspace
 public import Replica
 import Storage
 public import TLS
@@ -22,8 +21,14 @@ public struct MemberOptions: Sendable {
     public var join: HostPort?
     /// One that joins is to stay a learner.
     public var isLearner = false
-    /// The largest value that this member accepts when it leads, in bytes.
-    public var maxValueSize = 3 << 19
+    /// The largest value that this member accepts when it leads, in bytes. Nil: `maxRequestSize`, or 1.5 MiB.
+    public var maxValueSize: Int?
+    /// These two hold on every API. Nil: each API has its own default.
+    public var maxRequestSize: Int?
+    public var maxTransactionOperations: Int?
+    public var memory = MemoryBudget.detected()
+    /// Nil: it derives from `memory`.
+    public var quota: Int?
     /// Answers clients that speak HTTP/1.1. Nil: they are turned away.
     public var onHTTP: (@Sendable (HTTPVisitor) -> Void)?
     /// Called when the start begins to repair the data directory.
@@ -72,9 +77,7 @@ public struct MemberOptions: Sendable {
         guard parameters.areSensible else {
             throw .usage("--election-timeout must be at least twice --heartbeat")
         }
-        guard maxValueSize >= 1, maxValueSize <= Value.largestLimit else {
-            throw .usage("--max-value-size must be between 1 byte and 4 MiB")
-        }
+        try validateLimits()
         guard join == nil || initialCluster.isEmpty else {
             throw .usage("--join is for a cluster that exists, --initial-cluster for one that begins: not both")
         }

@@ -30,8 +30,8 @@ struct PendingCalls {
         case then((Answer.Result) -> Void)
         /// It holds so many places of the queue until it is answered.
         indirect case queued(CallQueue, Waiter, places: Int = 1)
-        /// A write with an allowance. If that is too small, `again` is called in place of an answer.
-        indirect case allowed(Waiter, again: (_ needed: Int) -> Void)
+        /// A write that may fail for its cost. `again` gives the answer, or nil when it has proposed the write again.
+        indirect case allowed(Waiter, again: (Answer.Result) -> Answer.Result?)
         /// Nobody: the member asked on its own account.
         case none
 

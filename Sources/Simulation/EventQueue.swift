@@ -4,9 +4,9 @@ import Base
 /// event is about stands elsewhere, under the number that it carries.
 struct EventQueue: ~Copyable {
     enum Kind: UInt8 {
-        case letter, turn, timer, work, stranger, fetch, diskDone, reconnect, keepalive, start
+        case letter, turn, timer, work, longEntry, stranger, fetch, diskDone, reconnect, keepalive, start
         case faultBegins, faultEnds, flap, errand, relief
-        case arrival, request, answer, timeout, watcher, holder, past
+        case arrival, request, answer, timeout, watcher, holder, past, bulk
         case calm, deadline, lastOrders, end
     }
 

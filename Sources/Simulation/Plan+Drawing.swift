@@ -1,5 +1,6 @@
 import Base
 import Consensus
+import Replica
 import Storage
 
 extension Plan {
@@ -52,6 +53,12 @@ extension Plan {
             let fault = Fault.putBack(member, lasting: .milliseconds(200 + dice.next(below: 1_800)))
             if at < storm { faults.insert(PlannedFault(at: at, fault: fault), at: faults.count { $0.at <= at }) }
         }
+    }
+
+    /// A store that is often full, and leases that end in long entries.
+    mutating func addQuotas() {
+        quotas = 24 << 10...48 << 10
+        replicaLimits.leasedKeysPerTurn = 1
     }
 
     /// In one run of twelve every disk is slow for good: each sync takes up to a quarter of a second, also in the calm.

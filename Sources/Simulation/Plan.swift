@@ -28,6 +28,8 @@ public struct Plan: Sendable {
     public var nodeLimits = NodeLimits()
     /// How much of the past the store keeps.
     public var history: HistoryLimits
+    /// Each start of a member draws its quota from these, and a client fills and empties the store. Nil: there is no quota.
+    var quotas: ClosedRange<Int>?
     /// What one call between members may carry, in bytes.
     var maxCallBytes = 8 << 10
     public var parameters: Parameters

@@ -57,6 +57,7 @@ public struct Recipe: Sendable, Equatable {
         plan.drawDisks()
         plan.drawDamage()
         plan.drawOldCopies()
+        if seed.isMultiple(of: 2), !isOfAppends { plan.addQuotas() }
         return plan
     }
 

@@ -71,6 +71,7 @@ extension Plan {
             replicaLimits.keptLogBytesForOthers = 1 << 40
             workload.transferEvery = 0
         }
+        if sabotage == .ownQuotaDecidesApply || sabotage == .readPassesLongEntry { addQuotas() }
         if sabotage == .ownSilence {
             mixesTimeouts = true
             parameters.heartbeatInterval = .milliseconds(50)

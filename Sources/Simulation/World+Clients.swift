@@ -134,7 +134,8 @@ extension World {
             checkRealTime(outcome, number)
             if case .failed = outcome.result {
                 statistics.failed += 1
-                history.fail(number, outcome, at: at)
+                // A refusal at the quota says nothing about the keys.
+                history.fail(number, outcome.isOutOfSpace ? nil : outcome, at: at)
             } else {
                 statistics.succeeded += 1
                 history.ok(number, outcome, at: at)

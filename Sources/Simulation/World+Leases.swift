@@ -42,7 +42,7 @@ extension World {
 
     func give(_ result: Answer.Result, toHolder number: Int, asked: UInt64, leapt before: UInt64, of member: SimulatedMember) {
         note(member.number, "answers holder \(number), who has lease \(holders[number].lease): \(result)")
-        guard case .outcome(let outcome) = result else { return holders[number].lose() }
+        guard case .outcome(let outcome) = result, !outcome.isOutOfSpace else { return holders[number].lose() }
         holders[number].isAsking = false
         var complaint: String?
         switch outcome.result {

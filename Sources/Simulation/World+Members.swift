@@ -80,6 +80,7 @@ extension World {
         let identity = recovered.identity
         var limits = plan.replicaLimits
         limits.featureLevel = member.featureLevel
+        if let quotas = plan.quotas { limits.quota = quotas.randomly(&member.dice) }
         var parameters = plan.parameters
         if plan.mixesTimeouts {
             let timeout = Interval.milliseconds(member.dice.next(below: 2) == 0 ? 100 : 450)
@@ -191,6 +192,7 @@ extension World {
             give(news, of: member)
         }
         encodeSnapshot(of: member)
+        beginLongEntry(of: member)
         for reply in member.effects.group.snapshotReplies { give(reply, of: member) }
         for (number, fetched) in member.effects.group.fetched {
             if let call = member.fetches.take(number) { answer(call, fetched) }

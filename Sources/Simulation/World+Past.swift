@@ -64,7 +64,7 @@ extension World {
 
     /// The key was as the log had made it at that revision; or the revision was compacted, or not yet there.
     func give(_ result: Answer.Result, toReaderOf key: Bytes, at revision: UInt64, _ member: SimulatedMember) {
-        guard case .outcome(let outcome) = result else { return }
+        guard case .outcome(let outcome) = result, !outcome.isOutOfSpace else { return }
         let known = oracle.chronicle.earliest
         // The past that could be read when that was the newest revision, and now.
         let (before, after) = (known[oracle.indexOfRevision[Int(outcome.revision) - 1] - 1], known[known.count - 1])

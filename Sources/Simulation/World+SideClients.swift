@@ -6,6 +6,7 @@ extension World {
         for number in watchers.indices { queue.add(.watcher, at: 1_000_000_000, number: number) }
         for number in holders.indices { queue.add(.holder, at: 1_000_000_000, number: number) }
         queue.add(.past, at: 2_000_000_000)
+        if plan.quotas != nil { queue.add(.bulk, at: 2_000_000_000) }
     }
 
     /// One of them does what is next, and will again. Near the end only watchers go on, who must hear of everything.
@@ -20,6 +21,7 @@ extension World {
         case .holder:
             act(holder: number)
             pause *= 2
+        case .bulk: actInBulk()
         default:
             actOnPast()
             pause *= 4

@@ -148,7 +148,7 @@ final class World {
         switch event.kind {
         case .letter: arrive(Int(event.number))
         case .stranger: strangerCalls(Int(event.number))
-        case .turn, .timer, .diskDone, .start, .work: happen(event, to: members[Int(event.member) - 1])
+        case .turn, .timer, .diskDone, .start, .work, .longEntry: happen(event, to: members[Int(event.member) - 1])
         case .fetch: fetchArrives(Int(event.number))
         case .reconnect: reconnect(Int(event.number))
         case .keepalive: keepaliveEnds(Int(event.number), epoch: event.incarnation)
@@ -161,7 +161,7 @@ final class World {
         case .request: requestArrives(Int(event.number))
         case .answer: answerArrives(Int(event.number))
         case .timeout: clientGivesUp(Int(event.number))
-        case .watcher, .holder, .past: actBeside(event)
+        case .watcher, .holder, .past, .bulk: actBeside(event)
         case .calm: beginCalm()
         case .lastOrders: clients.haveStopped = true
         case .deadline: demandLiveness()
@@ -180,6 +180,7 @@ final class World {
             member.armedFor = .max
             takeTurn(member)
         case .work: endWork(member)
+        case .longEntry: endLongEntry(member)
         case .diskDone: diskDone(member, Int(event.number))
         default: start(member)
         }

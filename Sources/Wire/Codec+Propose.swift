@@ -101,12 +101,24 @@ extension Wire.Codec {
         var results: [ForwardResult] = []
         results.reserveCapacity(envelope.elements.count)
         for packed in envelope.elements {
+            if packed.count > Outcome.resultCeiling {
+                results.append(try decodeLargeOutcome(packed))
+                continue
+            }
             results.append(
                 try unpack(swiftwater__v1__proposal_outcome__unpack, "ProposalOutcome", packed) {
                     message throws(Wire.DecodeFailure) in try message.value
                 })
         }
         return results
+    }
+
+    /// The result of a long entry does not fit into the arena, so it is read in place.
+    private func decodeLargeOutcome(_ packed: Bytes) throws(Wire.DecodeFailure) -> ForwardResult {
+        let outcomeField = 2
+        guard let parts = Envelope(packed, taking: outcomeField), let bytes = parts.elements.last else { throw .missing("result") }
+        let id = try unpack(swiftwater__v1__proposal_outcome__unpack, "ProposalOutcome", parts.rest) { RequestID($0.proposal_id) }
+        do { return ForwardResult(id: id, result: .success(try Outcome(decoding: bytes))) } catch { throw .malformed("Outcome") }
     }
 }
 

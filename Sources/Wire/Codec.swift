@@ -9,8 +9,9 @@ extension Wire {
     /// Bytes come in borrowed and are copied once, into what is returned; what is returned holds nothing of the codec's.
     public final class Codec {
         let arena = Arena()
+        let etcdLimits: Etcd.Limits
 
-        public init() {}
+        public init(etcdLimits: Etcd.Limits = Etcd.Limits()) { self.etcdLimits = etcdLimits }
 
         /// A message of protobuf-c's in the arena, for as long as `body` runs. `unpacker` is its generated `…__unpack`,
         /// `name` what it is called in the .proto file.

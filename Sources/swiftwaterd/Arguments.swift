@@ -28,19 +28,26 @@ struct MemberList: ExpressibleByArgument {
     }
 }
 
-/// A number of bytes: 1048576, 1024KiB, 1MiB.
+/// A number of bytes: 1048576, 1024KiB, 1.5GiB, 512Mi, 2GB.
 struct ByteSize: ExpressibleByArgument, CustomStringConvertible {
     var bytes: Int
 
     init(bytes: Int) { self.bytes = bytes }
 
     init?(argument: String) {
-        for (suffix, unit) in [("KiB", 1 << 10), ("MiB", 1 << 20), ("", 1)] where argument.hasSuffix(suffix) {
-            guard let count = Int(argument.dropLast(suffix.count)), count > 0, count <= Int.max / unit else { return nil }
-            bytes = count * unit
-            return
-        }
-        return nil
+        let number = argument.prefix { $0.isASCII && $0.isNumber || $0 == "." }
+        guard let count = Double(number), let unit = Self.unit(argument.dropFirst(number.count).drop { $0 == " " }.lowercased()),
+            let bytes = Int(exactly: unit == 1 ? count : (count * unit).rounded()), bytes > 0
+        else { return nil }
+        self.bytes = bytes
+    }
+
+    /// As in Kubernetes: G and GB are decimal, Gi and GiB binary.
+    private static func unit(_ name: String) -> Double? {
+        let units: [String: Double] = [
+            "": 1, "k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "ki": 0x1p10, "mi": 0x1p20, "gi": 0x1p30, "ti": 0x1p40,
+        ]
+        return units[name.hasSuffix("b") ? String(name.dropLast()) : name]
     }
 
     var description: String {

@@ -79,8 +79,31 @@ struct Command: ParsableCommand {
     @Flag(help: "With --join: receive everything and serve reads, but never vote.")
     var learner = false
 
-    @Option(help: ArgumentHelp("The largest value it accepts as leader: bytes, or with KiB or MiB.", valueName: "size"))
-    var maxValueSize = ByteSize(bytes: 3 << 19)
+    @Option(
+        help: ArgumentHelp(
+            "Memory budget, such as 4GiB. The quota and all buffers derive from it. Default: the smallest of the cgroup limit, the "
+                + "resource limits and RAM.", valueName: "size"))
+    var memory: ByteSize?
+
+    @Option(
+        help: ArgumentHelp(
+            "Store size at which growing writes are refused. The smallest voter's quota counts. Default: about a quarter of --memory.",
+            valueName: "size"))
+    var quota: ByteSize?
+
+    @Option(help: ArgumentHelp("Largest value, up to 15MiB. Default: --max-request-size, or 1536KiB.", valueName: "size"))
+    var maxValueSize: ByteSize?
+
+    @Option(
+        help: ArgumentHelp(
+            "Largest write request on every API, up to 15MiB. Default: 1536KiB on etcd's API, 5MiB on the native one.", valueName: "size"))
+    var maxRequestSize: ByteSize?
+
+    @Option(
+        help: ArgumentHelp(
+            "Most operations in one branch of a transaction, on every API. Default: 128 on etcd's API, 10000 on the native one.",
+            valueName: "count"))
+    var maxTxnOps: Int?
 
     @Option(
         help: ArgumentHelp(
@@ -163,7 +186,8 @@ struct Command: ParsableCommand {
             let merged = try Self.parse(settings.arguments)
             let options: MemberOptions
             do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
-            let warnings = settings.ignoredVariables.map { "\($0) is no setting, and is ignored" }
+            let warnings =
+                settings.ignoredVariables.map { "\($0) is no setting, and is ignored" } + [options.memoryWarning].compactMap { $0 }
             guard checkConfig || printConfig else {
                 let lines = MemberLog(member: merged.name ?? "swiftwaterd", style: merged.logFormat, level: merged.logLevel)
                 return try Process.run(options, gateway: merged.gatewayOptions, lines: lines, warnings: warnings)
@@ -190,7 +214,14 @@ struct Command: ParsableCommand {
         options.initialCluster = initialCluster?.members ?? []
         options.join = join
         options.isLearner = learner
-        options.maxValueSize = maxValueSize.bytes
+        options.maxValueSize = maxValueSize?.bytes
+        options.maxRequestSize = maxRequestSize?.bytes
+        options.maxTransactionOperations = maxTxnOps
+        options.quota = quota?.bytes
+        if let memory {
+            guard memory.bytes >= MemoryBudget.baseBytes / 2 else { throw .usage("--memory must be at least 64 MiB") }
+            options.memory = MemoryBudget(bytes: memory.bytes)
+        }
         options.replicaLimits.scrubPeriod = scrubPeriod.interval
         if let snapshotAfter {
             options.replicaLimits.snapshotLogBytes = snapshotAfter.bytes

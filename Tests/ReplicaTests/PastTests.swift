@@ -27,7 +27,7 @@ struct PastTests {
         cluster.run(for: .seconds(1))
         for member in cluster.members {
             let status = member.replica!.replica.historyStatus
-            #expect(status.compacted == 4 && status.limits == HistoryLimits(ageMs: 5_000))
+            #expect(status.compacted == 4 && status.limits == HistoryLimits(ageMs: 5_000, bytes: 2 << 30))
         }
     }
 

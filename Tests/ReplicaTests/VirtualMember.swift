@@ -16,6 +16,7 @@ final class VirtualMember {
     let groups: Int
     /// Of each group, what another thread is to do.
     private var work: [SnapshotWork?] = []
+    private var longEntries: [Int: LongEntry] = [:]
     var replies: [SnapshotReply] = []
     /// It knows no configuration until a leader tells it one.
     let isNewcomer: Bool
@@ -41,7 +42,7 @@ final class VirtualMember {
     var isDiskHung = false
     /// Only reads of old entries are not run: a replay of the log does not end.
     var areReadsHung = false
-    /// Snapshots are not encoded.
+    /// Snapshots are not encoded, and long entries do not run.
     var isWorkHung = false
     /// How long each operation takes, one after the other.
     var diskTime = Interval.zero
@@ -126,6 +127,7 @@ final class VirtualMember {
         }
         input = NodeInput(groups: groups)
         (work, replies) = (Array(repeating: nil, count: groups), [])
+        longEntries = [:]
         operations = []
         diskDone = nil
         waiting = []
@@ -160,6 +162,7 @@ final class VirtualMember {
             events += group.events
             news += group.news
             work[number] = group.snapshotWork ?? work[number]
+            longEntries[number] = group.longEntry ?? longEntries[number]
             replies += group.snapshotReplies
             group.send.forEach(send)
         }
@@ -201,6 +204,10 @@ final class VirtualMember {
     func runWork() {
         guard isUp, !isWorkHung else { return }
         for group in work.indices {
+            if let long = longEntries.removeValue(forKey: group) {
+                long.run()
+                input.turns[group].hasLongEntryRun = true
+            }
             guard var next = work[group].take() else { continue }
             input.turns[group].snapshotWork = next.run()
         }

@@ -1,6 +1,7 @@
 import GRPC
 import Keyspace
 import Replica
+import Wire
 
 extension Status {
     /// The same in etcd's words, where it has some.
@@ -11,8 +12,9 @@ extension Status {
         case .removed, .unjudged: self = EtcdStatus.noConnection
         case .behind: self = EtcdStatus.timedOut
         case .tooManyWaiting, .overQuota, .tooManyAttempts: self = EtcdStatus.tooManyRequests
-        case .diskFull, .disksFull: self = EtcdStatus.noSpace
-        case .tooLarge: self = EtcdStatus.requestTooLarge
+        case .diskFull, .disksFull, .noSpace: self = EtcdStatus.noSpace
+        case .tooManyOperations: self = Status(.invalidArgument, Wire.Etcd.Objection.tooManyOperations.rawValue)
+        case .tooLarge, .overRequestSize: self = EtcdStatus.requestTooLarge
         // A compaction that the leader refuses.
         case _ where failure.code == .outOfRange: self = EtcdStatus.futureRevision
         case .stopping: self = EtcdStatus.stopped
@@ -28,6 +30,7 @@ extension Status {
         case .revisionCompacted: self = EtcdStatus.compacted
         case .revisionAhead: self = EtcdStatus.futureRevision
         case .auth(let refusal): self.init(etcd: refusal)
+        case .noSpace: self = EtcdStatus.noSpace
         case .keyMissing: self = EtcdStatus.keyNotFound
         case .looksTooMuch, .resultTooLarge: self = EtcdStatus.requestTooLarge
         default: self.init(failure.refusal(inTransaction: false))

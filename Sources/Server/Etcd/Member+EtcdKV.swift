@@ -9,7 +9,7 @@ import Wire
 // etcd's KV service (proto/etcd/rpc.proto).
 extension Member {
     func registerEtcdKV() {
-        server.register(etcd: "/etcdserverpb.KV/Put", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
+        server.register(etcdWrite: "/etcdserverpb.KV/Put", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             ask(write: .write(try codec.decodeEtcdPut(message), session: 0, sequence: 0), by: call, for: .etcdWrite(call))
         }
         server.register(etcd: "/etcdserverpb.KV/Range", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
@@ -21,10 +21,10 @@ extension Member {
             if let refusal = EtcdStatus.refusal(ofStream: request.query) { return call.fail(refusal) }
             find(request.query, request.freshness, for: call, asStream: true)
         }
-        server.register(etcd: "/etcdserverpb.KV/DeleteRange", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
+        server.register(etcdWrite: "/etcdserverpb.KV/DeleteRange", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             write(try codec.decodeEtcdDeleteRange(message), for: call)
         }
-        server.register(etcd: "/etcdserverpb.KV/Txn", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
+        server.register(etcdWrite: "/etcdserverpb.KV/Txn", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             let request = try codec.decodeEtcdTransaction(message)
             let command = Command.transaction(request.transaction)
             if command.isReadOnly {
@@ -69,8 +69,13 @@ extension Member {
         if case .compacted(let earliest) = outcome.result { toldCompaction = max(toldCompaction, earliest) }
         guard !call.isClosed else { return }
         guard !outcome.hasTooManyLists else { return call.fail(EtcdStatus.tooManyLists(wasWritten: outcome.hasWritten)) }
-        guard let message = codec.encodeEtcd(outcome.result, header) else { return call.fail(Status(etcd: .otherRequest)) }
-        call.reply(message)
+        // Encoding the result of a long entry would hold the loop.
+        if outcome.size > Outcome.resultCeiling,
+            loop.work({ Wire.Codec().encodeEtcd(outcome.result, header) }, then: { call.reply(etcd: $0) })
+        {
+            return
+        }
+        call.reply(etcd: codec.encodeEtcd(outcome.result, header))
     }
 
     /// Answers a read. As for our own clients, what one does not read yet is not kept for it, but looked up again.
@@ -94,7 +99,28 @@ extension Member {
         case (.single(.range(let query)), .failed(let failure)) where failure.isTooMuch:
             // What this member has now is newer than what it was asked for.
             find(query, .local, for: call, asStream: false)
+        case (.transaction, .failed(let failure)) where failure.isTooMuch: readLong(command, for: call)
         default: reply(toEtcd: call, outcome)
+        }
+    }
+
+    /// Runs a read-only transaction on another thread. The caller's rights were checked by the attempt on the loop, so it starts over
+    /// if rights have changed since.
+    private func readLong(_ command: Command, for call: ServerCall) {
+        let generation = node.replica.auth.generation
+        scan(for: call, .signedIn, .local) { keyspace, header -> Result<Bytes?, Status>? in
+            guard keyspace.auth.generation == generation else { return nil }
+            let outcome = keyspace.readLong(command)
+            if case .failed(let failure) = outcome.result { return .failure(Status(etcd: failure)) }
+            guard !outcome.hasTooManyLists else { return .failure(EtcdStatus.tooManyLists(wasWritten: false)) }
+            return .success(Wire.Codec().encodeEtcd(outcome.result, header))
+        } then: { [self] result in
+            switch result {
+            case .failure(let failure): call.fail(Status(etcd: failure))
+            case .success(nil): read(command, .local, for: call)
+            case .success(.failure(let status)?): call.fail(status)
+            case .success(.success(let message)?): call.reply(etcd: message)
+            }
         }
     }
 
@@ -113,6 +139,28 @@ extension Member {
             }
         }
     }
+}
+
+extension GRPCServer {
+    /// In etcd, gRPC itself refuses a request that is far over the limit, with another code and text.
+    fileprivate func register(
+        etcdWrite path: String, of member: Member, _ handle: @escaping (ServerCall, RawSpan) throws(Wire.DecodeFailure) -> Void
+    ) {
+        let most = member.options.etcdLimits.requestBytes + MemberOptions.messageOverhead
+        register(etcd: path, of: member) { call, message throws(Wire.DecodeFailure) in
+            let size = message.byteCount
+            do throws(Wire.DecodeFailure) { try handle(call, message) } catch {
+                guard size > most else { throw error }
+                call.fail(Status(.resourceExhausted, "grpc: received message larger than max (\(size) vs. \(most))"))
+            }
+        }
+    }
+
+}
+
+extension ServerCall {
+    /// Nil: the outcome answered another kind of request.
+    fileprivate func reply(etcd message: Bytes?) { if let message { reply(message) } else { fail(Status(etcd: .otherRequest)) } }
 }
 
 extension Wire.Etcd.RangeRequest {

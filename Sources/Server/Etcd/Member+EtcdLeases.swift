@@ -7,6 +7,9 @@ import Wire
 
 // etcd's Lease service (proto/etcd/rpc.proto).
 extension Member {
+    /// In seconds: etcd's minimum with its default election timeout.
+    private static let leastEtcdTTL: Int64 = 2
+
     func registerEtcdLeases() {
         server.register(etcd: "/etcdserverpb.Lease/LeaseGrant", of: self) { [unowned self] call, message throws(Wire.DecodeFailure) in
             grantLease(call, try codec.decodeEtcdGrant(message))
@@ -31,18 +34,22 @@ extension Member {
 
     private func grantLease(_ call: ServerCall, _ wanted: (id: UInt64, ttl: Int64)) {
         // As etcd's, the server has the last word about a time that is too short.
-        let ttlMs = UInt64(max(wanted.ttl, 1)).multipliedReportingOverflow(by: 1000)
-        guard !ttlMs.overflow, ttlMs.partialValue <= Lease.timesToLive.upperBound else { return call.fail(EtcdStatus.leaseTooLong) }
+        let ttlMs = UInt64(max(wanted.ttl, Self.leastEtcdTTL)).multipliedReportingOverflow(by: 1000)
+        guard !ttlMs.overflow, ttlMs.partialValue <= Lease.etcdTimesToLive.upperBound else { return call.fail(EtcdStatus.leaseTooLong) }
         ask(.grantLease(wanted.id, ttlMs: ttlMs.partialValue), for: call) { [self] outcome throws(Failure) in
             codec.encodeEtcdGrant(try outcome.lease(), etcdHeader(revision: outcome.revision))
         }
     }
 
     private func revokeLease(_ call: ServerCall, _ id: UInt64) {
+        let isAtomic = node.replica.featureLevel >= .quotas
         let waiter = PendingCalls.Waiter.then { [self] result in
             do throws(Failure) {
-                if case .failed(let failure) = try result.outcome.get().result { return call.fail(Status(etcd: failure)) }
-                replyWhenGone(id, to: call)
+                let outcome = try result.outcome.get()
+                if case .failed(let failure) = outcome.result { return call.fail(Status(etcd: failure)) }
+                toldRevision = max(toldRevision, outcome.revision)
+                guard isAtomic else { return replyWhenGone(id, to: call, revokedAt: outcome.revision) }
+                call.reply(codec.encodeEtcdRevoke(etcdHeader(revision: outcome.revision)))
             } catch {
                 call.fail(Status(etcd: error))
             }
@@ -50,13 +57,14 @@ extension Member {
         ask(write: .revokeLease(id), by: call, for: waiter)
     }
 
-    /// The keys of a large lease go in several entries: its client is answered after the last.
-    private func replyWhenGone(_ id: UInt64, to call: ServerCall) {
+    /// Below `FeatureLevel.quotas` the keys of a large lease go in several entries: its client is answered after the last.
+    /// `revokedAt` is nil once keys were seen to outlast that revision.
+    private func replyWhenGone(_ id: UInt64, to call: ServerCall, revokedAt: UInt64?) {
         let waiter = PendingCalls.Waiter.then { [self] result in
             switch result.outcome {
             case .failure(let failure): call.fail(Status(etcd: failure))
-            case .success where node.replica.isEnding(lease: id) && !call.isClosed: replyWhenGone(id, to: call)
-            case .success(let outcome): call.reply(codec.encodeEtcdRevoke(etcdHeader(revision: outcome.revision)))
+            case .success where node.replica.isEnding(lease: id) && !call.isClosed: replyWhenGone(id, to: call, revokedAt: nil)
+            case .success(let outcome): call.reply(codec.encodeEtcdRevoke(etcdHeader(revision: revokedAt ?? outcome.revision)))
             }
         }
         ask(Self.presentRevision, by: call, for: waiter)

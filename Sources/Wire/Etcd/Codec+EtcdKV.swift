@@ -17,10 +17,20 @@ extension Wire.Etcd {
         case requestTooLarge = "etcdserver: request is too large"
     }
 
-    /// What etcd takes into its log, in bytes: 1.5 MiB, less what it puts around a request.
-    public static let maxRequestBytes = 3 << 19 - 18
-    /// Operations of each branch, and comparisons; those of transactions that stand in one count with it.
-    static let maxOperations = 128
+    /// etcd's `--max-request-bytes` and `--max-txn-ops`, with its defaults.
+    public struct Limits: Sendable {
+        public var requestBytes = 3 << 19
+        /// Operations of each branch, and comparisons; those of nested transactions count with their parent's.
+        public var operations = 128
+
+        public init() {}
+
+        /// Comparisons and operations of all branches together.
+        public var steps: Int { max(Wire.maxOperations, 3 * operations) }
+    }
+
+    /// What etcd puts around a request in its log, and counts towards the limit.
+    fileprivate static let envelopeBytes = 18
 
     public struct RangeRequest: Equatable, Sendable {
         public var query: RangeQuery
@@ -66,11 +76,10 @@ extension Wire.Codec {
     public func decodeEtcdTransaction(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.Etcd.TransactionRequest {
         try Nesting.checkEtcd(span)
         return try unpack(etcdserverpb__txn_request__unpack, "TxnRequest", span) { request throws(Wire.DecodeFailure) in
-            let transaction = try request.transaction(atMost: Wire.Etcd.maxOperations)
-            var pairs = mostOverlapPairs
+            let transaction = try request.transaction(atMost: etcdLimits.operations)
             for branch in [transaction.operations, transaction.otherwise] where branch.count > 1 || branch.first?.isTransaction == true {
-                guard transaction.stepCount <= Wire.maxOperations else { throw .etcd(.tooManyOperations) }
-                _ = try checkOverlaps(branch, &pairs)
+                guard transaction.stepCount <= etcdLimits.steps else { throw .etcd(.tooManyOperations) }
+                _ = try checkOverlaps(branch)
             }
             if !transaction.isReadOnly { try checkSize(span) }
             return Wire.Etcd.TransactionRequest(transaction: transaction, isSerializable: request.isSerializable)
@@ -83,49 +92,58 @@ extension Wire.Codec {
     }
 
     private func checkSize(_ span: RawSpan) throws(Wire.DecodeFailure) {
-        guard span.byteCount <= Wire.Etcd.maxRequestBytes else { throw .etcd(.requestTooLarge) }
+        guard span.byteCount + Wire.Etcd.envelopeBytes <= etcdLimits.requestBytes else { throw .etcd(.requestTooLarge) }
     }
 }
-
-/// How many pairs of a put and a delete one request may have compared. Only nested transactions reach it: others have 8,192 at most.
-private let mostOverlapPairs = 250_000
 
 /// What one branch of a transaction puts and deletes. A key may be put once, and not be deleted too; only of two transactions that stand
 /// in it may the later one delete what the earlier one puts. To the last key on (`range_end` zero) etcd sees no overlap.
 private func checkOverlaps(
-    _ operations: [Operation], _ pairs: inout Int
+    _ operations: [Operation]
 ) throws(Wire.DecodeFailure) -> (puts: Set<Bytes>, deletes: [KeyRange]) {
     var puts: Set<Bytes> = []
     var deletes = operations.compactMap { if case .deleteRange(let keys, _) = $0 { keys } else { nil } }
-    func add(_ key: Bytes, besides others: Set<Bytes> = []) throws(Wire.DecodeFailure) {
-        pairs -= deletes.count
-        guard pairs >= 0 else { throw .etcd(.tooManyOperations) }
-        let isDeleted = deletes.contains { $0.contains(key) && !$0.isOpen }
-        guard !isDeleted, puts.insert(key).inserted || others.contains(key) else { throw .etcd(.duplicateKey) }
+    func add(_ keys: some Collection<Bytes>, besides others: Set<Bytes> = []) throws(Wire.DecodeFailure) {
+        for key in keys { guard puts.insert(key).inserted || others.contains(key) else { throw .etcd(.duplicateKey) } }
+        guard !deletes.isEmpty, !keys.isEmpty else { return }
+        let sorted = keys.sorted()
+        guard !deletes.contains(where: { !$0.isOpen && $0.containsAny(of: sorted) }) else { throw .etcd(.duplicateKey) }
     }
     for case .transact(let inner) in operations {
-        let first = try checkOverlaps(inner.operations, &pairs)
-        let second = try checkOverlaps(inner.otherwise, &pairs)
-        for key in first.puts { try add(key) }
+        let first = try checkOverlaps(inner.operations)
+        let second = try checkOverlaps(inner.otherwise)
+        try add(first.puts)
         // Only one of the two branches is done.
-        for key in second.puts { try add(key, besides: first.puts) }
+        try add(second.puts, besides: first.puts)
         deletes += first.deletes + second.deletes
     }
-    for operation in operations {
-        switch operation {
-        case .set(let key, _): try add(key)
-        case .put(let put): try add(put.key)
-        default: break
-        }
-    }
+    try add(operations.compactMap(\.keyPut))
     return (puts, deletes)
 }
 
 extension Operation {
+    fileprivate var keyPut: Bytes? {
+        switch self {
+        case .set(let key, _): key
+        case .put(let put): put.key
+        default: nil
+        }
+    }
+
     fileprivate var isTransaction: Bool { if case .transact = self { true } else { false } }
 }
 
 extension KeyRange {
+    fileprivate func containsAny(of sorted: [Bytes]) -> Bool {
+        let start = only ?? bounds.start
+        var (low, high) = (0, sorted.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if sorted[middle] < start { low = middle + 1 } else { high = middle }
+        }
+        return low < sorted.count && contains(sorted[low])
+    }
+
     fileprivate var isOpen: Bool { if case .span(_, nil) = self { true } else { false } }
 }
 
@@ -194,7 +212,7 @@ extension Etcdserverpb__DeleteRangeRequest {
 }
 
 extension Etcdserverpb__TxnRequest {
-    /// `most`: what transactions around this one have left of `maxOperations`.
+    /// `most`: what transactions around this one have left of `Wire.Etcd.Limits.operations`.
     fileprivate func transaction(atMost most: Int) throws(Wire.DecodeFailure) -> Transaction {
         let count = max(n_compare, n_success, n_failure)
         guard count <= most else { throw .etcd(.tooManyOperations) }

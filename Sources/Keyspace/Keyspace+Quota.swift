@@ -1,0 +1,66 @@
+import Base
+
+/// The store's size against its quota (docs/MEMORY.md). All members agree on it at every log index.
+public struct StoreSpace: Sendable, Equatable {
+    /// Current keys, values and leases. History is not included: it gives way to them.
+    public var usedBytes: Int
+    public var historyBytes: Int
+    /// 0: no quota is in force.
+    public var quotaBytes: Int
+
+    /// Counted for each key, each lease and each attachment of a key to a lease. It also covers what a deleted key takes in the history,
+    /// so a deletion never needs room. Another value needs another feature level.
+    public static let bytesPerRecord = 192
+
+    public init(usedBytes: Int = 0, historyBytes: Int = 0, quotaBytes: Int = 0) {
+        (self.usedBytes, self.historyBytes, self.quotaBytes) = (usedBytes, historyBytes, quotaBytes)
+    }
+
+    /// Growing writes are refused: etcd's NOSPACE alarm.
+    public var isFull: Bool { quotaBytes > 0 && usedBytes >= quotaBytes }
+}
+
+extension Keyspace {
+    public var settings: StoreSettings { contents.settings }
+
+    public var space: StoreSpace {
+        StoreSpace(usedBytes: contents.usedBytes, historyBytes: contents.history.cost, quotaBytes: contents.settings.quota)
+    }
+}
+
+extension KeyspaceContents {
+    var usedBytes: Int { map.bytes + leases.map.bytes + leases.attached.bytes }
+    var isFull: Bool { settings.quota > 0 && usedBytes >= settings.quota }
+
+    /// Fails a command that grew a store that was already full. `changes` are in the map, and not yet in the lease table.
+    func checkGrowth(from before: Int, by changes: [Change]) throws(OperationFailure) {
+        guard settings.quota > 0, before >= settings.quota else { return }
+        var after = usedBytes
+        for change in changes {
+            let attachment = LeaseTable.bytes(ofAttaching: change.key)
+            let previous = change.previous?.lease ?? 0
+            if change.lease != 0 { after += attachment }
+            if previous != 0 { after -= attachment }
+            if change.ttlMs != nil, leases.terms(of: previous)?.isOwn != true { after += StoreSpace.bytesPerRecord }
+        }
+        guard after <= before else { throw OperationFailure(operation: 0, reason: .noSpace) }
+    }
+
+    /// Drops the history that is over its own limits, or for which the quota has no room.
+    mutating func trimHistory() {
+        history.age(to: timeMs)
+        if settings.quota > 0 { history.fit(into: max(0, settings.quota - usedBytes), slack: settings.quota / 8, at: timeMs) }
+    }
+
+    /// Remembered responses are outside the quota, so a small store remembers fewer.
+    func fitted(_ limits: SessionLimits) -> SessionLimits {
+        var limits = limits
+        if settings.quota > 0 { limits.answerBytes = min(limits.answerBytes, UInt64(max(8 << 20, settings.quota / 8))) }
+        return limits
+    }
+}
+
+extension Failure {
+    public static let noSpace = Failure(
+        .resourceExhausted, "the store has reached its quota: delete keys, or raise --memory or --quota on every member")
+}

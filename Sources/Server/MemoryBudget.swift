@@ -1,0 +1,58 @@
+import Glibc
+import Keyspace
+
+/// The memory that a member may use. Its quota and its buffers derive from it (docs/MEMORY.md).
+public struct MemoryBudget: Sendable, Equatable {
+    public let bytes: Int
+
+    /// For the program, its threads and its small buffers.
+    public static let baseBytes = 128 << 20
+
+    public init(bytes: Int) { self.bytes = bytes }
+
+    /// A member holds two versions of the store while it writes or receives a snapshot, or deletes many keys. The other half is for
+    /// buffers and the allocator's rounding.
+    public var quota: Int { min(max((bytes - Self.baseBytes) / 4, bytes / 16), StoreSettings.mostQuota) }
+
+    /// One `divisor`th of the budget, for a buffer that is of no use beyond `most`.
+    public func share(_ divisor: Int, atMost most: Int) -> Int { min(bytes / divisor, most) }
+
+    /// The smallest of this machine's RAM, the limits of this process's control groups, and its resource limits.
+    public static func detected() -> MemoryBudget {
+        let ram = sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE))
+        // Mapped libraries count against the address space too.
+        let limits = [limit(RLIMIT_DATA), limit(RLIMIT_AS) / 4 * 3, controlGroupLimit(reading: lines(of:)) ?? .max]
+        return MemoryBudget(bytes: limits.reduce(ram, min))
+    }
+
+    /// The smallest limit of this process's control group and its ancestors, in either version of the hierarchy. In a container the
+    /// group is the root of what is mounted.
+    static func controlGroupLimit(reading lines: (String) -> [String]) -> Int? {
+        var files: [String] = []
+        for line in lines("/proc/self/cgroup") {
+            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+            guard fields.count == 3, fields[1].isEmpty || fields[1].split(separator: ",").contains("memory") else { continue }
+            let names = fields[1].isEmpty ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]
+            var directory = fields[1].isEmpty ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory"
+            for step in [Substring()] + fields[2].split(separator: "/") {
+                directory += "\(step)/"
+                files += names.map { directory + $0 }
+            }
+        }
+        return files.flatMap(lines).compactMap { Int($0) }.filter { $0 > 0 }.min()
+    }
+
+    private static func limit(_ resource: __rlimit_resource) -> Int {
+        var limit = rlimit()
+        return getrlimit(Int32(resource.rawValue), &limit) == 0 ? Int(clamping: limit.rlim_cur) : .max
+    }
+
+    /// Empty when the file cannot be read.
+    private static func lines(of path: String) -> [String] {
+        guard let file = fopen(path, "re") else { return [] }
+        defer { fclose(file) }
+        var buffer = [UInt8](repeating: 0, count: 16 << 10)
+        let count = fread(&buffer, 1, buffer.count, file)
+        return buffer[..<count].split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
+    }
+}

@@ -1,0 +1,123 @@
+import Base
+import Testing
+
+@testable import Keyspace
+
+import enum Keyspace.Operation
+
+extension Keyspace {
+    fileprivate init(quota: Int) throws {
+        self.init()
+        try log(.featureLevel, FeatureLevel.newest.encode())
+        try log(.settings, StoreSettings(quota: quota, leaseBase: 1_000).encode())
+    }
+
+    fileprivate mutating func log(_ kind: Entry.Kind, _ data: Bytes, version: UInt64 = 1, timeMs: UInt64 = 1) throws {
+        _ = try apply(
+            Entry(term: 1, index: appliedIndex.next, kind: kind, timeMs: timeMs, version: version, data: data), wantsResult: false)
+    }
+
+    fileprivate borrowing func long(_ command: Command) -> Entry {
+        Entry(
+            term: 1, index: appliedIndex.next, kind: .command, timeMs: 1, version: Command.allowingVersion,
+            data: Command.fold(command.encode(), awaited: 0, allowance: LongEntry.allowance))
+    }
+
+    fileprivate borrowing func reloaded() throws -> Keyspace {
+        var encoder = SnapshotEncoder(frozen(), term: 1, configurationIndex: 0, configuration: Bytes())
+        var decoder = SnapshotDecoder()
+        while let chunk = encoder.next() { try decoder.feed(chunk) }
+        return try decoder.finish()
+    }
+}
+
+@Suite struct QuotaTests {
+    private let noSpace = Outcome.Result.failed(OperationFailure(operation: 0, reason: .noSpace))
+
+    private func value(_ size: Int) -> Value { .data(Bytes([UInt8](repeating: 7, count: size))) }
+    private func set(_ number: Int, _ size: Int) -> Operation { .set(key: Bytes(utf8: "k\(number)"), value: value(size)) }
+
+    @Test("a full store refuses whatever would grow it, and takes writes again after a deletion")
+    func fullStore() throws {
+        var store = try Keyspace(quota: 10_000)
+        try store.run(LeaseChange.grant(id: 5, ttlMs: 1_000))
+        for number in 0..<9 { #expect(try store.run(set(number, 1_000)).result == .single(.set)) }
+        let (full, revision) = (store.space, store.revision)
+        #expect(full.isFull && full.usedBytes == 9 * (2 + 1_000 + 192) + 8 + 192)
+        let growing: [Operation] = [
+            set(9, 0), set(0, 1_001), .append(key: "k0", suffix: "x"), .appendItem(key: "l", item: "x"),
+            .setLeased(key: "k0", value: value(1_000), lease: .granted(id: 5)),
+            .setLeased(key: "k0", value: value(700), lease: .own(ttlMs: 1_000)), .transact([.delete(key: "k0"), set(9, 1_001)]),
+        ]
+        for operation in growing { #expect(try store.run(operation).result == noSpace) }
+        #expect(try store.run(LeaseChange.grant(id: 0, ttlMs: 1_000)).result == noSpace)
+        #expect(store.space.usedBytes == full.usedBytes)
+        #expect(store.revision == revision)
+        #expect(try store.run(set(0, 1_000)).result == .single(.set))
+        _ = try store.run(.delete(key: "k1"))
+        #expect(try store.run(set(9, 1_000)).result == .single(.set))
+    }
+
+    @Test("history has no age limit, and gives way to keys")
+    func historyGoesFirst() throws {
+        var store = try Keyspace(quota: 16 << 20)
+        for _ in 0..<100 { _ = try store.run(set(0, 100_000)) }
+        try store.log(.noOperation, Bytes(), timeMs: 86_400_000)
+        #expect(store.compactedRevision == 1)
+        for number in 1..<160 { #expect(try store.run(set(number, 100_000)).result == .single(.set)) }
+        #expect(store.compactedRevision > 80)
+        #expect(store.space.historyBytes < 2 << 20)
+    }
+
+    @Test("a store that was loaded from a snapshot counts and decides as the original does")
+    func snapshots() throws {
+        var random = SplitMix64(seed: 1)
+        var store = try Keyspace(quota: 100_000)
+        for _ in 0..<10 {
+            var copy = try store.reloaded()
+            #expect(copy.earliestChange == store.earliestChange)
+            for _ in 0..<300 {
+                let (key, size) = (Bytes(utf8: "\(random.next(below: 300))"), Int(random.next(below: 900)))
+                let choices: [Operation] = [
+                    .set(key: key, value: value(size)), .append(key: key, suffix: "abc"), .delete(key: key),
+                    .setLeased(key: key, value: value(size), lease: .own(ttlMs: 1_000)),
+                ]
+                let operation = choices[Int(random.next(below: 4))]
+                #expect(try store.run(operation) == copy.run(operation))
+            }
+            #expect(copy.space == store.space)
+            try store.log(.compaction, Compaction.encode(store.revision), version: Compaction.onceVersion)
+        }
+    }
+
+    @Test("a deletion needs no room", arguments: [0, 100, 507, 600])
+    func deletionFits(size: Int) throws {
+        var store = try Keyspace(quota: 1 << 30)
+        for number in 0..<1_000 { _ = try store.run(set(number, size)) }
+        let before = store.space
+        _ = try store.run(.deleteRange(.prefix("k"), wantsBefore: false))
+        #expect(store.space.usedBytes == 0)
+        #expect(store.space.historyBytes <= before.usedBytes + before.historyBytes)
+    }
+
+    @Test("a long entry is invisible until it is committed, and then is one revision")
+    func longEntry() throws {
+        var store = try Keyspace(quota: 1 << 30)
+        let count = KeyRange.mostDeleted + 1
+        for number in 0..<count { _ = try store.run(set(number, 1)) }
+        var cursor = store.present
+        let revision = try store.run(set(0, 2)).revision
+        let long = LongEntry(store.long(.single(.deleteRange(.prefix("k"), wantsBefore: false))), on: store, wantsResult: true)
+        long.run()
+        #expect(store.count == count)
+        var values: [Value?] = []
+        store.forEachChange(after: &cursor) { _, position in
+            values.append(store.change(at: position, withBefore: false)?.now?.value)
+            return true
+        }
+        #expect(values == [value(2)])
+        let outcome = try long.commit(to: &store)
+        #expect(outcome == Outcome(revision: revision + 1, result: .single(.rangeDeleted(KeyPage(count: UInt64(count))))))
+        #expect(store.count == 0)
+    }
+}
