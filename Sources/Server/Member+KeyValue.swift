@@ -71,7 +71,7 @@ extension Member {
     /// looked up again.
     func reply(to call: ServerCall, _ command: Command, _ freshness: Freshness, _ answer: Answer) {
         // A costly read is done as a local one, but only a read that was asked so tells its age.
-        if call.hasRoom { return reply(to: call, answer.result, freshness == .local ? answer.age : nil) }
+        if call.hasRoom(for: answer.result) { return reply(to: call, answer.result, freshness == .local ? answer.age : nil) }
         call.whenRoom { [unowned self] in read(command, freshness, for: call) }
     }
 

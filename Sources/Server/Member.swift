@@ -99,8 +99,7 @@ public actor Member {
     static let maxCallsOut = 16
     /// What etcd's watches were sent in this turn.
     var etcdEventBytes = 0
-    /// What other threads are encoding for them.
-    var etcdEventBytesOnThreads = 0
+    var etcdStreams = EtcdStreams()
     /// The newest revision that a client of etcd's was told of its write, and the newest that one has compacted.
     var toldRevision: UInt64 = 0
     var toldCompaction: UInt64 = 0

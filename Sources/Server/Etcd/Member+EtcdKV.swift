@@ -81,7 +81,7 @@ extension Member {
     /// Answers a read. As for our own clients, what one does not read yet is not kept for it, but looked up again.
     func reply(toEtcd call: ServerCall, _ command: Command, _ freshness: Freshness, _ result: Answer.Result) {
         guard !call.isClosed else { return }
-        guard call.hasRoom else { return call.whenRoom { [unowned self] in read(command, freshness, for: call) } }
+        guard call.hasRoom(for: result) else { return call.whenRoom { [unowned self] in read(command, freshness, for: call) } }
         guard case .outcome(let outcome) = result else { return reply(toEtcd: call, result) }
         guard !outcome.hasTooManyLists else {
             guard case .single(.range(let query)) = command else { return call.fail(EtcdStatus.tooManyLists(wasWritten: false)) }
