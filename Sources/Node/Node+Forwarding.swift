@@ -157,7 +157,7 @@ extension Node {
         let isDone = batches.update(write.batch) { batch in
             if write.mayReturnValues, case .success(let outcome) = result { batch.bytes += outcome.size }
             // No follower asks for so much in one call (`popCall`), but a stranger may.
-            if write.mayReturnValues, batch.bytes > 2 * Outcome.resultCeiling { result = .failure(.answersTooLarge) }
+            if write.mayReturnValues, batch.bytes > Outcome.longResultCeiling { result = .failure(.answersTooLarge) }
             batch.results.append(ForwardResult(id: write.id, result: result))
             batch.waiting -= 1
             return batch.waiting == 0

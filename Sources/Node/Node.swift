@@ -153,7 +153,8 @@ public struct Node: ~Copyable {
     public func hello(to peer: MemberID) -> Hello {
         Hello(
             cluster: identity.cluster, from: identity.member, to: peer,
-            features: httpAddress.map { [Hello.httpFeature + $0] } ?? [], name: identity.name, address: address,
+            features: [httpAddress.map { Hello.httpFeature + $0 }, replica.ownQuota.map { "\(Hello.quotaFeature)\($0)" }].compactMap { $0 },
+            name: identity.name, address: address,
             configuration: PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration), version: version,
             featureLevel: replica.highestFeatureLevel, isReceiverRemoved: replica.hasRemoved(peer), succession: replica.succession)
     }

@@ -200,7 +200,7 @@ public actor Startup {
 
     private func serverOptions() -> ServerOptions {
         var server = ServerOptions()
-        server.maxMessageBytes = Member.maxClientMessageBytes
+        options.fit(&server)
         server.refusalTrailers = .notApplied
         server.security = options.security
         server.policy = { Clearance(method: $0.description).policy }
@@ -261,12 +261,10 @@ public actor Startup {
     ) throws(StartFailure) -> Replica {
         var parameters = options.parameters
         parameters.nonce = .random(in: 1..<1 << 40)
-        var limits = options.replicaLimits
-        limits.keyspace.valueSize = options.maxValueSize
         do {
             return try Replica(
                 recovered, on: log, from: directory, first: recovered.bootstrap ?? Configuration(members: []),
-                seed: .random(in: .min ... .max), parameters: parameters, limits: limits, now: loop.now)
+                seed: .random(in: .min ... .max), parameters: parameters, limits: options.fittedReplicaLimits, now: loop.now)
         } catch {
             throw .recovery(error)
         }
