@@ -192,6 +192,7 @@ struct Command: ParsableCommand {
                 let lines = MemberLog(member: merged.name ?? "swiftwaterd", style: merged.logFormat, level: merged.logLevel)
                 return try Process.run(options, gateway: merged.gatewayOptions, lines: lines, warnings: warnings)
             }
+            if checkConfig, let problem = options.certificateProblems.first { throw settings.failure(problem) }
             complain(warnings)
             if !printConfig { print("The configuration is valid.") }
         } catch let failure as SettingsFailure {
