@@ -26,7 +26,7 @@ from google.protobuf import text_format
 from cluster import Cluster, free_ports
 from etcd_player import Store
 from etcd_requests import Requests
-from etcd_stores import Etcd, etcd_stubs, wait_until_ready
+from etcd_stores import Etcd, etcd_stubs, is_before_3_6, wait_until_ready
 
 STRETCH = 1000
 # They change nothing: several are asked at the same time.
@@ -42,11 +42,17 @@ def batches(requests):
         yield from [list(group)] if are_reads else ([one] for one in group)
 
 
+def differ_in_order_of_checks(theirs, ours):
+    """Before 3.6, etcd checks a transaction's puts before its ranges. 3.6 and Swiftwater report the first step that fails."""
+    return isinstance(theirs, str) and isinstance(ours, str) and theirs.endswith("not found") and "required revision" in ours
+
+
 class Comparison:
     """Two stores, each with one member or more, that get the same requests."""
 
     def __init__(self, theirs, ours):
         self.rpc, stubs = etcd_stubs()
+        self.is_old = is_before_3_6()
         self.stores = [[Store(self.rpc, stubs, endpoint) for endpoint in endpoints] for endpoints in (theirs, ours)]
 
     async def play(self, *stretch):
@@ -91,7 +97,7 @@ class Comparison:
             else:
                 answers = await both(lambda store: store.ask(*(one[1:] for one in batch)))
             for (place, call, _), theirs, ours in zip(batch, *answers):
-                if theirs != ours:
+                if theirs != ours and not (self.is_old and call == "Txn" and differ_in_order_of_checks(theirs, ours)):
                     return Difference(place, call, theirs, ours)
             if call == "Compact" and not isinstance(theirs, str):
                 compacted = request.revision

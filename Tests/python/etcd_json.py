@@ -8,14 +8,20 @@
 
 import base64
 import json
+import os
 import sys
 
 import httpx
 
 from cluster import ROOT, Cluster
-from etcd_stores import Etcd, wait_until_ready
+from etcd_stores import Etcd, is_before_3_6, wait_until_ready
 from expect import equal, eventually, true
 from runner import Runner
+
+ETCD = os.environ.get("ETCD") or str(ROOT / ".venv/bin/etcd")
+IS_OLD = is_before_3_6(ETCD)
+# Swiftwater has the fields of both versions.
+NOT_IN_ETCD = {"storage", "storageVersion", "dbSizeQuota", "downgradeInfo"} if IS_OLD else {"error"}
 
 # Each store has its own. A `key` is one of a lock or an election, whose name ends in a lease's id.
 OWN = {"cluster_id", "member_id", "raft_term", "hash", "version", "dbSize", "dbSizeInUse", "leader", "raftIndex", "raftTerm", "raftAppliedIndex",
@@ -50,7 +56,8 @@ REQUESTS = [
     (RANGE, {"key": 1}),
     (RANGE, {"key": "not base 64"}),
     (RANGE, {"key": A, "limit": "many"}),
-    (RANGE, {"key": A, "sort_order": "SIDEWAYS"}),
+    (RANGE, {"key": A, "limit": 1.5}),
+    (RANGE, {"key": "Y"}),
     (RANGE, {"key": A, "serializable": "yes"}),
     (RANGE, []),
     (TXN, {"compare": [ABSENT], "success": [{"request_put": {"key": A, "value": B}}], "failure": [{"request_range": {"key": A}}]}),
@@ -80,7 +87,6 @@ REQUESTS = [
     ("cluster/member/remove", {"ID": 5}),
     ("cluster/member/promote", {"ID": "5"}),
     ("maintenance/alarm", {"action": "GET"}),
-    ("maintenance/alarm", {"action": "SHOUT"}),
     ("maintenance/status", {}),
     ("maintenance/hash", {}),
     ("maintenance/defragment", {}),
@@ -90,7 +96,16 @@ REQUESTS = [
     ("election/leader", {"name": b("z")}),
     ("election/campaign", {"name": b("z"), "value": B}),
     ("lock/unlock", {"key": A}),
-    ("nothing", {}),
+    (PUT, {"key": "+/8=", "value": B}),
+    *([] if IS_OLD else [("nothing", {}), ("maintenance/hashkv", {}), ("maintenance/alarm", {"action": "ACTIVATE"})]),
+]
+# What etcd accepts since 3.6, and the same as older versions need it.
+SPELLINGS = [
+    (RANGE, {"key": "-_8"}, {"key": "+/8="}),
+    (RANGE, {"key": C, "revision": 3.0}, {"key": C, "revision": 3}),
+    (RANGE, {"key": C, "revision": "1e3"}, {"key": C, "revision": 1000}),
+    (RANGE, {"key": C, "sort_order": "SIDEWAYS"}, {"key": C}),
+    ("maintenance/alarm", {"action": "SHOUT"}, {}),
 ]
 WATCHES = [
     (2, {"create_request": {"key": A, "range_end": C, "start_revision": "4", "prev_kv": True}}),
@@ -114,6 +129,7 @@ def told(answer):
         return answer.status_code, None
     if answer.status_code == 400 and not content.get("message", "").startswith("etcdserver"):
         content["message"] = content["error"] = "?"
+    content = {name: part for name, part in content.items() if name not in NOT_IN_ETCD}
     return answer.status_code, list(content), content
 
 
@@ -121,6 +137,15 @@ def check_call(stores, path, body, prefix="v3"):
     content = b"" if body is None else json.dumps(body).encode()
     theirs, ours = [told(store.post(f"/{prefix}/{path}", content=content)) for store in stores]
     equal(ours, theirs)
+
+
+def check_spelling(stores, path, body, plain):
+    equal(told(stores[1].post(f"/v3/{path}", json=body)), told(stores[0].post(f"/v3/{path}", json=plain if IS_OLD else body)))
+
+
+def check_refusals(stores):
+    for path, body, status in [("nothing", {}, 404), (PUT, {"key": A, "value": "A" * (12 << 20)}, 429)]:
+        equal([store.post(f"/v3/{path}", json=body).status_code for store in stores], [status] * 2)
 
 
 def check_watch(stores, count, request):
@@ -156,15 +181,15 @@ def check_lock(stores):
 
 
 def check_about(stores):
-    for path, names in [("/version", {"etcdserver", "etcdcluster"}), ("/health", {"health", "reason"})]:
+    for path, names in [("/version", {"etcdserver", "etcdcluster", "storage"}), ("/health", {"health", "reason"})]:
         answers = [store.get(path) for store in stores]
         equal([answer.status_code for answer in answers], [200, 200])
-        equal([set(answer.json()) for answer in answers], [names, names])
+        equal([set(answer.json()) for answer in answers], [names - NOT_IN_ETCD, names])
 
 
 def main():
     runner = Runner()
-    arguments = {"arguments": ["--unsafe-no-fsync"], "program": str(ROOT / ".venv/bin/etcd")}
+    arguments = {"arguments": ["--unsafe-no-fsync"], "program": ETCD}
     with Etcd(1, skip=50, **arguments) as etcd, (Etcd(1, **arguments) if sys.argv[1] == "etcd" else Cluster(sys.argv[1], members=1)) as cluster:
         endpoints = [etcd.endpoints[0], cluster.endpoints[0]]
         for endpoint in endpoints:
@@ -172,6 +197,9 @@ def main():
         stores = [httpx.Client(base_url=f"http://{endpoint}", timeout=10) for endpoint in endpoints]
         for number, (path, body) in enumerate(REQUESTS):
             runner.check(f"{number}: {path} {json.dumps(body)[:100]}", check_call, stores, path, body)
+        for path, body, plain in SPELLINGS:
+            runner.check(f"{path} {json.dumps(body)}", check_spelling, stores, path, body, plain)
+        runner.check("an unknown path, and a huge body", check_refusals, stores)
         runner.check("where older versions had it", check_call, stores, RANGE, {"key": A}, "v3beta")
         for count, request in WATCHES:
             runner.check(f"watch {json.dumps(request)[:100]}", check_watch, stores, count, request)

@@ -2,6 +2,7 @@
 
 import atexit
 import importlib
+import json
 import os
 import pathlib
 import shutil
@@ -17,6 +18,11 @@ from cluster import ROOT, Cluster, free_ports
 # What scripts/setup fetched, or another one that somebody wants to compare with.
 ETCD = os.environ.get("ETCD") or str(ROOT / ".venv/etcd/usr/bin/etcd")
 ETCDCTL = os.environ.get("ETCDCTL") or "etcdctl"
+
+
+def is_before_3_6(program=ETCD):
+    said = subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout
+    return int(said.split(".")[1]) < 6
 
 
 def etcd_stubs():
@@ -66,8 +72,8 @@ def leader_of(cluster):
     """The place of the leader among the members that run."""
     for i, endpoint in enumerate(cluster.endpoints):
         if cluster.processes[i].poll() is None:
-            told = subprocess.run([ETCDCTL, "--endpoints", endpoint, "endpoint", "status"], capture_output=True, text=True)
-            # endpoint, id, version, size, whether it leads, …
-            if told.stdout.split(", ")[4:5] == ["true"]:
+            told = subprocess.run([ETCDCTL, "--endpoints", endpoint, "endpoint", "status", "-w", "json"], capture_output=True, text=True)
+            statuses = [one["Status"] for one in json.loads(told.stdout or "null") or []]
+            if any(status.get("leader") == status["header"]["member_id"] for status in statuses):
                 return i
     raise AssertionError("no member says that it leads")

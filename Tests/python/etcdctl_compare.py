@@ -5,7 +5,7 @@ docs/ETCD.md explains.
     etcdctl_compare.py BINARIES [--table]
 
 Both clusters are new and have three members. `--table` only prints the table for docs/ETCD.md. `etcd` instead of BINARIES compares
-etcd with itself: that tests this test. The table is of etcdctl 3.5.1, which `scripts/setup bench` installs: `ETCD` and `ETCDCTL` name it.
+etcd with itself: that tests this test. It needs etcd and etcdctl 3.6: `ETCD` and `ETCDCTL` name them.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from runner import Runner
 # What differs, with the reason: lines of the script, or whole commands that are not in it.
 DIFFERENT = {
     "auth": "compared in `users.py`", "user": "compared in `users.py`", "role": "compared in `users.py`",
-    "snapshot restore": "reads etcd's files: `swiftwater restore`", "snapshot status": "reads etcd's files",
+    "completion": "asks no server", "downgrade": "refused: no etcd reads our files",
     "check": "loads the cluster for a minute: run by hand",
     "member add n4 --peer-urls=http://127.0.0.1:1 --learner": "a new member adds itself: `swiftwaterd --join`",
     "member promote {added}": "members are promoted by themselves", "member update {added} --peer-urls=http://127.0.0.1:2": "not compared",
@@ -34,9 +34,10 @@ DIFFERENT = {
 # of tables that hold them.
 NAMES = [
     (r'(?m)^\{"level":.*\n', ""), (r"(http://)?127\.0\.0\.1:\d+", "ADDRESS"), (r"/tmp/\w+", "DIRECTORY"), (r"\bn[1-4]\b", "NAME"),
-    (r"\b[0-9a-f]{14,16}\b|(?<=mutex/)\w+|(?<=office/)\w+", "ID"), (r'("(ID|id)":)\d+', r"\1ID"), (r"\b3\.5\.\d+", "VERSION"),
+    (r"\b[0-9a-f]{14,16}\b|(?<=mutex/)\w+|(?<=office/)\w+", "ID"), (r'("(ID|id)":)\d+', r"\1ID"), (r"\b3\.[56]\.\d+", "VERSION"),
     (r"\b\d{17,20}\b", "ID"), (r"\b\d+(\.\d+)?(µs|ms|s)\b", "TIME"), (r'"took":"[^"]*"', "TIME"),
-    (r'("(raft_?\w*|hash|dbSize\w*)":)\d+', r"\1N"), (r'("RaftTerm" : )\d+', r"\1N"), (r"\b\d+(\.\d+)? [kM]?B\b", "SIZE"),
+    (r'("(raft_?\w*|hash|dbSize\w*)":)\d+', r"\1N"), (r'("RaftTerm" : )\d+', r"\1N"), (r"\b\d+(\.\d+)? [kMG]?B\b", "SIZE"),
+    (r"\b\d+%", "SHARE"),
     (r"(ADDRESS, )\d{6,}", r"\1HASH"),
     (r"-+", "-"), (r" +", " "), (r"\d+(,| \|) \d+(,| \|) \d+(?=,| \|)", "TERM, INDEX, APPLIED"),
 ]

@@ -83,17 +83,32 @@ extension Schema {
             guard case .string(let text) = value else { throw Mismatch(message: "'\(field.name)' is no string") }
             write(Bytes(utf8: text), field, to: &writer)
         case .bytes:
-            guard case .string(let text) = value, let bytes = Bytes(base64: text) else {
+            guard case .string(let text) = value, let bytes = Bytes(base64: text) ?? Bytes(base64: Self.standardBase64(text)) else {
                 throw Mismatch(message: "'\(field.name)' is not base 64")
             }
             write(bytes, field, to: &writer)
         default:
             guard let number = number(value, field.kind) else {
+                // etcd 3.6 skips an unknown enum name as it does an unknown field.
+                if case .choice = field.kind, case .string = value { return }
                 throw Mismatch(message: "'\(field.name)' has no such value: \(value.text)")
             }
             writer.writeTag(field: field.number, .varint)
             writer.writeVarint(number)
         }
+    }
+
+    /// The mapping also allows the URL-safe alphabet and no padding. Go's decoder skips line breaks.
+    private static func standardBase64(_ text: String) -> String {
+        let digits = text.utf8.compactMap { byte -> UInt8? in
+            switch Unicode.Scalar(byte) {
+            case "-": UInt8(ascii: "+")
+            case "_": UInt8(ascii: "/")
+            case "\r", "\n": nil
+            default: byte
+            }
+        }
+        return String(decoding: digits + repeatElement(UInt8(ascii: "="), count: -digits.count & 3), as: UTF8.self)
     }
 
     private func write(_ bytes: Bytes, _ field: Field, to writer: inout ByteWriter) {
@@ -109,10 +124,10 @@ extension Schema {
         case (.choice(let type), .string(let name)):
             return choices[type]?.first { $0.name == name }.map { UInt64(bitPattern: Int64($0.number)) }
         case (.choice, .unsigned(let number)): return Int32(exactly: number).map { UInt64($0) }
-        case (.signed(let bits), .unsigned), (.signed(let bits), .integer), (.signed(let bits), .string):
+        case (.signed(let bits), _):
             guard let number = Int64(value.digits) else { return nil }
             return bits == 64 || Int32(exactly: number) != nil ? UInt64(bitPattern: number) : nil
-        case (.unsigned(let bits), .unsigned), (.unsigned(let bits), .string):
+        case (.unsigned(let bits), _):
             guard let number = UInt64(value.digits) else { return nil }
             return bits == 64 || UInt32(exactly: number) != nil ? number : nil
         default: return nil
@@ -121,9 +136,12 @@ extension Schema {
 }
 
 extension JSONText {
-    /// Of a number, or of a string that holds one.
+    /// Of a number, or of a string that holds one. `30.0` and `3e1` are integers too, as far as a `Double` holds them exactly.
     fileprivate var digits: String {
-        if case .string(let text) = self { return text }
-        return text
+        let written = if case .string(let text) = self { text } else { text }
+        guard written.utf8.allSatisfy("0123456789+-.eE".utf8.contains), let real = Double(written), abs(real) < 0x1p53,
+            let whole = Int64(exactly: real)
+        else { return written }
+        return "\(whole)"
     }
 }
