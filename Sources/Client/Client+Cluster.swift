@@ -171,6 +171,11 @@ extension Client {
             codec.encode(Wire.ChangeRequest(name: name, address: "")), timeout: options.timeout)
     }
 
+    /// Raises the cluster to the newest feature level. Afterwards no member can go back to an older version.
+    public func finalizeUpgrade() async throws(ClientError) {
+        _ = try await call(MethodPath(Wire.Path.clusterFinalizeUpgrade), Bytes(), isSafe: true, writesLog: true)
+    }
+
     /// How often a "not I, ask the leader there" is followed.
     private static let maxHints = 3
 

@@ -28,6 +28,12 @@ enum ClusterAPI {
         return .json(200, ["session_id": JSONIdentity(try await member.openSession(within: limits.patience).session.get())])
     }
 
+    static func finalizeUpgrade(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
+        _ = try await decode(JSONNothing.self, from: body)
+        _ = try await member.submit(.finalizeUpgrade, within: limits.patience).applied().get()
+        return .json(200, [String: Int]())
+    }
+
     static func transfer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         let request = try await decode(JSONChange.self, from: body).request
         let status = await member.report().status

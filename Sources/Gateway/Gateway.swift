@@ -16,8 +16,10 @@ public final class Gateway: Sendable {
     private let limits: GatewayLimits
 
     /// Answers 503 until `serve` names the member.
-    public init(_ options: GatewayOptions, log: Logger) {
+    public init(_ options: GatewayOptions, for member: MemberOptions, log: Logger) {
         var limits = GatewayLimits()
+        limits.fit(to: member)
+        WorkThreads.mostWaiting.store(limits.resultWeightHeld, ordering: .relaxed)
         limits.connections = min(limits.connections, ConnectionBudget.ofThisProcess().http / 2)
         limits.spareConnections = min(limits.spareConnections, limits.connections / 4)
         self.limits = limits

@@ -1,4 +1,5 @@
 import Base
+import Server
 
 /// What the gateway takes on at most, and what happens beyond it (law 11).
 struct GatewayLimits {
@@ -9,6 +10,12 @@ struct GatewayLimits {
         var ofHost: Int
 
         func part(of host: Substring) -> String { "\(name) of \(host)" }
+
+        /// Shrinks a share of bytes to a `divisor`th of the budget, but leaves each host room for `least`.
+        mutating func fit(_ divisor: Int, of memory: MemoryBudget, least: Int) {
+            ofHost = max(memory.share(divisor, atMost: all) / 5 * 4, least)
+            all = ofHost / 4 * 5
+        }
     }
 
     /// Connections open at a time; `Connections` tells who gives way to one more.
@@ -51,6 +58,8 @@ struct GatewayLimits {
     /// shorter waits uncounted, a few for each connection.
     var answerBytesHeld = Share(name: "answer bytes", all: 80 << 20, ofHost: 64 << 20)
     var longAnswerBytes = 32 << 10
+    /// The weight of results that wait to be encoded; one more gets 429. A host may take two thirds.
+    var resultWeightHeld = 384 << 20
     /// Bytes of a request's line and headers. A key of 64 KiB fits, percent-encoded.
     var headerBytes = 256 << 10
     /// A connection on which nothing happens is closed after so many seconds.
@@ -65,4 +74,15 @@ struct GatewayLimits {
     var entryBytes = 1 << 20
     /// How long answers under way may take when the gateway stops.
     var grace = Interval.seconds(2)
+
+    /// Follows the member's size limits and its memory budget.
+    mutating func fit(to member: MemberOptions) {
+        let largest = max(member.maxRequestSize ?? 0, member.maxValueSize ?? 0)
+        // Base64 always fits. So do control characters, at six bytes each, if the budget allows.
+        let asJSON = max(2 * largest, member.memory.share(16, atMost: 6 * largest)) + (1 << 20)
+        (bodyBytes, answerBytes) = (max(bodyBytes, asJSON), max(answerBytes, asJSON))
+        bodyBytesHeld.fit(16, of: member.memory, least: bodyBytes)
+        answerBytesHeld.fit(8, of: member.memory, least: answerBytes)
+        resultWeightHeld = max(member.memory.share(4, atMost: resultWeightHeld), 2 * answerBytesHeld.ofHost)
+    }
 }

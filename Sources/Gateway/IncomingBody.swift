@@ -62,7 +62,7 @@ struct IncomingBody {
             switch self {
             case .tooLarge(let limit):
                 Reply.refusal(
-                    Failure(.resourceExhausted, "the body is over \(limit) bytes; send it in parts"))
+                    Failure(.resourceExhausted, "the body is over \(limit) bytes; send it in parts, or raise --max-request-size"))
             case .noRoom: Reply.refusal(.tooManyWaiting)
             }
         }

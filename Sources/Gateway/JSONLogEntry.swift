@@ -181,6 +181,7 @@ extension Entry.Kind {
         case .historyLimits: "HISTORY_LIMITS"
         case .lease: "LEASE"
         case .auth: "AUTH"
+        case .settings: "SETTINGS"
         default: "UNKNOWN"
         }
     }

@@ -40,6 +40,10 @@ struct JSONStatus: Encodable {
             [
                 "age_ms": status.history.limits.ageMs, "bytes": status.history.limits.bytes, "bytes_in_use": status.history.bytes,
             ])
+        try put("store_bytes", status.storeBytes)
+        try put("quota_bytes", status.quotaBytes)
+        try put("feature_level", status.featureLevel)
+        try put("supported_feature_level", status.supportedFeatureLevel)
         try put("uptime_ms", status.uptimeMs)
         try put("reads", report.counters.reads)
         try put("writes", report.counters.writes)

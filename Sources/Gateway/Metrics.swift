@@ -43,6 +43,8 @@ struct Metrics {
         let status = report.status
         page.add("info", .gauge, "The member and its version.", each: [(["name": status.name, "version": status.version], 1)])
         page.add("uptime_seconds", .gauge, "Since the process started.", status.uptimeMs / 1_000)
+        page.add("feature_level", .gauge, "The cluster's feature level.", status.featureLevel)
+        page.add("supported_feature_level", .gauge, "The highest feature level that this member supports.", status.supportedFeatureLevel)
         page.add("leader", .gauge, "1 on the leader.", status.role == .leader ? 1 : 0)
         page.add("has_quorum", .gauge, "1 while a leader is known.", report.hasQuorum ? 1 : 0)
         page.add("term", .gauge, "The current term.", status.term.rawValue)
@@ -103,6 +105,10 @@ struct Metrics {
     private mutating func addStore() {
         page.add("revision", .gauge, "The store's revision.", report.status.revision)
         page.add("keys", .gauge, "Keys in the store.", measured.store.keys)
+        page.add("store_bytes", .gauge, "Keys, values and leases, as they count against the quota.", report.status.storeBytes)
+        page.add("history_bytes", .gauge, "Earlier versions of keys.", report.status.history.bytes)
+        page.add("quota_bytes", .gauge, "The store size at which growing writes are refused; 0: none.", report.status.quotaBytes)
+        page.add("memory_budget_bytes", .gauge, "The memory that this member may use.", measured.memoryBudget)
         page.add("leases", .gauge, "Leases in the store.", measured.store.leases)
         page.add("sessions", .gauge, "Open sessions of clients.", measured.sessions)
         page.add("watchers", .gauge, "Watches of keys that this member serves.", report.watchers)

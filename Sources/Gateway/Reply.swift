@@ -148,7 +148,7 @@ extension Failure {
         case .permissionDenied: 403
         // What is asked is right, but for the store as it is now.
         case .failedPrecondition, .outOfRange, .notFound, .alreadyExists: 409
-        case .resourceExhausted: Self.passing.contains(self) ? 429 : [.diskFull, .disksFull].contains(self) ? 503 : 413
+        case .resourceExhausted: Self.passing.contains(self) ? 429 : [.diskFull, .disksFull, .noSpace].contains(self) ? 503 : 413
         case .unavailable, .unknown, .deadlineExceeded: 503
         }
     }

@@ -102,7 +102,7 @@ struct Responder {
     private func answer(_ asked: inout Asked, _ incoming: inout IncomingBody) async -> Reply {
         switch routes.match(asked) {
         case .none:
-            return .text(404, "there is nothing here\n")
+            return asked.path.hasPrefix("/v3") ? EtcdAPI.notFound : .text(404, "there is nothing here\n")
         case .otherMethods(let methods):
             var reply = Reply.text(405, "only \(methods.joined(separator: " and ")) here\n")
             reply.headers.append(("Allow", methods.joined(separator: ", ")))
@@ -130,6 +130,8 @@ struct Responder {
                 return .unimplemented(missing.message)
             } catch is Laboratory.Locked {
                 return .locked
+            } catch IncomingBody.Refused.tooLarge where asked.path.hasPrefix("/v3") {
+                return EtcdAPI.bodyTooLarge(limits.bodyBytes)
             } catch let refused as IncomingBody.Refused {
                 return refused.reply
             } catch let bad as BadRequest {

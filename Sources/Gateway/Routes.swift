@@ -110,7 +110,7 @@ struct Routes: Sendable {
             ("cluster/open-session", .user, ClusterAPI.openSession), ("cluster/transfer-leadership", .administer, ClusterAPI.transfer),
             ("cluster/add-server", .administer, ClusterAPI.addServer), ("cluster/remove-server", .administer, ClusterAPI.removeServer),
             ("cluster/set-history", .administer, HistoryAPI.set), ("kv/compact", .administer, HistoryAPI.compact),
-            ("kv/range", .data, RangeAPI.answer),
+            ("cluster/finalize-upgrade", .administer, ClusterAPI.finalizeUpgrade), ("kv/range", .data, RangeAPI.answer),
             ("lease/grant", .data, LeasesAPI.grant), ("lease/keep-alive", .user, LeasesAPI.keepAlive),
             ("lease/revoke", .data, LeasesAPI.revoke),
             ("lease/time-to-live", .data, LeasesAPI.timeToLive), ("lease/list", .data, LeasesAPI.list),

@@ -32,9 +32,9 @@ final class WorkThreads: Sendable {
     private static let long = WorkThreads.inBackground()
     private static let longest = WorkThreads.inBackground()
 
-    /// The weight of the results that wait to be encoded, and its limits. A result beyond them gets 429.
+    /// The weight of the results that wait to be encoded, and its limit. A result beyond it gets 429.
     private static let waiting = Shares()
-    private static let mostWaiting = (all: 384 << 20, ofHost: 256 << 20)
+    static let mostWaiting = Atomic(GatewayLimits().resultWeightHeld)
     private static let shortWeight = 32 << 10
 
     private let pool: NIOThreadPool
@@ -72,7 +72,8 @@ final class WorkThreads: Sendable {
     /// Counts a result until it is encoded: it may be the last holder of its values. Nil when too much waits. Short ones always have room.
     static func room(for weight: Int) -> Shares.Place? {
         guard weight >= shortWeight else { return waiting.take(0, of: [:]) }
-        return waiting.take(weight, of: ["all": mostWaiting.all, "host \(current?.client.host ?? "")": mostWaiting.ofHost])
+        let most = mostWaiting.load(ordering: .relaxed)
+        return waiting.take(weight, of: ["all": most, "host \(current?.client.host ?? "")": most / 3 * 2])
     }
 
     /// Parses a body on the threads that suit it. Only the parsing runs there: each step of a request would wait for a long job again.

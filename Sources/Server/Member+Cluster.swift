@@ -33,6 +33,13 @@ extension Member {
             try codec.decodeBackupRequest(message)
             beginBackup(call)
         }
+        server.register(reading: Wire.Path.clusterFinalizeUpgrade) { [unowned self] call, message throws(Wire.DecodeFailure) in
+            try codec.decodeFinalizeUpgradeRequest(message)
+            let waiter = PendingCalls.Waiter.then { result in
+                if case .failure(let failure) = result.applied() { call.fail(failure) } else { call.reply(Bytes()) }
+            }
+            ask(.finalizeUpgrade, by: call, for: waiter)
+        }
         registerMembershipCalls()
         registerHistoryCalls()
     }
@@ -57,6 +64,9 @@ extension Member {
         status.appliedIndex = node.replica.appliedIndex
         status.revision = node.replica.revision
         status.history = node.replica.historyStatus
+        status.featureLevel = UInt64(node.replica.featureLevel.rawValue)
+        status.supportedFeatureLevel = UInt64(node.replica.highestFeatureLevel.rawValue)
+        (status.storeBytes, status.quotaBytes) = (UInt64(node.replica.space.usedBytes), UInt64(node.replica.space.quotaBytes))
         status.members = view.configuration.members
         status.version = softwareVersion
         status.uptimeMs = (loop.now - startedAt).nanoseconds / 1_000_000

@@ -16,12 +16,17 @@ struct ClusterPrinter: Sendable {
     /// A row for each member: what it says of itself, or why it says nothing.
     func status(_ reports: [MemberReport]) -> Printed {
         let code = reports.contains(where: \.hasAnswered) ? ExitCode.done : .noAnswer
+        // Older members report neither their feature level nor their quota.
+        let hasLevels = reports.contains { $0.status?.featureLevel ?? 0 > 0 }
+        let upgrade = UpgradeState(reports.compactMap(\.status))
         guard style != .json else {
-            return Printed(line: JSONText.of([("members", reports.map(Self.json))]).text, code: code)
+            var fields: [(String, any JSONValue)] = [("members", reports.map(Self.json))]
+            if hasLevels { fields.append(("can_finalize", upgrade == .canBeFinalized)) }
+            return Printed(line: JSONText.of(fields).text, code: code)
         }
         var table = TextTable([
             ("NAME", .left), ("ADDRESS", .left), ("ROLE", .left), ("TERM", .right), ("LEADER", .left),
-            ("LAST LOG", .right), ("COMMIT", .right), ("APPLIED", .right), ("ROUND TRIP", .right),
+            ("LAST LOG", .right), ("COMMIT", .right), ("APPLIED", .right), ("ROUND TRIP", .right), (hasLevels ? "QUOTA USE" : "", .left),
         ])
         for report in reports {
             let name = report.name.isEmpty ? "?" : report.name
@@ -32,12 +37,21 @@ struct ClusterPrinter: Sendable {
                         name, "\(report.endpoint)", Self.role(status), "\(status.term)",
                         status.leader.isEmpty ? "-" : status.leader, "\(status.lastLogIndex)", "\(status.commitIndex)",
                         "\(status.appliedIndex)", Durations.text(report.roundTrip),
-                    ], note: Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning))
+                    ] + (hasLevels ? [Self.quotaUse(status)] : []),
+                    note: Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning))
             case .failure(let failure):
                 table.add([name, "\(report.endpoint)"], note: "unreachable: \(failure.brief)")
             }
         }
-        return Printed(lines: table.lines, code: code)
+        return Printed(lines: table.lines + upgrade.lines, code: code)
+    }
+
+    private static func quotaUse(_ status: Wire.Status) -> String {
+        guard status.featureLevel > 0 else { return "-" }
+        let used = ProgressBar.size(status.storeBytes)
+        guard status.quotaBytes > 0 else { return "\(used), no quota" }
+        let percent = Durations.fixed(100 * Double(status.storeBytes) / Double(status.quotaBytes), places: 1)
+        return "\(used) of \(ProgressBar.size(status.quotaBytes)) (\(status.isStoreFull ? "full: delete keys" : percent + "%"))"
     }
 
     private static func warning(secondsLeft: Int) -> String? {
@@ -70,6 +84,12 @@ struct ClusterPrinter: Sendable {
                 ("uptime_ms", status.uptimeMs), ("member_id", "\(status.memberID)"), ("cluster_id", "\(status.clusterID)"),
                 ("round_trip_ms", Double(report.roundTrip.nanoseconds / 1000) / 1000),
             ]
+            if status.featureLevel > 0 {
+                members += [
+                    ("store_bytes", status.storeBytes), ("history_bytes", status.history.bytes), ("quota_bytes", status.quotaBytes),
+                    ("feature_level", status.featureLevel), ("supported_feature_level", status.supportedFeatureLevel),
+                ]
+            }
             if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
             if !status.lostEntries.isEmpty { members.append(("lost_entries", status.lostEntries.map(json))) }
             if !status.objections.isEmpty {
@@ -108,7 +128,8 @@ struct ClusterPrinter: Sendable {
                 ]).text)
         }
         return Printed(lines: [
-            "age       \(Durations.whole(milliseconds: history.limits.ageMs))", "bytes     \(Sizes.short(history.limits.bytes))",
+            "age       \(history.limits.ageMs == 0 ? "none" : Durations.whole(milliseconds: history.limits.ageMs))",
+            "bytes     \(Sizes.short(history.limits.bytes))",
             "earliest  \(history.compacted)", "newest    \(status.revision)", "in use    \(ProgressBar.size(history.bytes))",
         ])
     }

@@ -16,6 +16,7 @@ struct CommandReference: Sendable {
         case members = "sides"
         case message
         case action
+        case upgradeStep = "subcommand"
         case lease = "time to live, or the lease's id,"
         case lock = "lock's name"
         case member = "member's name"
@@ -188,7 +189,7 @@ extension CommandReference {
                 "no more than the bytes. Both hold for all members. Without options: prints them, and which revisions can be read.",
             ],
             options: [
-                Option(name: "--age", value: "10m", meaning: "for how long, from 1s to 366d"),
+                Option(name: "--age", value: "10m", meaning: "for how long, from 1s to 366d; off (the default): no age limit"),
                 Option(name: "--bytes", value: "1GiB", meaning: "in how many bytes, from 1MiB to 1TiB; 0: nothing is remembered"),
             ]),
         CommandReference(
@@ -230,6 +231,13 @@ extension CommandReference {
         CommandReference(
             name: "transfer-leadership", chapter: .cluster, synopsis: ["NAME"], summary: "ask the leader to hand over to NAME",
             arguments: [.member]),
+        CommandReference(
+            name: "upgrade", chapter: .cluster, synopsis: ["finalize"], summary: "enable the new version's features, for good",
+            details: [
+                "Until an upgrade is finalized, any member can go back to the previous version. Afterwards none can.",
+                "Every member must be running the new version; status says when that is so.",
+            ],
+            arguments: [.upgradeStep], examples: [("upgrade finalize", "OK")]),
     ]
 
     private static let toolCommands: [CommandReference] = [

@@ -75,6 +75,7 @@ struct Completion: Equatable, Sendable {
         case .message: return Wire.MessageKind.allCases.map { Bytes(utf8: $0.name) }
         case .command: return commands(cursor.word, chapter: nil)
         case .subject: return Conditions.subjects.map { Bytes(utf8: $0) }
+        case .upgradeStep: return ["finalize"]
         case .action: return LeaseOrder.actions.map { Bytes(utf8: $0) }
         case .relation, .value, .newName, .address, .revision, .lease, .lock: return []
         }

@@ -111,6 +111,9 @@ struct Grammar: Sendable {
         case "transaction":
             if arguments.words.isEmpty { return .transactionFromInput }
             return .request(try transaction(try Self.operations(arguments.words)))
+        case "upgrade":
+            guard arguments.words == ["finalize"] else { throw Self.wrongCount(name, "its only subcommand is finalize") }
+            return .request(.finalizeUpgrade)
         case _ where name.hasPrefix(CommandReference.lab + " "):
             return .request(.lab(try LabOrder(String(name.dropFirst(CommandReference.lab.count + 1)), arguments)))
         default:
@@ -223,7 +226,7 @@ struct Grammar: Sendable {
         try arguments.expect(0...0)
         var change = HistoryChange()
         if let age = try arguments.text("--age") {
-            guard let interval = Durations.parse(age, hours: 366 * 24) else {
+            guard let interval = ["0", "off", "none"].contains(age) ? .zero : Durations.parse(age, hours: 366 * 24) else {
                 throw UsageError("--age takes a length of time like 10m or 7d, up to 366d, not '\(age)'")
             }
             change.ageMs = interval.milliseconds

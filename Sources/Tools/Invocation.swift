@@ -43,6 +43,8 @@ struct UpArguments: ParsableCommand {
         help: ArgumentHelp(
             "The first dashboard's port (default: \(UpPlan.httpDistance) above the member's).", valueName: "PORT"))
     var httpBasePort: UInt16?
+    @Option(help: ArgumentHelp("Memory for all members together, such as 3GiB (default: all that is available).", valueName: "SIZE"))
+    var memory: String?
     @Flag(help: "Speak TLS, with certificates that are made in the data directory. Later starts do so by themselves.") var tls = false
     @Flag(help: "Let links between the members be cut and slowed down on purpose (fault.proto), for experiments.")
     var enableFaults = false

@@ -54,6 +54,7 @@ struct LogPrinter: Sendable {
         case .lease: "lease"
         case .mirror: "mirror"
         case .auth: "auth"
+        case .settings: "settings"
         default: "kind \(kind.rawValue)"
         }
     }

@@ -211,6 +211,7 @@ extension UpArguments: Tool {
         var plan = try UpPlan(
             directory: dataDir, nodes: nodes, basePort: basePort, httpBasePort: httpBasePort, stored: try Up.stored(in: dataDir))
         plan.enablesFaults = enableFaults
+        if memory != nil || program.environment("SWIFTWATER_MEMORY") == nil { plan.memberMemory = try memoryShare(of: plan.members.count) }
         plan.usesTLS = tls || plan.certificates.hasAuthority
         let isJSON = connection.output == .json
         let up = Up(plan: plan, server: Program.siblingProgram("swiftwaterd"), request: try request(), style: isJSON ? .json : .plain) {
@@ -218,6 +219,15 @@ extension UpArguments: Tool {
             _ = writeAll(Printed(line: isJSON ? JSONText.of([("message", line)]).text : line).output)
         }
         return Printed(code: blocking { await up.run() })
+    }
+
+    private func memoryShare(of members: Int) throws(UsageError) -> UInt64 {
+        let least = UInt64(MemoryBudget.baseBytes / 2)
+        guard let memory else { return max(UInt64(MemoryBudget.detected().bytes / members), least) }
+        guard let total = Sizes.parse(memory), total / UInt64(members) >= least else {
+            throw UsageError("--memory takes a size like 3GiB, with at least \(Sizes.short(least)) for each member, not '\(memory)'")
+        }
+        return total / UInt64(members)
     }
 
     private func request() throws(UsageError) -> Request? {

@@ -31,6 +31,7 @@ enum Request: Equatable, Sendable {
     /// The member at `address` takes the place of the one called `name`.
     case replaceServer(name: String, address: String)
     case transferLeadership(name: String)
+    case finalizeUpgrade
     case watch(WatchOrder)
     case lab(LabOrder)
 

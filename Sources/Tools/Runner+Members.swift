@@ -2,6 +2,7 @@ import Base
 import Client
 import Consensus
 import EventLoop
+import GRPC
 import Wire
 
 // A membership change may take a minute, while a newcomer catches up. These commands first check that it can happen at all.
@@ -20,6 +21,19 @@ extension Runner {
         if let refusal = try await missingQuorum() { return refusal.printed }
         if let refusal = await missingNewcomer(for: name, at: address) { return refusal.printed }
         return ClusterPrinter(style).change(try await client.replaceServer(name: name, address: address))
+    }
+
+    func finalizeUpgrade() async throws(ClientError) -> Printed {
+        do {
+            try await client.finalizeUpgrade()
+        } catch {
+            guard case .rejected(let status) = error.kind, status.code == .unimplemented else { throw error }
+            let older = await client.statusOfAll().filter { $0.status?.supportedFeatureLevel == 0 }.map {
+                "\($0.name) runs an older version"
+            }
+            return Failure("cannot finalize the upgrade: \(older.joined(separator: ", "))", hint: "upgrade every member first").printed
+        }
+        return Printed(line: style == .json ? JSONText.of([("finalized", true)]).text : "OK")
     }
 
     /// Nil when there is a leader to ask. Waits only while an election may bring one, or a leader may be about to step down.

@@ -71,6 +71,8 @@ struct Runner: Sendable {
                 return try await removeServer(name, isForced: isForced)
             case .transferLeadership(let name):
                 return ClusterPrinter(style).change(try await client.transferLeadership(to: name))
+            case .finalizeUpgrade:
+                return try await finalizeUpgrade()
             case .watch(let order):
                 return try await watch(order)
             case .lab(let order):

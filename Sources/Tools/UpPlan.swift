@@ -15,6 +15,8 @@ struct UpPlan: Equatable, Sendable {
     /// Whether the members take faults on purpose.
     var enablesFaults = false
     var usesTLS = false
+    /// Each member's `--memory`; nil: it finds its own.
+    var memberMemory: UInt64?
 
     /// More would be a strange cluster for one machine.
     static let maxNodes = 9
@@ -112,10 +114,13 @@ struct UpPlan: Equatable, Sendable {
 
     /// What `swiftwaterd` is started with.
     func arguments(_ member: Member) -> [String] {
-        [
-            "--name", member.name, "--data-dir", dataDirectory(member), "--listen", "\(member.address)",
-            "--initial-cluster", members.map { "\($0.name)=\($0.address)" }.joined(separator: ","),
-        ] + (member.http.map { ["--http", "\($0)"] } ?? []) + (enablesFaults ? ["--enable-faults"] : [])
+        let memory = memberMemory.map { ["--memory", "\($0)"] } ?? []
+        let words =
+            [
+                "--name", member.name, "--data-dir", dataDirectory(member), "--listen", "\(member.address)",
+                "--initial-cluster", members.map { "\($0.name)=\($0.address)" }.joined(separator: ","),
+            ] + memory
+        return words + (member.http.map { ["--http", "\($0)"] } ?? []) + (enablesFaults ? ["--enable-faults"] : [])
             + (usesTLS
                 ? [
                     "--ca", certificates.authority, "--cert", certificates.certificate(member.name), "--key",

@@ -45,6 +45,15 @@ extension Wire {
         public var lostEntries: [LostEntries] = []
         /// Connected members that this one cannot work with.
         public var objections: [Objection] = []
+        /// The cluster's, and the highest that this member supports; 0 from versions that do not report them.
+        public var featureLevel: UInt64 = 0
+        public var supportedFeatureLevel: UInt64 = 0
+        /// Without the history.
+        public var storeBytes: UInt64 = 0
+        /// 0: no quota is in force.
+        public var quotaBytes: UInt64 = 0
+
+        public var isStoreFull: Bool { quotaBytes > 0 && storeBytes >= quotaBytes }
 
         public init() {}
     }

@@ -35,6 +35,8 @@ extension Wire.Codec {
         message.pointee.removed = status.isRemoved ? 1 : 0
         (message.pointee.n_lost_entries, message.pointee.lost_entries) = build(status.lostEntries.map(build))
         (message.pointee.n_objections, message.pointee.objections) = build(status.objections.map(build))
+        (message.pointee.feature_level, message.pointee.supported_feature_level) = (status.featureLevel, status.supportedFeatureLevel)
+        (message.pointee.store_bytes, message.pointee.quota_bytes) = (status.storeBytes, status.quotaBytes)
         return pack(message)
     }
 
@@ -89,6 +91,8 @@ extension Wire.Codec {
             status.address = try message.address.text("address")
             status.certificateSecondsLeft = message.certificate_seconds_left == 0 ? nil : Int(message.certificate_seconds_left)
             status.isRemoved = message.removed != 0
+            (status.featureLevel, status.supportedFeatureLevel) = (message.feature_level, message.supported_feature_level)
+            (status.storeBytes, status.quotaBytes) = (message.store_bytes, message.quota_bytes)
             for number in 0..<message.n_lost_entries {
                 let loss = message.lost_entries[number]!.pointee
                 status.lostEntries.append(
@@ -104,6 +108,10 @@ extension Wire.Codec {
             }
             return status
         }
+    }
+
+    public func decodeFinalizeUpgradeRequest(_ span: RawSpan) throws(Wire.DecodeFailure) {
+        try unpack(swiftwater__v1__finalize_upgrade_request__unpack, "FinalizeUpgradeRequest", span) { _ in }
     }
 
     public func encodeOpenSessionRequest() -> Bytes { pack(arena.make(swiftwater__v1__open_session_request__init)) }

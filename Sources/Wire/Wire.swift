@@ -46,6 +46,7 @@ public enum Wire {
         public static let clusterOpenSession = "/swiftwater.v1.Cluster/OpenSession"
         public static let clusterBackup = "/swiftwater.v1.Cluster/Backup"
         public static let clusterSetHistory = "/swiftwater.v1.Cluster/SetHistory"
+        public static let clusterFinalizeUpgrade = "/swiftwater.v1.Cluster/FinalizeUpgrade"
 
         public static let raftHello = "/swiftwater.v1.Raft/Hello"
         public static let raftRequestVote = "/swiftwater.v1.Raft/RequestVote"
@@ -73,7 +74,7 @@ public enum Wire {
             leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, mirrorFollow, authSignIn, authSignOut, authDescribe,
             authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
-            clusterOpenSession, clusterBackup, clusterSetHistory,
+            clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
             raftReadIndex, raftFetch,
         ]

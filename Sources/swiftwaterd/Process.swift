@@ -16,7 +16,7 @@ enum Process {
         returnFreedMemory()
         let thread = LoopThread(name: "member")
         thread.start()
-        let life = Life(thread: thread, options: options, gateway: Gateway(gateway, log: log), log: log, lines: lines)
+        let life = Life(thread: thread, options: options, gateway: Gateway(gateway, for: options, log: log), log: log, lines: lines)
         Task { await life.begin() }
         // The main thread has nothing else to do: whoever ends the process calls exit.
         withExtendedLifetime((thread, life)) { while true { pause() } }

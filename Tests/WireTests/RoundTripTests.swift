@@ -24,8 +24,8 @@ struct RoundTripTests {
             }
         }
         // Every message of every call.
-        // Nobody reads the three empty messages of the Auth service.
-        #expect(types.count == 2 * (Wire.Path.all.count + Wire.Path.faults.count) - 3)
+        // Except three empty messages of the Auth service, and FinalizeUpgrade's two.
+        #expect(types.count == 2 * (Wire.Path.all.count + Wire.Path.faults.count) - 5)
     }
 
     @Test("What goes out in pieces is what would go out whole, and no piece is large but an entry's own")

@@ -6,9 +6,12 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
+
+import httpx
 
 from cluster import Cluster
 from expect import equal, true
@@ -33,6 +36,15 @@ def check_the_client_works_after_n1_is_killed_as_the_leader(binaries):
         members = json.loads(ask(binaries, "status", "--output", "json"))["members"]
         equal({member["name"]: member["reachable"] for member in members}, {"n1": False, "n2": True, "n3": True})
         ask(binaries, "--endpoints", up.endpoints[0], "ping", code=3)
+
+
+def check_up_divides_the_memory_among_its_members(binaries):
+    def budgets(nodes):
+        with UpCluster(binaries, nodes, faults=False) as up:
+            pages = [httpx.get(f"http://{endpoint}/metrics").text for endpoint in up.endpoints]
+        return [int(re.search(r"^swiftwater_memory_budget_bytes (\d+)", page, re.M)[1]) for page in pages]
+    equal(budgets(3), [budgets(1)[0] // 3] * 3)
+    ask(binaries, "up", "--memory", "100MiB", code=64)
 
 
 def check_another_cluster_on_the_next_port_gets_no_write(binaries):

@@ -46,7 +46,8 @@ class World(Cluster):
         own = self.directory / f"certs/n{i + 1}"
         small_disk = ["unshare", "-Urm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs -o size=128m none "$0" && exec "$@"', self.directory / "n3"]
         return (small_disk if i == 2 else []) + super().arguments(i) + [
-            "--cert", f"{own}.crt", "--key", f"{own}.key", "--ca", own.with_name("ca.crt"), "--insecure", "--enable-faults", "--election-timeout", "1s"]
+            "--cert", f"{own}.crt", "--key", f"{own}.key", "--ca", own.with_name("ca.crt"), "--insecure", "--enable-faults", "--election-timeout", "1s",
+            "--quota", "10MiB"]
 
     def command(self, *words):
         subprocess.run([self.binaries / "swiftwater", *words], cwd=self.directory, stdout=subprocess.DEVNULL, check=True)
@@ -151,6 +152,18 @@ def check_a_disk_that_fills_up(world):
     world.fires("DiskFull", lambda: world.write(MIB), instance="n3")
     filler.unlink()
     world.ends("DiskFull")
+
+
+def check_a_store_that_reaches_its_quota(world):
+    world.write()
+    for number in range(9):
+        world.n1.set(b"junk/%d" % number, bytes(MIB))
+    world.fires("QuotaAlmostFull")
+    true(not world.prometheus.fires("QuotaFull"), "there is still room")
+    world.n1.set(b"junk/last", bytes(MIB))
+    world.fires("QuotaFull")
+    world.command("--endpoints", world.endpoints[0], "del", "--prefix", "junk/")
+    world.ends("QuotaAlmostFull")
 
 
 def check_a_member_that_is_cut_off(world):

@@ -94,6 +94,7 @@ spec:
             httpGet: {path: /readyz, port: api, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
+          # The store's quota derives from the memory limit, or from the node's RAM without one (docs/MEMORY.md).
           resources:
             requests: {cpu: 500m, memory: 1Gi}
           securityContext:

@@ -117,6 +117,22 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full: this member takes no writes.'
 
+      - alert: SwiftwaterQuotaAlmostFull
+        expr: max by (job) (swiftwater_store_bytes / (swiftwater_quota_bytes > 0)) > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster {{ $labels.job }} uses {{ $value | humanizePercentage }} of its quota.'
+
+      - alert: SwiftwaterQuotaFull
+        expr: max by (job) (swiftwater_store_bytes / (swiftwater_quota_bytes > 0)) >= 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The cluster {{ $labels.job }} has reached its quota, and refuses writes that grow the store.'
+
       - alert: SwiftwaterDiskDamaged
         expr: swiftwater_disk_damage_found_total > 0 or swiftwater_disk_repairing == 1
         labels:

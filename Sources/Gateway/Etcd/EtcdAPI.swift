@@ -21,7 +21,7 @@ struct EtcdAPI: Sendable {
     static let prefixes = ["/v3/", "/v3beta/", "/v3alpha/"]
 
     func answer(_ path: String, _ asked: Asked, _ member: Member) async throws -> Reply {
-        guard let call = schema.calls[path] else { return .text(404, "Not Found\n") }
+        guard let call = schema.calls[path] else { return Self.notFound }
         let messages: [Bytes]
         do {
             messages = try await WorkThreads.read(asked.body) { try self.messages(in: asked.body, for: call) }
@@ -109,6 +109,13 @@ struct EtcdAPI: Sendable {
     // MARK: Answers
 
     private static func json(_ status: Int, _ body: Data) -> Reply { Reply(status, contentType: "application/json", body: body) }
+
+    static var notFound: Reply { refusal(Status(.notFound, "Not Found")) }
+
+    /// The code with which etcd refuses a message beyond its gRPC limit.
+    static func bodyTooLarge(_ limit: Int) -> Reply {
+        refusal(Status(.resourceExhausted, "grpc: received message larger than max (a body of \(limit) bytes; see --max-request-size)"))
+    }
 
     static func refusal(of failure: Failure) -> Reply { refusal(Status(etcd: failure)) }
 

@@ -5,6 +5,8 @@ import { $, attribute, count, h, labelCells, note, number, seconds, size, text }
 import { PERCENTILES } from './load.js';
 import { Ring } from './ring.js';
 
+// As in the alert SwiftwaterQuotaAlmostFull.
+const ALMOST_FULL = 0.8;
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
 const LATENCY = { series: PERCENTILES.map((percent) => `p${percent}`), words: seconds, least: 0.001 };
 const CHARTS = [
@@ -41,8 +43,18 @@ export class ClusterView {
     text($('#facts'), !state ? '' : [
       `Revision ${number(state.revision)}`, `${count(state.last_log_index - state.first_log_index + 1, 'entry', 'entries')} in the log`,
       state.snapshot_bytes && `snapshot ${size(state.snapshot_bytes)}`].filter(Boolean).join(' · '));
+    this.drawQuota(state, health.quotaUse);
     this.story.draw(health.time);
     this.drawCharts(health.time);
+  }
+
+  drawQuota(state, use) {
+    $('#quota').hidden = state?.store_bytes === undefined;
+    if ($('#quota').hidden) return;
+    attribute($('#quota'), 'data-tone', use >= 1 ? 'bad' : use >= ALMOST_FULL ? 'warn' : 'good');
+    attribute($('#quota progress'), 'value', use);
+    const quota = state.quota_bytes ? ` of ${size(state.quota_bytes)} quota (${Math.floor(100 * use)}%)` : ', no quota until the upgrade is finalized';
+    text($('#quota span'), `${size(state.store_bytes)}${quota} · history ${size(state.history.bytes_in_use)}`);
   }
 
   row(name) {

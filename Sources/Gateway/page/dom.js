@@ -62,7 +62,8 @@ export const number = (value) => (value == null ? '–' : numbers.format(value))
 export const count = (value, one, many = `${one}s`) => `${number(value)} ${value === 1 ? one : many}`;
 export const listed = (words) => lists.format(words);
 export const seconds = (value) => (value < 1 ? `${rounded(Number((value * 1_000).toFixed(2)))} ms` : `${rounded(value)} s`);
-export const size = (bytes) => (bytes < 1024 ? count(bytes, 'byte') : bytes < 2 ** 20 ? `${rounded(bytes / 1024)} KiB` : `${rounded(bytes / 2 ** 20)} MiB`);
+export const size = (bytes) => (bytes < 1024 ? count(bytes, 'byte') : bytes < 2 ** 20 ? `${rounded(bytes / 1024)} KiB`
+  : bytes < 2 ** 30 ? `${rounded(bytes / 2 ** 20)} MiB` : `${rounded(bytes / 2 ** 30)} GiB`);
 export const moment = (ms) => new Date(ms).toTimeString().slice(0, 8);
 
 const UNITS = [[86_400_000, 'days'], [3_600_000, 'h'], [60_000, 'min'], [0, 's']];

@@ -91,6 +91,12 @@ export class Health {
     return this.leader ? this.verdictWithLeader() : this.verdictWithoutLeader();
   }
 
+  // The share of the quota in use; 0 without a quota.
+  get quotaUse() {
+    const state = this.leader?.state ?? this.answering[0]?.state;
+    return state?.quota_bytes ? state.store_bytes / state.quota_bytes : 0;
+  }
+
   get attendance() { return `${this.answering.length} of ${count(this.members.length, 'member')} ${this.answering.length === 1 ? 'answers' : 'answer'}`; }
 
   verdictWithoutLeader() {
@@ -112,6 +118,9 @@ export class Health {
       (one) => one.follows, (one) => one.isCutOff, (one) => !one.state, (one) => !one.isAlive, (one) => one.state?.disk_full,
     ].map((test) => members.filter(test));
     const works = `Reads and writes work. ${spare > 0 ? `The cluster can lose ${count(spare, 'voter')}.` : 'The loss of a voter would stop them.'}`;
+    if (this.quotaUse >= 1) {
+      return verdict('bad', 'Store full', this.attendance, 'Reads and deletes work. Writes that grow the store fail until you delete keys or raise the quota.');
+    }
     if (cutOff.length) {
       return verdict('warn', 'Partitioned', `${say(cutOff, 'is', 'are')} cut off`,
         `Reads and writes work through ${names(following)}. ${say(cutOff, 'serves', 'serve')} only local reads, which may be stale.`);

@@ -55,13 +55,16 @@ extension Member {
         var errors: [String] = []
         if view.leader == nil { errors.append(EtcdStatus.noLeader.message) }
         if hasSpaceAlarm { errors.append("memberID:\(view.id.rawValue) alarm:NOSPACE ") }
+        let space = node.replica.space
+        // An empty etcd has a size too, and clients divide by it.
+        let bytes = max(space.usedBytes + space.historyBytes, 1)
         return Wire.Etcd.Status(
-            bytes: node.replica.keptBytes, bytesInUse: node.replica.neededBytes, leader: view.leader ?? 0, commitIndex: view.commitIndex,
+            bytes: bytes, quotaBytes: space.quotaBytes, leader: view.leader ?? 0, commitIndex: view.commitIndex,
             appliedIndex: node.replica.appliedIndex, isLearner: view.configuration[view.id]?.isVoter == false, errors: errors)
     }
 
     /// etcd's NOSPACE alarm. It ends by itself when there is room again.
-    public var hasSpaceAlarm: Bool { node.replica.isDiskFull }
+    public var hasSpaceAlarm: Bool { node.replica.isDiskFull || node.replica.space.isFull }
 
     private func tellAlarms(_ call: ServerCall, _ action: Wire.Etcd.AlarmAction, _ type: Wire.Etcd.AlarmType?) {
         if action != .get, let refusal = node.replica.refusal(of: .administer, to: call.caller) {

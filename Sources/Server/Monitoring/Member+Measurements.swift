@@ -23,6 +23,7 @@ public struct Measurements: Sendable {
     public var unsentBytes: Int
     public var store: (keys: Int, leases: Int)
     public var sessions: Int
+    public var memoryBudget: Int
     /// Nil without traces.
     public var spans: (exported: Int, dropped: Int)?
 }
@@ -75,7 +76,8 @@ extension Member {
             commits: meters.commits.durations, applies: meters.applies,
             roundTrips: node.replica.configuration.members.compactMap { peer in connections[peer.id].map { (peer.name, $0.roundTrips) } },
             diskQueues: disk.queues, connections: server.connectionCount, unsentBytes: server.outboundBytes,
-            store: node.replica.storeCounts, sessions: node.replica.sessionCount, spans: tracer?.exporter.counts)
+            store: node.replica.storeCounts, sessions: node.replica.sessionCount, memoryBudget: options.memory.bytes,
+            spans: tracer?.exporter.counts)
     }
 
     /// Asks the file system, and may block: not for the member's loop.

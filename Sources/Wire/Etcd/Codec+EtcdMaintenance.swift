@@ -4,10 +4,10 @@ import CProtobufC
 
 extension Wire.Etcd {
     public struct Status: Equatable, Sendable {
-        /// Of the member's files.
+        /// Of the store and its history.
         public var bytes: Int
-        /// Of those that a restart would read.
-        public var bytesInUse: Int
+        /// 0: no quota is in force.
+        public var quotaBytes: Int
         public var leader: MemberID
         public var commitIndex: Index
         public var appliedIndex: Index
@@ -16,10 +16,10 @@ extension Wire.Etcd {
         public var errors: [String]
 
         public init(
-            bytes: Int, bytesInUse: Int, leader: MemberID, commitIndex: Index, appliedIndex: Index, isLearner: Bool, errors: [String]
+            bytes: Int, quotaBytes: Int, leader: MemberID, commitIndex: Index, appliedIndex: Index, isLearner: Bool, errors: [String]
         ) {
             self.bytes = bytes
-            self.bytesInUse = bytesInUse
+            self.quotaBytes = quotaBytes
             self.leader = leader
             self.commitIndex = commitIndex
             self.appliedIndex = appliedIndex
@@ -43,7 +43,8 @@ extension Wire.Codec {
         message.pointee.version = arena.copy(Wire.Etcd.version)
         message.pointee.storageversion = arena.copy(Wire.Etcd.clusterVersion)
         message.pointee.downgradeinfo = arena.make(etcdserverpb__downgrade_info__init)
-        (message.pointee.dbsize, message.pointee.dbsizeinuse) = (Int64(status.bytes), Int64(status.bytesInUse))
+        (message.pointee.dbsize, message.pointee.dbsizeinuse) = (Int64(status.bytes), Int64(status.bytes))
+        message.pointee.dbsizequota = Int64(status.quotaBytes)
         message.pointee.leader = status.leader.rawValue
         message.pointee.raftterm = header.term.rawValue
         (message.pointee.raftindex, message.pointee.raftappliedindex) = (status.commitIndex.rawValue, status.appliedIndex.rawValue)

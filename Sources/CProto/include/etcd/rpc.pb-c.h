@@ -1035,7 +1035,7 @@ struct  Etcdserverpb__StatusResponse
   Etcdserverpb__ResponseHeader *header;
   ProtobufCBinaryData version;
   /*
-   * What the log and the newest snapshot take on the disk.
+   * Keys, values, leases and history, as they count against dbSizeQuota.
    */
   int64_t dbsize;
   uint64_t leader;
@@ -1045,7 +1045,7 @@ struct  Etcdserverpb__StatusResponse
   size_t n_errors;
   ProtobufCBinaryData *errors;
   /*
-   * The same without what is kept for members that lag.
+   * The same: the store has no free pages.
    */
   int64_t dbsizeinuse;
   protobuf_c_boolean islearner;

@@ -187,6 +187,96 @@ void   swiftwater__v1__status_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__finalize_upgrade_request__init
+                     (Swiftwater__V1__FinalizeUpgradeRequest         *message)
+{
+  static const Swiftwater__V1__FinalizeUpgradeRequest init_value = SWIFTWATER__V1__FINALIZE_UPGRADE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__finalize_upgrade_request__get_packed_size
+                     (const Swiftwater__V1__FinalizeUpgradeRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__finalize_upgrade_request__pack
+                     (const Swiftwater__V1__FinalizeUpgradeRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__finalize_upgrade_request__pack_to_buffer
+                     (const Swiftwater__V1__FinalizeUpgradeRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__FinalizeUpgradeRequest *
+       swiftwater__v1__finalize_upgrade_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__FinalizeUpgradeRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__finalize_upgrade_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__finalize_upgrade_request__free_unpacked
+                     (Swiftwater__V1__FinalizeUpgradeRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__finalize_upgrade_response__init
+                     (Swiftwater__V1__FinalizeUpgradeResponse         *message)
+{
+  static const Swiftwater__V1__FinalizeUpgradeResponse init_value = SWIFTWATER__V1__FINALIZE_UPGRADE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__finalize_upgrade_response__get_packed_size
+                     (const Swiftwater__V1__FinalizeUpgradeResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__finalize_upgrade_response__pack
+                     (const Swiftwater__V1__FinalizeUpgradeResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__finalize_upgrade_response__pack_to_buffer
+                     (const Swiftwater__V1__FinalizeUpgradeResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__FinalizeUpgradeResponse *
+       swiftwater__v1__finalize_upgrade_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__FinalizeUpgradeResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__finalize_upgrade_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__finalize_upgrade_response__free_unpacked
+                     (Swiftwater__V1__FinalizeUpgradeResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__finalize_upgrade_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__objection__init
                      (Swiftwater__V1__Objection         *message)
 {
@@ -1169,7 +1259,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[22] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[26] =
 {
   {
     "role",
@@ -1435,6 +1525,54 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "feature_level",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, feature_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "supported_feature_level",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, supported_feature_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "store_bytes",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, store_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "quota_bytes",
+    27,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, quota_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -1443,6 +1581,7 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   11,   /* field[11] = cluster_id */
   4,   /* field[4] = commit_index */
   18,   /* field[18] = compacted_revision */
+  22,   /* field[22] = feature_level */
   13,   /* field[13] = first_log_index */
   19,   /* field[19] = history */
   3,   /* field[3] = last_log_index */
@@ -1453,9 +1592,12 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   6,   /* field[6] = members */
   9,   /* field[9] = name */
   21,   /* field[21] = objections */
+  25,   /* field[25] = quota_bytes */
   16,   /* field[16] = removed */
   14,   /* field[14] = revision */
   0,   /* field[0] = role */
+  24,   /* field[24] = store_bytes */
+  23,   /* field[23] = supported_feature_level */
   1,   /* field[1] = term */
   8,   /* field[8] = uptime_ms */
   7,   /* field[7] = version */
@@ -1464,7 +1606,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 22 }
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -1474,11 +1616,47 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  22,
+  26,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define swiftwater__v1__finalize_upgrade_request__field_descriptors NULL
+#define swiftwater__v1__finalize_upgrade_request__field_indices_by_name NULL
+#define swiftwater__v1__finalize_upgrade_request__number_ranges NULL
+const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.FinalizeUpgradeRequest",
+  "FinalizeUpgradeRequest",
+  "Swiftwater__V1__FinalizeUpgradeRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__FinalizeUpgradeRequest),
+  0,
+  swiftwater__v1__finalize_upgrade_request__field_descriptors,
+  swiftwater__v1__finalize_upgrade_request__field_indices_by_name,
+  0,  swiftwater__v1__finalize_upgrade_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__finalize_upgrade_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define swiftwater__v1__finalize_upgrade_response__field_descriptors NULL
+#define swiftwater__v1__finalize_upgrade_response__field_indices_by_name NULL
+#define swiftwater__v1__finalize_upgrade_response__number_ranges NULL
+const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.FinalizeUpgradeResponse",
+  "FinalizeUpgradeResponse",
+  "Swiftwater__V1__FinalizeUpgradeResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__FinalizeUpgradeResponse),
+  0,
+  swiftwater__v1__finalize_upgrade_response__field_descriptors,
+  swiftwater__v1__finalize_upgrade_response__field_indices_by_name,
+  0,  swiftwater__v1__finalize_upgrade_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__finalize_upgrade_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__objection__field_descriptors[2] =
@@ -2743,7 +2921,7 @@ const ProtobufCEnumDescriptor swiftwater__v1__standing__descriptor =
   swiftwater__v1__standing__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[12] =
+static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[13] =
 {
   { "ENTRY_KIND_UNSPECIFIED", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED", 0 },
   { "ENTRY_KIND_NO_OPERATION", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_NO_OPERATION", 1 },
@@ -2757,11 +2935,12 @@ static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_numbe
   { "ENTRY_KIND_LEASE", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_LEASE", 9 },
   { "ENTRY_KIND_MIRROR", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_MIRROR", 10 },
   { "ENTRY_KIND_AUTH", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_AUTH", 11 },
+  { "ENTRY_KIND_SETTINGS", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_SETTINGS", 12 },
 };
 static const ProtobufCIntRange swiftwater__v1__entry_kind__value_ranges[] = {
-{0, 0},{0, 12}
+{0, 0},{0, 13}
 };
-static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[12] =
+static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[13] =
 {
   { "ENTRY_KIND_AUTH", 11 },
   { "ENTRY_KIND_CLOSE_SESSION", 5 },
@@ -2774,6 +2953,7 @@ static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_
   { "ENTRY_KIND_MIRROR", 10 },
   { "ENTRY_KIND_NO_OPERATION", 1 },
   { "ENTRY_KIND_OPEN_SESSION", 4 },
+  { "ENTRY_KIND_SETTINGS", 12 },
   { "ENTRY_KIND_UNSPECIFIED", 0 },
 };
 const ProtobufCEnumDescriptor swiftwater__v1__entry_kind__descriptor =
@@ -2783,9 +2963,9 @@ const ProtobufCEnumDescriptor swiftwater__v1__entry_kind__descriptor =
   "EntryKind",
   "Swiftwater__V1__EntryKind",
   "swiftwater.v1",
-  12,
+  13,
   swiftwater__v1__entry_kind__enum_values_by_number,
-  12,
+  13,
   swiftwater__v1__entry_kind__enum_values_by_name,
   1,
   swiftwater__v1__entry_kind__value_ranges,

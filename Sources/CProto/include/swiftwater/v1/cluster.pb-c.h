@@ -20,6 +20,8 @@ typedef struct Swiftwater__V1__Member Swiftwater__V1__Member;
 typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
+typedef struct Swiftwater__V1__FinalizeUpgradeRequest Swiftwater__V1__FinalizeUpgradeRequest;
+typedef struct Swiftwater__V1__FinalizeUpgradeResponse Swiftwater__V1__FinalizeUpgradeResponse;
 typedef struct Swiftwater__V1__Objection Swiftwater__V1__Objection;
 typedef struct Swiftwater__V1__History Swiftwater__V1__History;
 typedef struct Swiftwater__V1__LostEntries Swiftwater__V1__LostEntries;
@@ -136,7 +138,11 @@ typedef enum _Swiftwater__V1__EntryKind {
   /*
    * Users, roles or tokens change. RequestLog does not show how: the audit trail does.
    */
-  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_AUTH = 11
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_AUTH = 11,
+  /*
+   * The quota or another setting of the store changes.
+   */
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_SETTINGS = 12
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__ENTRY_KIND)
 } Swiftwater__V1__EntryKind;
 /*
@@ -301,10 +307,41 @@ struct  Swiftwater__V1__StatusResponse
    */
   size_t n_objections;
   Swiftwater__V1__Objection **objections;
+  /*
+   * The cluster's feature level, and the highest that this member supports. Both are 0 from versions that do not report them.
+   */
+  uint64_t feature_level;
+  uint64_t supported_feature_level;
+  /*
+   * What keys, values and leases count against the quota. History is not included: it is dropped to make room for them.
+   */
+  uint64_t store_bytes;
+  /*
+   * Growing writes are refused once store_bytes reaches this. 0: no quota is in force.
+   */
+  uint64_t quota_bytes;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0 }
+
+
+struct  Swiftwater__V1__FinalizeUpgradeRequest
+{
+  ProtobufCMessage base;
+};
+#define SWIFTWATER__V1__FINALIZE_UPGRADE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__finalize_upgrade_request__descriptor) \
+     }
+
+
+struct  Swiftwater__V1__FinalizeUpgradeResponse
+{
+  ProtobufCMessage base;
+};
+#define SWIFTWATER__V1__FINALIZE_UPGRADE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__finalize_upgrade_response__descriptor) \
+     }
 
 
 /*
@@ -334,7 +371,7 @@ struct  Swiftwater__V1__History
 {
   ProtobufCMessage base;
   /*
-   * What was replaced longer ago goes, by the time of the log.
+   * What was replaced longer ago goes, by the time of the log. 0: no age limit.
    */
   uint64_t age_ms;
   /*
@@ -620,7 +657,7 @@ struct  Swiftwater__V1__SetHistoryRequest
   Swiftwater__V1__SetHistoryRequest__AgeCase age_case;
   union {
     /*
-     * A second to 366 days. Absent: as it was.
+     * A second to 366 days; 0: no age limit. Absent: as it was.
      */
     uint64_t age_ms;
   };
@@ -760,6 +797,44 @@ Swiftwater__V1__StatusResponse *
                       const uint8_t       *data);
 void   swiftwater__v1__status_response__free_unpacked
                      (Swiftwater__V1__StatusResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__FinalizeUpgradeRequest methods */
+void   swiftwater__v1__finalize_upgrade_request__init
+                     (Swiftwater__V1__FinalizeUpgradeRequest         *message);
+size_t swiftwater__v1__finalize_upgrade_request__get_packed_size
+                     (const Swiftwater__V1__FinalizeUpgradeRequest   *message);
+size_t swiftwater__v1__finalize_upgrade_request__pack
+                     (const Swiftwater__V1__FinalizeUpgradeRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__finalize_upgrade_request__pack_to_buffer
+                     (const Swiftwater__V1__FinalizeUpgradeRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__FinalizeUpgradeRequest *
+       swiftwater__v1__finalize_upgrade_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__finalize_upgrade_request__free_unpacked
+                     (Swiftwater__V1__FinalizeUpgradeRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__FinalizeUpgradeResponse methods */
+void   swiftwater__v1__finalize_upgrade_response__init
+                     (Swiftwater__V1__FinalizeUpgradeResponse         *message);
+size_t swiftwater__v1__finalize_upgrade_response__get_packed_size
+                     (const Swiftwater__V1__FinalizeUpgradeResponse   *message);
+size_t swiftwater__v1__finalize_upgrade_response__pack
+                     (const Swiftwater__V1__FinalizeUpgradeResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__finalize_upgrade_response__pack_to_buffer
+                     (const Swiftwater__V1__FinalizeUpgradeResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__FinalizeUpgradeResponse *
+       swiftwater__v1__finalize_upgrade_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__finalize_upgrade_response__free_unpacked
+                     (Swiftwater__V1__FinalizeUpgradeResponse *message,
                       ProtobufCAllocator *allocator);
 /* Swiftwater__V1__Objection methods */
 void   swiftwater__v1__objection__init
@@ -1117,6 +1192,12 @@ typedef void (*Swiftwater__V1__StatusRequest_Closure)
 typedef void (*Swiftwater__V1__StatusResponse_Closure)
                  (const Swiftwater__V1__StatusResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__FinalizeUpgradeRequest_Closure)
+                 (const Swiftwater__V1__FinalizeUpgradeRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__FinalizeUpgradeResponse_Closure)
+                 (const Swiftwater__V1__FinalizeUpgradeResponse *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__Objection_Closure)
                  (const Swiftwater__V1__Objection *message,
                   void *closure_data);
@@ -1185,6 +1266,8 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__member__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__objection__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__history__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lost_entries__descriptor;
