@@ -209,19 +209,6 @@ extension KeyspaceContents {
     }
 }
 
-/// What an operation did to a key, so that it can be undone.
-struct Change {
-    var key: Bytes
-    /// What stood there before; nil when the key was new.
-    var previous: Record?
-    /// How many bytes were put behind the value; nil when it is another.
-    var grownBy: Int?
-    /// The lease that it is attached to now; 0: none.
-    var lease: UInt64 = 0
-    /// That lease is new, and the key's own.
-    var ttlMs: UInt64?
-}
-
 extension KeyspaceContents {
     /// `tellsHistory`: see `read`. Answers to older entries do not, as members that know no better give them too.
     mutating func apply(_ command: Command, tellsHistory: Bool, wantsResult: Bool, within allowance: Allowance = Allowance(nil)) -> Outcome

@@ -72,7 +72,8 @@ extension KeyspaceContents {
         revision += 1
         moveToLeases(changes)
         guard history.isOn else { return }
-        for change in changes { map.remember(change, isOnly: changes.count == 1, revision: revision, timeMs: timeMs, in: &history) }
+        let isOnly = changes.count == 1 && changes[0].run == nil
+        changes.forEachKey { map.remember($0, isOnly: isOnly, revision: revision, timeMs: timeMs, in: &history) }
     }
 
     /// What a key was at a revision that is not compacted; nil when it did not exist. O(log n), and a little for every 256 changes

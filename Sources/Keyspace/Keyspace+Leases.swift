@@ -77,8 +77,12 @@ extension KeyspaceContents {
         var ended: [UInt64] = []
         for id in ids {
             guard var terms = leases.terms(of: id) else { continue }
+            if featureLevel >= .quotas, leases.keyCount(of: id) > LeaseChange.mostKeys {
+                changes.append(removeKeys(of: id))
+                ended.append(id)
+                continue
+            }
             let keys = leases.keys(of: id, most: mostLeasedKeys - changes.count)
-            if changes.isEmpty { changes.reserveCapacity(keys.count) }
             for key in keys {
                 // It counts as still attached: nothing else is to be done about that.
                 if let previous = map.remove(key) { changes.append(Change(key: key, previous: previous, lease: id)) }
@@ -96,15 +100,26 @@ extension KeyspaceContents {
         for id in ended { leases.remove(id) }
     }
 
+    private mutating func removeKeys(of lease: UInt64) -> Change {
+        let (before, table) = (map, leases)
+        table.forEachKey(of: lease) { key in
+            map.remove(key)
+            leases.drop(key, of: lease)
+            work += Self.workPerLeasedKey
+        }
+        return .many { body in table.forEachKey(of: lease) { body(Change(key: $0, previous: before.record(for: $0), lease: lease)) } }
+    }
+
     /// Tells the leases which keys have left them and which have come. A key's own lease may lose its key and get another in one entry.
     mutating func moveToLeases(_ changes: [Change]) {
         var left: [UInt64] = []
-        for change in changes where change.lease != change.previous?.lease ?? 0 {
+        changes.forEachKey { change in
+            guard change.lease != change.previous?.lease ?? 0 else { return }
             if let old = change.previous?.lease, old != 0 {
                 leases.drop(change.key, of: old)
                 if featureLevel >= .boundedPast { left.append(old) } else { leases.removeIfUnused(old) }
             }
-            guard change.lease != 0 else { continue }
+            guard change.lease != 0 else { return }
             if let ttlMs = change.ttlMs { leases.set(change.lease, LeaseTable.Terms(ttlMs: ttlMs, isOwn: true)) }
             leases.attach(change.key, to: change.lease)
         }

@@ -36,7 +36,7 @@ extension KeyspaceContents {
     func checkGrowth(from before: Int, by changes: [Change]) throws(OperationFailure) {
         guard settings.quota > 0, before >= settings.quota else { return }
         var after = usedBytes
-        for change in changes {
+        changes.forEachKey { change in
             let attachment = LeaseTable.bytes(ofAttaching: change.key)
             let previous = change.previous?.lease ?? 0
             if change.lease != 0 { after += attachment }

@@ -59,28 +59,44 @@ extension KeyspaceContents {
     ) throws(OperationFailure) -> OperationResult {
         let (start, end) = keys.bounds
         let count = map.count(from: start, before: end)
-        // A session would remember the ceiling's failure, and the command could not be proposed again as a long one.
+        if ceilings.isLong { return try deleteMany(keys, count: count, wantsBefore: wantsBefore, at: number, &changes) }
+        // A session would remember a ceiling's failure, and the command could not be proposed again as a long one.
         if featureLevel >= .quotas { try allowance.require(count * KeyRange.workPerDeleted) }
-        guard ceilings.isLong || changes.count + count <= KeyRange.mostDeleted else {
-            throw OperationFailure(operation: number, reason: .looksTooMuch)
-        }
+        guard changes.count + count <= KeyRange.mostDeleted else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
         try allowance.require(count * KeyRange.workPerDeleted)
-        var found: [Change] = []
-        found.reserveCapacity(count)
-        var surcharge = surcharge
-        let level = featureLevel
+        var found: [Record] = []
+        var left = Condition.costCeiling - surcharge
         map.forEach(in: keys) { record in
-            found.append(Change(key: record.key, previous: record))
-            surcharge += record.withKey { level.surcharge(ofKey: $0.count) }
+            found.append(record)
+            left -= record.withKey { featureLevel.surcharge(ofKey: $0.count) }
         }
-        if featureLevel >= .quotas { try allowance.require(10 * surcharge) }
-        guard surcharge <= ceilings.looks else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
+        if featureLevel >= .quotas { try allowance.require(10 * (Condition.costCeiling - left)) }
+        guard left >= 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
         // Removing a key compares it with some ten others.
-        try allowance.require(10 * surcharge)
-        let page = KeyPage(wantsBefore ? found.compactMap { $0.previous.map { KeyEntry($0) } } : [], count: UInt64(found.count))
-        guard page.size <= ceilings.resultBytes else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
-        for change in found { map.remove(change.key) }
-        if changes.isEmpty { changes = found } else { changes += found }
+        try allowance.require(10 * (Condition.costCeiling - left))
+        let page = KeyPage(wantsBefore ? found.map { KeyEntry($0) } : [], count: UInt64(found.count))
+        guard page.size <= Outcome.resultCeiling else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
+        for record in found {
+            map.remove(record.key)
+            changes.append(Change(key: record.key, previous: record))
+        }
+        return .rangeDeleted(page)
+    }
+
+    private mutating func deleteMany(
+        _ keys: KeyRange, count: Int, wantsBefore: Bool, at number: Int, _ changes: inout [Change]
+    ) throws(OperationFailure) -> OperationResult {
+        let before = map
+        var page = KeyPage(count: UInt64(count))
+        if wantsBefore {
+            var size = page.size
+            before.forEach(in: keys) { size += KeyEntry($0).size }
+            guard size <= ceilings.resultBytes else { throw OperationFailure(operation: number, reason: .resultTooLarge) }
+            page.entries.reserveCapacity(count)
+            before.forEach(in: keys) { page.entries.append(KeyEntry($0)) }
+        }
+        before.forEach(in: keys) { map.remove($0.key) }
+        if count > 0 { changes.append(.many { body in before.forEach(in: keys) { body(Change(key: $0.key, previous: $0)) } }) }
         return .rangeDeleted(page)
     }
 }

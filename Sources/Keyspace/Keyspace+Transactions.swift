@@ -113,7 +113,7 @@ extension KeyspaceContents {
     mutating func fail(_ failure: OperationFailure, undoing changes: [Change]) -> Outcome {
         work += failure.work
         bytesWritten += changes.count * Self.nodeBytes
-        for change in changes.reversed() {
+        changes.reversed().forEachKey { change in
             if let previous = change.previous {
                 let undone = map.update(change.key) { _ in previous }
                 // Else the next append would copy the value, and the history would keep each copy for the price of its suffix.

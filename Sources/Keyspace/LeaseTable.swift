@@ -82,6 +82,10 @@ struct LeaseTable: Sendable {
     /// O(log n).
     func keyCount(of id: UInt64) -> Int { attached.count(from: Self.key(id), before: id == .max ? nil : Self.key(id + 1)) }
 
+    func forEachKey(of id: UInt64, _ visit: (Bytes) -> Void) {
+        attached.forEach(in: .prefix(Self.key(id))) { visit($0.key[8..<$0.key.count]) }
+    }
+
     static func bytes(ofAttaching key: Bytes) -> Int { 8 + key.count + StoreSpace.bytesPerRecord }
 
     /// The first keys of a lease behind `key`, in byte order.

@@ -11,7 +11,9 @@ extension Wire.Codec {
         try Nesting.check(span, "TransactRequest")
         return try unpack(swiftwater__v1__transact_request__unpack, "TransactRequest", span) {
             request throws(Wire.DecodeFailure) in
-            Wire.TransactRequest(try request.transaction, requestID: read(request.request_id))
+            let count = request.stepCount
+            guard count <= etcdLimits.steps else { throw .tooManyOperations(count, most: etcdLimits.steps) }
+            return Wire.TransactRequest(try request.transaction, requestID: read(request.request_id))
         }
     }
 
@@ -80,11 +82,19 @@ func readConditions(
 }
 
 extension Swiftwater__V1__TransactRequest {
+    /// As `Transaction.stepCount`.
+    fileprivate var stepCount: Int {
+        var count = n_compare + n_operations + n_otherwise
+        for place in 0..<n_operations + n_otherwise {
+            let step = (place < n_operations ? operations[place] : otherwise[place - n_operations])!.pointee
+            if step.request_case == SWIFTWATER__V1__OPERATION__REQUEST_TRANSACT { count += step.transact.pointee.stepCount }
+        }
+        return count
+    }
+
     var transaction: Transaction {
         get throws(Wire.DecodeFailure) {
             guard n_operations > 0 || n_compare > 0 else { throw .noOperations }
-            let count = n_operations + n_compare + n_otherwise
-            guard count <= Wire.maxOperations else { throw .tooManyOperations(count) }
             return Transaction(
                 if: try readConditions(compare, n_compare), try readOperations(operations, n_operations),
                 otherwise: try readOperations(otherwise, n_otherwise, Wire.DecodeFailure.inOtherwise))

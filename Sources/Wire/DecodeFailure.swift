@@ -22,7 +22,7 @@ extension Wire {
         /// A field, by its name, that has no place where it stands.
         case misplaced(String)
         case noOperations
-        case tooManyOperations(Int)
+        case tooManyOperations(Int, most: Int = Wire.maxOperations)
         /// In an operation of a transaction, counted from 1.
         indirect case inOperation(Int, DecodeFailure)
         /// In one of those that are done otherwise.
@@ -60,8 +60,8 @@ extension Wire {
                 "\(field) cannot stand in an operation of a transaction"
             case .noOperations:
                 "the transaction has neither operations nor comparisons"
-            case .tooManyOperations(let count):
-                "the transaction has \(count) operations and comparisons: at most \(Wire.maxOperations) are allowed"
+            case .tooManyOperations(let count, let most):
+                "the transaction has \(count) operations and comparisons: at most \(most) are allowed"
             case .inOperation(let number, let failure):
                 "operation \(number): \(failure.message)"
             case .inOtherwise(let number, let failure):

@@ -5,10 +5,10 @@ import Testing
 
 extension Keyspace {
     /// One whose log has risen to the newest level.
-    fileprivate static func newest() throws -> Keyspace {
+    fileprivate static func newest(upTo level: FeatureLevel = .newest) throws -> Keyspace {
         var space = Keyspace()
         _ = try space.apply(
-            Entry(term: 1, index: 1, kind: .featureLevel, timeMs: 1, data: FeatureLevel.newest.encode()), wantsResult: false)
+            Entry(term: 1, index: 1, kind: .featureLevel, timeMs: 1, data: level.encode()), wantsResult: false)
         return space
     }
 
@@ -151,9 +151,9 @@ extension Keyspace {
         #expect(space.leaseCount == 2 && space.entry(for: "c")?.lease == lease)
     }
 
-    @Test("a lease with many keys ends in several entries, and is of no use from the first on")
+    @Test("before level 18 a lease with many keys ends in several entries, and is of no use from the first on")
     func manyKeys() throws {
-        var space = try Keyspace.newest()
+        var space = try Keyspace.newest(upTo: .lastAutomatic)
         let (large, small) = (try space.grant(), try space.grant())
         for number in 0..<2 * LeaseChange.mostKeys + 5 { _ = try space.set(Bytes(utf8: "\(number)"), .granted(id: large)) }
         _ = try space.set("small", .granted(id: small))

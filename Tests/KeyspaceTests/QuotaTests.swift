@@ -100,6 +100,20 @@ extension Keyspace {
         #expect(store.space.historyBytes <= before.usedBytes + before.historyBytes)
     }
 
+    @Test("a long transaction does what a short one does, also when it fails", arguments: [false, true])
+    func longTransaction(fails: Bool) throws {
+        var long = try Keyspace(quota: 1 << 30)
+        for number in 0..<200 { _ = try long.run(.setLeased(key: Bytes(utf8: "k\(number)"), value: value(5), lease: .own(ttlMs: 1_000))) }
+        var short = try long.reloaded()
+        let last: Operation = fails ? .appendItem(key: "k2", item: "x") : .ping
+        let command = Command.transaction([set(10, 1), .deleteRange(.prefix("k1"), wantsBefore: true), set(11, 2), last])
+        #expect(try long.apply(long.long(command), wantsResult: true) == short.run(command))
+        #expect(long.count == (fails ? 200 : 90))
+        #expect(long.digestOfEverything() == short.digestOfEverything())
+        #expect(long.digestOfEverything(at: 201) == short.digestOfEverything(at: 201))
+        #expect(long.space == short.space)
+    }
+
     @Test("a long entry is invisible until it is committed, and then is one revision")
     func longEntry() throws {
         var store = try Keyspace(quota: 1 << 30)

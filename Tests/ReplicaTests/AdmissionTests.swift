@@ -170,7 +170,7 @@ struct FeatureLevelTests {
         cluster.restart(3)
         _ = cluster.electLeader()
         cluster.run(for: .seconds(3))
-        #expect(levels(cluster) == [.newest, .newest, .newest])
+        #expect(levels(cluster) == [.lastAutomatic, .lastAutomatic, .lastAutomatic])
         // Asked of whoever leads and of who does not: the first one creates the key.
         let answers = (1...3).map { cluster.answer(to: cluster.ask($0, request), at: $0)?.outcome?.result }
         #expect(answers == [.transaction([.set]), .transaction([], succeeded: false), .transaction([], succeeded: false)])
@@ -180,14 +180,14 @@ struct FeatureLevelTests {
 
     @Test("A snapshot has the cluster's level, and until it has risen the bytes that members of the version before can read")
     func snapshots() throws {
-        for level in [FeatureLevel.first, .newest] {
+        for level in [FeatureLevel.first, .lastAutomatic, .newest] {
             var keyspace = Keyspace()
             let entry = Entry(term: 1, index: 1, kind: .featureLevel, timeMs: 1, data: level.encode())
             _ = try keyspace.apply(entry, wantsResult: false)
             var encoder = SnapshotEncoder(keyspace.frozen(), term: 1, configurationIndex: 0, configuration: Bytes())
             var decoder = SnapshotDecoder()
             while let chunk = encoder.next() {
-                #expect(chunk[4] == (level == .first ? 1 : 3))
+                #expect(chunk[4] == (level == .first ? 1 : level == .newest ? 6 : 3))
                 try decoder.feed(chunk)
             }
             let read = try decoder.finish()

@@ -227,6 +227,26 @@ struct Golden {
         try expectSame(try decoder.finish().contents, keyspace.contents)
     }
 
+    @Test("The store's settings, and a snapshot with them, keep their bytes")
+    func settings() throws {
+        let golden = try Golden("formats-3")
+        let settings = StoreSettings(quota: 1 << 30, largestValue: 5 << 20, leaseBase: 77)
+        var keyspace = try Self.keyspace()
+        for (kind, data) in [
+            (Entry.Kind.featureLevel, FeatureLevel.quotas.encode()), (.settings, golden.bytes("settings", today: settings.encode())),
+        ] {
+            _ = try keyspace.apply(Entry(term: 2, index: keyspace.appliedIndex.next, kind: kind, timeMs: 1, data: data), wantsResult: false)
+        }
+        var encoder = SnapshotEncoder(keyspace.frozen(), term: 2, configurationIndex: 1, configuration: Self.configuration.encode())
+        var content: [UInt8] = []
+        while let chunk = encoder.next() { content += chunk.array }
+        var decoder = SnapshotDecoder()
+        try decoder.feed(golden.bytes("snapshot-content.6", today: Bytes(content)))
+        let read = try decoder.finish().contents
+        #expect(read.settings == settings)
+        try expectSame(read, keyspace.contents)
+    }
+
     private func expectSame(_ a: KeyspaceContents, _ b: KeyspaceContents) throws {
         #expect(a.revision == b.revision && a.appliedIndex == b.appliedIndex && a.timeMs == b.timeMs && a.sessions == b.sessions)
         let entries = [a, b].map { contents in

@@ -1,0 +1,16 @@
+// Keeps the memory that a member maps close to what it uses, since RLIMIT_DATA and RLIMIT_AS count all of it
+// (docs/decisions/allocator.md). These settings must be in place before the first allocation and the first thread.
+
+#define _GNU_SOURCE
+#include <pthread.h>
+
+// One arena, in which any free extent serves any request: memory that one thread frees is then of use to all others.
+const char *malloc_conf = "narenas:1,oversize_threshold:0,lg_extent_max_active_fit:64,dirty_decay_ms:2000";
+
+// A member has some twenty threads, and each would map 8 MiB.
+__attribute__((constructor)) static void shrink_thread_stacks(void) {
+    pthread_attr_t attributes;
+    if (pthread_attr_init(&attributes) != 0) return;
+    if (pthread_attr_setstacksize(&attributes, 2 << 20) == 0) pthread_setattr_default_np(&attributes);
+    pthread_attr_destroy(&attributes);
+}

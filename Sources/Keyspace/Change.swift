@@ -1,0 +1,32 @@
+import Base
+
+/// What an operation did to a key, so that it can be undone.
+struct Change {
+    var key: Bytes
+    /// What stood there before; nil when the key was new.
+    var previous: Record?
+    /// How many bytes were put behind the value; nil when it is another.
+    var grownBy: Int?
+    /// The lease that it is attached to now; 0: none.
+    var lease: UInt64 = 0
+    /// That lease is new, and the key's own.
+    var ttlMs: UInt64?
+    /// When set, this stands for many deletions, and the other fields mean nothing.
+    private(set) var run: Run?
+
+    /// Lists deletions from an earlier version of the map. An array of them would take more memory than the deleted keys.
+    final class Run {
+        let visit: (_ body: (Change) -> Void) -> Void
+        init(_ visit: @escaping (_ body: (Change) -> Void) -> Void) { self.visit = visit }
+    }
+
+    static func many(_ visit: @escaping (_ body: (Change) -> Void) -> Void) -> Change { Change(key: Bytes(), run: Run(visit)) }
+}
+
+extension Sequence<Change> {
+    /// Visits the change of each key, with runs expanded.
+    @inline(__always)
+    func forEachKey(_ body: (Change) -> Void) {
+        for change in self { if let run = change.run { run.visit(body) } else { body(change) } }
+    }
+}
