@@ -3,6 +3,7 @@ import EventLoop
 import GRPC
 import Keyspace
 import LogFormat
+import Logging
 import Node
 import Replica
 import Wire
@@ -21,6 +22,8 @@ final class BackupStream: @unchecked Sendable {
     static let patience = Interval.seconds(60)
     /// The same when another client needs its place.
     static let patienceWhenFull = Interval.seconds(5)
+    /// How long etcd's Snapshot call waits for this member to catch up with a leader.
+    static let quorumPatience = Interval.seconds(2)
 
     private let call: ServerCall
     private unowned let member: Member
@@ -163,7 +166,19 @@ extension Member {
         let now = loop.now
         for stream in backups where backups.count >= BackupStream.limit { stream.giveWay(at: now) }
         guard backups.count < BackupStream.limit else { return call.fail(.manyBackups) }
-        ask(.freeze(.linearizable, for: .inspect), by: call, for: .backup(BackupStream(call, of: self, isEtcd: isEtcd)))
+        let stream = BackupStream(call, of: self, isEtcd: isEtcd)
+        guard isEtcd else { return ask(.freeze(.linearizable, for: .inspect), by: call, for: .backup(stream)) }
+        // etcd's recovery from a lost quorum starts with a snapshot of a survivor, so this call does not fail without a leader.
+        let waiter = PendingCalls.Waiter.then { [self] answer in
+            guard !call.isClosed else { return }
+            if case .failed = answer {
+                log.warning(
+                    "sending a snapshot that no quorum has confirmed: it may lack acknowledged writes",
+                    metadata: ["revision": "\(node.replica.revision)"])
+            }
+            ask(.freeze(.local, for: .inspect), by: call, for: .backup(stream))
+        }
+        ask(Self.presentRevision, deadline: now + BackupStream.quorumPatience, as: .member, for: waiter)
     }
 }
 

@@ -18,8 +18,8 @@ struct BackupArguments: ParsableCommand {
             and once more as a whole; FILE gets its name, in the place of an older one, when all of it is on the disk. \
             With - the backup goes to standard output, and what is said of it to standard error.
 
-            Without a majority no member can tell what is acknowledged. --from takes all that a stopped member's directory holds, \
-            damaged or not, and says what may be missing.
+            Without a majority no member can tell what is acknowledged. --allow-stale then saves what the member that answers has \
+            applied. --from takes all that a stopped member's directory holds, damaged or not, and says what may be missing.
 
             swiftwater restore makes a new cluster of it; swiftwater inspect verifies it. Ends with 74 when FILE cannot be \
             written.
@@ -28,6 +28,7 @@ struct BackupArguments: ParsableCommand {
     @Argument(help: "Where it goes; - for standard output.") var file: String
     @Option(help: ArgumentHelp("A stopped member's data directory to take it from: no member is asked.", valueName: "DATA-DIR"))
     var from: String?
+    @Flag(help: "Without a majority, save what one member has applied.") var allowStale = false
 }
 
 extension BackupArguments: Tool {
@@ -35,13 +36,14 @@ extension BackupArguments: Tool {
 
     func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         // Before anything is written: whom to ask.
-        let client = from == nil ? try program.client(connection) : nil
+        guard from == nil || !allowStale else { throw UsageError("--allow-stale and --from cannot be combined") }
+        let client = from == nil ? try client(in: program, connection) : nil
         let isPiped = file == "-"
         let target: BackupTarget
-        do { target = try BackupTarget(path: isPiped ? nil : file) } catch { return error.printed }
+        do { target = try BackupTarget(path: isPiped ? nil : file, hasSum: allowStale) } catch { return error.printed }
         do throws(Failure) {
             let began = Loop.now
-            var remarks: [String] = []
+            var remarks = allowStale ? ["if the member had no majority, the last acknowledged writes may be missing"] : []
             if let client {
                 if let failure = fetch(client, into: target, connection) { return failure }
             } else if let path = from {
@@ -59,12 +61,27 @@ extension BackupArguments: Tool {
         }
     }
 
+    private func client(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Client {
+        guard allowStale else { return try program.client(connection) }
+        // The member waits for a leader before it sends anything.
+        var options = ClientOptions(timeout: connection.timeout ?? .seconds(10))
+        options.readAttempt = .seconds(5)
+        (options.credentials, options.token) = (try program.credentials(connection), try program.token(connection))
+        return Client(endpoints: try program.endpoints(connection), options: options)
+    }
+
     /// Has a member send it; nil when all came.
     private func fetch(_ client: Client, into target: BackupTarget, _ connection: Grammar.Connection) -> Printed? {
-        let failure = blocking { () -> ClientError? in
+        let failure = blocking { [allowStale] () -> ClientError? in
             defer { blocking { await client.close() } }
             do throws(ClientError) {
-                try await client.eachBackupPiece { pieces in target.take(pieces) }
+                if allowStale {
+                    try await client.eachEtcdSnapshotPiece { pieces in
+                        target.take(pieces.map { Wire.BackupPiece(data: $0.piece, keys: 0, totalKeys: 0, index: 0) })
+                    }
+                } else {
+                    try await client.eachBackupPiece { pieces in target.take(pieces) }
+                }
                 return nil
             } catch {
                 return error
@@ -77,7 +94,7 @@ extension BackupArguments: Tool {
         let style: Style = connection.output == .json ? .json : .plain
         var printed = Runner(client: client, style: style, write: writeAll).printed(failure)
         if style == .plain, printed.code == .noAnswer {
-            printed.errors += "swiftwater: without a majority, stop a member and copy its directory: backup FILE --from DATA-DIR\n"
+            printed.errors += "swiftwater: without a majority, add --allow-stale, or stop a member and run: backup FILE --from DATA-DIR\n"
         }
         return printed
     }
@@ -95,8 +112,9 @@ final class BackupTarget: Sendable {
     }
     private let state = Mutex(State())
 
-    /// Standard output, or a file, which has another name until it is whole.
-    init(path: String?) throws(Failure) {
+    /// Standard output, or a file, which has another name until it is whole. `hasSum`: the backup ends with a SHA-256.
+    init(path: String?, hasSum: Bool) throws(Failure) {
+        if hasSum { state.withLock { $0.decoder.sum = SHA256() } }
         self.path = path
         guard let path else {
             descriptor = STDOUT_FILENO
@@ -129,10 +147,9 @@ final class BackupTarget: Sendable {
                     state.problem = error
                     return false
                 }
-                bar.show(
-                    piece.keys, of: piece.totalKeys,
-                    "\(BenchReport.grouped(piece.keys)) of \(BenchReport.grouped(piece.totalKeys)) keys, "
-                        + ProgressBar.size(state.decoder.byteCount))
+                let (keys, total) = (UInt64(state.decoder.keyCount), UInt64(state.decoder.contentHead?.keyCount ?? 0))
+                let size = ProgressBar.size(state.decoder.byteCount)
+                bar.show(keys, of: total, "\(BenchReport.grouped(keys)) of \(BenchReport.grouped(total)) keys, \(size)")
             }
             return true
         }
