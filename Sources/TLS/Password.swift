@@ -1,8 +1,9 @@
 public import Base
+import CCrypt
 import COpenSSL
 
 /// Passwords are kept as scrypt (RFC 7914) makes them: one byte of version, the salt, the key. Each takes 32 MiB and some 100 ms, so never
-/// on a loop.
+/// on a loop. Hashes that come from etcd are bcrypt's, in the text form of crypt(5).
 public enum Password {
     /// N = 2^15, r = 8, p = 1.
     private static let version: Bytes = [1]
@@ -12,9 +13,35 @@ public enum Password {
 
     /// Takes as long without a hash, so the time does not tell which users exist.
     public static func matches(_ password: Bytes, _ known: Bytes) -> Bool {
-        let made = hash(password, salt: known.count > saltBytes ? known[1..<1 + saltBytes] : secretBytes(saltBytes))
+        let made =
+            bcryptCost(of: known) != nil
+            ? bcrypt(password, like: known)
+            : hash(password, salt: known.count > saltBytes ? known[1..<1 + saltBytes] : secretBytes(saltBytes))
         return made.count == known.count && CRYPTO_memcmp(made.array, known.array, made.count) == 0
     }
+
+    /// Nil when `hash` is not a bcrypt hash, such as `$2a$10$…`.
+    public static func bcryptCost(of hash: Bytes) -> Int? {
+        guard hash.count == 60, hash.hasPrefix("$2a$") || hash.hasPrefix("$2b$") || hash.hasPrefix("$2y$") else { return nil }
+        return Int(String(decoding: hash[4..<6].array, as: UTF8.self))
+    }
+
+    /// Hashes with the salt and cost of `known`. Empty on failure.
+    private static func bcrypt(_ password: Bytes, like known: Bytes) -> Bytes {
+        // bcrypt reads 72 bytes. libcrypt would also stop at a zero byte, and so accept anything after it.
+        let phrase = password.array.prefix(72)
+        guard !phrase.contains(0) else { return Bytes() }
+        // Go's `$2a$` is libcrypt's `$2b$`: libcrypt's own `$2a$` differs for some passwords with the byte 0xff.
+        let setting = "$2b" + String(decoding: known.array.dropFirst(3), as: UTF8.self)
+        var scratch = [UInt8](repeating: 0, count: cryptDataBytes)
+        return scratch.withUnsafeMutableBytes { scratch in
+            let made = crypt_rn(phrase.map { CChar(truncatingIfNeeded: $0) } + [0], setting, scratch.baseAddress, Int32(scratch.count))
+            return made.map { Bytes(known[0..<3].array + String(cString: $0).utf8.dropFirst(3)) } ?? Bytes()
+        }
+    }
+
+    /// `sizeof(struct crypt_data)`, whose arrays are too long for Swift to import.
+    private static let cryptDataBytes = 32 << 10
 
     private static func hash(_ password: Bytes, salt: Bytes) -> Bytes {
         var key = [UInt8](repeating: 0, count: 32)

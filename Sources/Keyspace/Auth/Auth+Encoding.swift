@@ -76,7 +76,7 @@ extension AuthChange {
 /// The table in a snapshot: one record, with users and roles in the order of their names, and tokens in that of their digests.
 extension AuthTable {
     /// Nil for a table that was never changed.
-    func encode() -> Bytes? {
+    public func encode() -> Bytes? {
         guard generation > 0 else { return nil }
         var writer = ByteWriter(capacity: 4_096)
         for number in [isOn ? 1 : 0, revision, generation] { writer.writeVarint(number) }
@@ -97,6 +97,13 @@ extension AuthTable {
             writer.writeVarint(token.usedAt)
         }
         return writer.finish()
+    }
+
+    /// Any bytes at all are safe to pass.
+    public init(decoding bytes: Bytes) throws(Command.Failure) {
+        var fields = FieldReader(bytes.compacted())
+        try self.init(from: &fields)
+        guard fields.remaining == 0 else { throw .tooLong(at: fields.offset) }
     }
 
     init(from fields: inout FieldReader) throws(Command.Failure) {

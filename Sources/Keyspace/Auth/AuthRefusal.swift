@@ -1,3 +1,5 @@
+import Base
+
 /// Why a caller may not do something, or why users and roles cannot be changed so. The numbers stand in answers between members.
 public enum AuthRefusal: UInt8, Error, Sendable, CaseIterable {
     case anonymous = 1, stranger, unknownCaller, denied
@@ -36,8 +38,9 @@ public enum AuthRefusal: UInt8, Error, Sendable, CaseIterable {
         case .tooMuch:
             Failure(
                 .resourceExhausted,
-                "over a limit: \(AuthTable.mostUsers) users and as many roles, \(AuthTable.mostRolesOfUser) roles of a user, "
-                    + "\(AuthTable.mostPermissionsOfRole) permissions of a role, \(AuthTable.mostPermissions) in all, "
+                "over a limit: \(AuthTable.mostUsers) users and as many roles, \(AuthTable.mostRolesOfUser(at: .newest)) roles of a user "
+                    + "and \(AuthTable.mostPermissionsOfRole(at: .newest)) permissions of a role (a tenth of each before "
+                    + "`swiftwater upgrade finalize`), \(AuthTable.mostPermissions) permissions in all, "
                     + "\(AuthTable.longestName) bytes of a name, \(AuthTable.longestKey) of a permission's key")
         }
     }

@@ -2,7 +2,7 @@ public import Base
 
 /// Users, roles and tokens: part of the state machine, so a change takes effect at one log index on every member. The rules for changes
 /// are etcd's. `Keyspace+Rights` says what a user may do.
-public struct AuthTable: Sendable {
+public struct AuthTable: Equatable, Sendable {
     /// Off: whoever gets through a member's door may do everything.
     public internal(set) var isOn = false
     /// Counts the changes of users and roles, as etcd's `authRevision` does.
@@ -16,8 +16,8 @@ public struct AuthTable: Sendable {
 
     // They decide what an entry does, so another value needs another feature level.
     static let mostUsers = 10_000
-    static let mostRolesOfUser = 100
-    static let mostPermissionsOfRole = 1_000
+    static func mostRolesOfUser(at level: FeatureLevel) -> Int { level >= .quotas ? 1_000 : 100 }
+    static func mostPermissionsOfRole(at level: FeatureLevel) -> Int { level >= .quotas ? 10_000 : 1_000 }
     static let mostPermissions = 50_000
     static let longestName = 512
     static let longestKey = 1_024
@@ -70,16 +70,16 @@ public struct AuthTable: Sendable {
             revision += 1
         case .user(let name, let change):
             if case .grant(let role) = change, self[user: name]?.roles.contains(role) == true { return }
-            try apply(change, toUser: name)
+            try apply(change, toUser: name, at: level)
             revision += 1
         case .role(let name, let change):
-            try apply(change, toRole: name)
+            try apply(change, toRole: name, at: level)
             revision += 1
         }
         generation += 1
     }
 
-    private mutating func apply(_ change: AuthChange.OfUser, toUser name: Bytes) throws(AuthRefusal) {
+    private mutating func apply(_ change: AuthChange.OfUser, toUser name: Bytes, at level: FeatureLevel) throws(AuthRefusal) {
         let id = Caller(name: name)
         guard var user = usersByID[id] else {
             guard case .add(let hash) = change else { throw .userMissing }
@@ -99,7 +99,7 @@ public struct AuthTable: Sendable {
             tokens.removeAll { $0.user == id }
         case .grant(let role):
             guard role == User.root || rolesByName[role] != nil else { throw .roleMissing }
-            guard user.roles.count < Self.mostRolesOfUser else { throw .tooMuch }
+            guard user.roles.count < Self.mostRolesOfUser(at: level) else { throw .tooMuch }
             user.roles.insert(rolesByName[role]?.name ?? role, at: user.roles.partitionPoint { $0 > role })
         case .revoke(let role):
             guard let place = user.roles.firstIndex(of: role) else { throw .roleNotGranted }
@@ -109,7 +109,7 @@ public struct AuthTable: Sendable {
         usersByID[id] = user
     }
 
-    private mutating func apply(_ change: AuthChange.OfRole, toRole name: Bytes) throws(AuthRefusal) {
+    private mutating func apply(_ change: AuthChange.OfRole, toRole name: Bytes, at level: FeatureLevel) throws(AuthRefusal) {
         if isOn, name == User.root, change == .delete { throw .needsRoot }
         guard var role = rolesByName[name] else {
             guard change == .add else { throw .roleMissing }
@@ -130,7 +130,7 @@ public struct AuthTable: Sendable {
             if let place = role.permissions.firstIndex(where: { $0.keys == permission.keys }) {
                 role.permissions[place] = permission
             } else {
-                try checkRoom(for: permission.keys, in: role)
+                try checkRoom(for: permission.keys, in: role, at: level)
                 role.permissions.insert(
                     permission, at: role.permissions.partitionPoint { $0.keys.bounds.start > permission.keys.bounds.start })
             }
@@ -142,10 +142,11 @@ public struct AuthTable: Sendable {
         rolesByName[name] = role
     }
 
-    private func checkRoom(for keys: KeyRange, in role: UserRole) throws(AuthRefusal) {
+    private func checkRoom(for keys: KeyRange, in role: UserRole, at level: FeatureLevel) throws(AuthRefusal) {
         let (start, end) = keys.bounds
         guard keys != .key(Bytes()), end.map({ start < $0 }) ?? true else { throw .emptyRange }
-        guard start.count <= Self.longestKey, end?.count ?? 0 <= Self.longestKey + 1, role.permissions.count < Self.mostPermissionsOfRole,
+        guard start.count <= Self.longestKey, end?.count ?? 0 <= Self.longestKey + 1,
+            role.permissions.count < Self.mostPermissionsOfRole(at: level),
             rolesByName.values.reduce(0, { $0 + $1.permissions.count }) < Self.mostPermissions
         else { throw .tooMuch }
     }

@@ -64,7 +64,7 @@ struct KeySpans: Equatable, Sendable {
 
 extension Array {
     /// The first place at which `holds` is true, in an array where it stays true from there on. O(log count).
-    func partitionPoint(_ holds: (Element) -> Bool) -> Int {
+    package func partitionPoint(_ holds: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2

@@ -82,7 +82,26 @@ extension Member {
         switch request {
         case .addUser(let name, let password): hashing(password) { .user(name, .add(hash: $0)) }
         case .setPassword(let name, let password): hashing(password) { .user(name, .setPassword(hash: $0)) }
-        case .change(let change): propose(change, as: call.caller, for: call, answer)
+        case .change(let change):
+            if let failure = refusal(ofHashIn: change) { return call.fail(failure) }
+            propose(change, as: call.caller, for: call, answer)
+        }
+    }
+
+    /// Each step doubles the time of a sign-in, during which all others wait. etcd's default is 10.
+    private static let bcryptCosts = 4...16
+
+    /// Checks a `hashedPassword` of etcd's API.
+    private func refusal(ofHashIn change: AuthChange) -> Failure? {
+        switch change {
+        case .user(_, .add(let hash)), .user(_, .setPassword(let hash)):
+            guard !hash.isEmpty else { return nil }
+            guard let cost = Password.bcryptCost(of: hash), Self.bcryptCosts.contains(cost) else {
+                return Failure(.invalidArgument, "hashedPassword is not a bcrypt hash with a cost in \(Self.bcryptCosts)")
+            }
+            guard node.replica.featureLevel < .quotas else { return nil }
+            return Failure(.failedPrecondition, "hashedPassword needs feature level 18: run `swiftwater upgrade finalize`")
+        default: return nil
         }
     }
 

@@ -45,7 +45,7 @@ final class Passwords {
     /// `completion` gets nil when too many are being hashed.
     func hash(_ password: Bytes, _ completion: @escaping (Bytes?) -> Void) {
         let attempt = secretBytes(16)
-        guard run({ (attempt, Password.hash(password)) }, for: "") else { return completion(nil) }
+        guard run({ (attempt, Password.hash(password)) }, for: "", most: Self.mostChecks) else { return completion(nil) }
         waiting[attempt] = [completion]
     }
 
@@ -86,8 +86,8 @@ final class Passwords {
         guesses = guesses.filter { !$0.value.isRested(at: loop.now) }
     }
 
-    private func run(_ job: @escaping Job, for host: Substring) -> Bool {
-        guard jobs[host]?.count ?? 0 < Self.mostChecksOfHost else { return false }
+    private func run(_ job: @escaping Job, for host: Substring, most: Int = Passwords.mostChecksOfHost) -> Bool {
+        guard jobs[host]?.count ?? 0 < most else { return false }
         if jobs[host] == nil { hosts.append(host) }
         jobs[host, default: []].append(job)
         runNext()

@@ -39,7 +39,8 @@ extension Member {
             let name = try codec.decodeEtcdName(message)
             read(for: call, .describeRole(name)) { keyspace, header throws(Status) in
                 guard let role = keyspace.auth[role: name] else { throw Status(etcd: AuthRefusal.roleMissing) }
-                return Wire.Codec().encodeEtcd(permissions: role.permissions, header)
+                let permissions = name == User.root ? [Permission(.readWrite, .prefix(Bytes()))] : role.permissions
+                return Wire.Codec().encodeEtcd(permissions: permissions, header)
             }
         }
     }

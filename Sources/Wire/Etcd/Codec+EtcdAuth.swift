@@ -31,15 +31,16 @@ extension Wire.Codec {
         case .deleteRole: .change(.role(try decodeEtcdName(span), .delete))
         case .addUser:
             try unpack(etcdserverpb__auth_user_add_request__unpack, "AuthUserAddRequest", span) { request throws(Wire.DecodeFailure) in
-                guard request.hashedpassword.len == 0 else { throw .misplaced("hashedPassword") }
-                return .addUser(
-                    try request.name.name, password: request.options?.pointee.no_password ?? 0 != 0 ? Bytes() : request.password.owned)
+                let name = try request.name.name
+                guard request.options?.pointee.no_password ?? 0 == 0 else { return .addUser(name, password: Bytes()) }
+                guard request.password.len == 0 else { return .addUser(name, password: request.password.owned) }
+                return .change(.user(name, .add(hash: try request.hashedpassword.passwordHash)))
             }
         case .setPassword:
             try unpack(etcdserverpb__auth_user_change_password_request__unpack, "AuthUserChangePasswordRequest", span) {
                 request throws(Wire.DecodeFailure) in
-                guard request.hashedpassword.len == 0 else { throw .misplaced("hashedPassword") }
-                return .setPassword(of: request.name.owned, request.password.owned)
+                guard request.password.len == 0 else { return .setPassword(of: request.name.owned, request.password.owned) }
+                return .change(.user(request.name.owned, .setPassword(hash: try request.hashedpassword.passwordHash)))
             }
         case .grantRole, .revokeRole:
             try unpack(etcdserverpb__auth_user_grant_role_request__unpack, "AuthUserGrantRoleRequest", span) {
@@ -97,5 +98,14 @@ extension Wire.Codec {
         message.pointee.header = build(header)
         (message.pointee.enabled, message.pointee.authrevision) = (auth.isOn ? 1 : 0, auth.revision)
         return pack(message)
+    }
+}
+
+extension ProtobufCBinaryData {
+    fileprivate var passwordHash: Bytes {
+        get throws(Wire.DecodeFailure) {
+            guard let hash = Bytes(base64: try text("hashedPassword")) else { throw .inconsistent("hashedPassword is not Base64") }
+            return hash
+        }
     }
 }
