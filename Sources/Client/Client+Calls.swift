@@ -29,7 +29,9 @@ extension Client {
             while let endpoint = await nextMember(of: &unasked, othersAnswer: othersAnswer, until: deadline) {
                 let left = deadline - loop.now
                 guard left > .zero else { throw error(doubt.map { .outcomeUnknown($0) } ?? .noAnswer) }
+                let token = etcdToken
                 let result = await attempt(endpoint, path, message, timeout: isSafe || session != nil ? min(left, patience) : left)
+                if try await renews(token, refusedWith: result.status, at: path) { break }
                 let verdict = Verdict(
                     result.status, neverSent: result.neverSent, trailers: result.trailers,
                     isSafe: isSafe || session != nil, inDoubt: doubt != nil)

@@ -14,14 +14,15 @@ extension Client {
     /// All changes from a revision on, as they come, until `body` says false; ends with an error, too, when etcd says nothing for the client's
     /// timeout. Then, and when a member is lost, ask again from where it was.
     public func etcdChanges(
-        from revision: UInt64, _ body: @Sendable ([Wire.Etcd.News]) async -> Bool
+        from revision: UInt64, inFragments: Bool, _ body: @Sendable ([Wire.Etcd.News]) async -> Bool
     ) async throws(ClientError) {
         let codec = codec
         // Else a member that is cut off from the others would say nothing for ever.
         var metadata = Metadata()
         metadata.add("hasleader", "true")
         try await stream(
-            Self.etcdWatchPath, codec.encodeEtcdWatch(from: revision), buffer: Self.etcdBuffer, metadata: metadata, staysOpen: true,
+            Self.etcdWatchPath, codec.encodeEtcdWatch(from: revision, inFragments: inFragments), buffer: Self.etcdBuffer,
+            metadata: metadata, staysOpen: true,
             decode: { [try codec.decodeEtcdNews($0)] }, body)
     }
 
@@ -47,6 +48,24 @@ extension Client {
         return try await etcdExtent().revision
     }
 
+    /// Adds the addresses that etcd's members advertise to this client's endpoints. Returns all endpoints.
+    @discardableResult
+    public func learnEtcdMembers() async throws(ClientError) -> [Endpoint] {
+        let urls = try read(try await call(Self.etcdMembersPath, Bytes(), isSafe: true), isWrite: false, codec.decodeEtcdClientURLs)
+        learn(urls.filter { $0.hasPrefix("http") }.compactMap { $0.split(separator: "/").last.flatMap { Endpoint(String($0)) } })
+        return endpoints
+    }
+
+    /// True when every endpoint refuses connections, or is a Swiftwater member by now. A silent etcd may still serve other hosts.
+    public func isEtcdStopped() async -> Bool {
+        for endpoint in endpoints {
+            let result = await attempt(endpoint, MethodPath(Wire.Path.kvPing), Bytes(), timeout: options.readAttempt)
+            let isOurs = result.isOK || result.status.message == AuthRefusal.unknownCaller.failure.message
+            guard isOurs || result.neverSent && result.status.message.contains("connection refused") else { return false }
+        }
+        return true
+    }
+
     /// The file of one member, in pieces as they come.
     public func eachEtcdSnapshotPiece(_ body: @Sendable ([(piece: Bytes, left: UInt64)]) async -> Bool) async throws(ClientError) {
         let codec = codec
@@ -68,8 +87,11 @@ extension Client {
 
     /// Makes these changes, as one revision; gives it back. When an answer is lost they are made again.
     /// Nil, and nothing is changed, when the key of `claim` does not have its value.
-    public func changeEtcd(_ changes: [KeyChange], if claim: KeyEntry?) async throws(ClientError) -> UInt64? {
-        let answer = try await call(Self.etcdTransactionPath, codec.encodeEtcdTransaction(changes, if: claim), isSafe: true)
+    public func changeEtcd(_ changes: [KeyChange], deleting ranges: [KeyRange] = [], if claim: KeyEntry?) async throws(ClientError)
+        -> UInt64?
+    {
+        let answer = try await call(
+            Self.etcdTransactionPath, codec.encodeEtcdTransaction(changes, deleting: ranges, if: claim), isSafe: true)
         return try read(answer, isWrite: true, codec.decodeEtcdTransactionRevision)
     }
 
@@ -109,8 +131,14 @@ extension Client {
     private static let etcdWatchPath = MethodPath("/etcdserverpb.Watch/Watch")
     private static let etcdLeasesPath = MethodPath("/etcdserverpb.Lease/LeaseLeases")
     private static let etcdTimeToLivePath = MethodPath("/etcdserverpb.Lease/LeaseTimeToLive")
+    private static let etcdMembersPath = MethodPath("/etcdserverpb.Cluster/MemberList")
     private static let etcdAlarmPath = MethodPath("/etcdserverpb.Maintenance/Alarm")
     private static let etcdSnapshotPath = MethodPath("/etcdserverpb.Maintenance/Snapshot")
+}
+
+extension ClientError {
+    /// The store refused a write because it has reached its quota.
+    public var isOverQuota: Bool { if case .rejected(let status) = kind { status.message == Failure.noSpace.message } else { false } }
 }
 
 // A store that follows an etcd.
@@ -134,6 +162,9 @@ extension Client {
             return false
         }
     }
+
+    /// Whether the store applies version 2 of `MirrorBatch`. An older member would silently ignore those fields.
+    public func hasMirrorAdditions() async throws(ClientError) -> Bool { try await status().featureLevel >= FeatureLevel.quotas.rawValue }
 
     private static let followPath = MethodPath(Wire.Path.mirrorFollow)
 }

@@ -87,6 +87,7 @@ extension Client {
             while let endpoint = await nextMember(of: &unasked, othersAnswer: othersAnswer, until: deadline) {
                 let left = max(.milliseconds(1), deadline - loop.now)
                 let patience = only == nil ? min(left, options.readAttempt) : left
+                let token = etcdToken
                 let call = channel(to: endpoint).stream(path, metadata: metadata)
                 call.send(request)
                 if !staysOpen { call.finishSending() }
@@ -95,6 +96,7 @@ extension Client {
                     if only == nil { prefer(endpoint) }
                     return
                 }
+                if !hasBegun, try await renews(token, refusedWith: end.status, at: path) { break }
                 let verdict = Verdict(end.status, neverSent: end.neverSent, trailers: end.trailers, isSafe: true)
                 if verdict == .answered {
                     if only == nil { prefer(endpoint) }

@@ -26,6 +26,9 @@ public actor Client {
     var connectionNews: [ConnectionNews] = []
     private var jitter = SplitMix64(seed: UInt64.random(in: .min ... .max))
     private(set) var isClosed = false
+    /// The token of `options.etcdLogin`, and the sign-in that is under way.
+    var etcdToken: String? { didSet { for channel in channels.values { channel.etcdToken = etcdToken } } }
+    var etcdSignIn: Task<ClientError?, Never>?
 
     /// The session in which writes travel; nil until the first one.
     var writeSession: WriteSession?
@@ -69,12 +72,13 @@ public actor Client {
         var channelOptions = ChannelOptions()
         channelOptions.connectTimeout = min(options.connectTimeout, options.timeout)
         channelOptions.maxBackoff = options.maxBackoff
-        channelOptions.maxMessageBytes = 64 << 20
+        channelOptions.maxMessageBytes = options.maxMessageBytes
         channelOptions.resetsSilentConnections = true
         channelOptions.token = options.token
         channelOptions.seed = jitter.next()
         if let store = options.credentials { channelOptions.credentials = { store.refreshed } }
         let channel = Channel(loop: loop, host: endpoint.host, port: endpoint.port, options: channelOptions)
+        channel.etcdToken = etcdToken
         channel.onStateChange = { [weak self] _ in
             self?.assumeIsolated { client in for news in client.connectionNews { news.tell() } }
         }

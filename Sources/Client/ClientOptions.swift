@@ -32,6 +32,10 @@ public struct ClientOptions: Sendable {
     public var credentials: CredentialStore?
     /// Names the user, before a certificate does: `Client.signIn` gives one.
     public var token: String?
+    /// Used to sign in through etcd's API when a call is refused for want of a valid token.
+    public var etcdLogin: EtcdLogin?
+    /// The largest message that is received.
+    public var maxMessageBytes = 64 << 20
     /// The most elements of a stream (keys, log entries) that are held for a caller that is busy; then the member is
     /// made to wait.
     public var streamBuffer = 10_000

@@ -23,6 +23,8 @@ public final class Channel: @unchecked Sendable {
     public let host: String
     public let port: UInt16
     public let options: ChannelOptions
+    /// Replaces `options.token`, and is sent as `token`: etcd before 3.6 does not read `Bearer`.
+    public var etcdToken: String?
     /// Of the last connection: the next one resumes its session.
     private var lastFilter: TLSFilter?
     public private(set) var state = State.idle {

@@ -81,7 +81,11 @@ public final class ClientStream: ListedCall, @unchecked Sendable {
         self.channel = channel
         self.path = path
         if !metadata.isEmpty { requestMetadata = metadata }
-        if let token = channel.options.token { requestMetadata.add("authorization", "Bearer \(token)") }
+        if let token = channel.etcdToken {
+            requestMetadata.add("token", token)
+        } else if let token = channel.options.token {
+            requestMetadata.add("authorization", "Bearer \(token)")
+        }
         startedAt = now
         guard let timeout else { return }
         timeoutGiven = timeout

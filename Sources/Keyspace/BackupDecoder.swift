@@ -118,13 +118,25 @@ public struct BackupDecoder: ~Copyable {
 }
 
 extension Keyspace {
-    /// What was restored becomes the beginning of another log, at `index`: it keeps its keys with their revisions, and its time, and no
-    /// session. Its own revision is that index, too, or a billion higher than it was: it has never been given out before, and all before it
-    /// is compacted (docs/decisions/backups.md). A mirror's is that of the etcd that it follows, and so are all that it remembers.
-    public mutating func beginAnew(at index: Index, asMirror: Bool = false) {
+    /// The log's time as of the last entry applied, in milliseconds since 1970.
+    public var logTimeMs: UInt64 { contents.timeMs }
+
+    /// Makes a restored keyspace the start of a new log at `index`, without sessions or tokens (docs/decisions/backups.md).
+    /// It continues at `revision`, with all history compacted. With nil it follows an etcd, and keeps its revision and history.
+    public mutating func beginAnew(at index: Index, revision: UInt64?) {
         contents.appliedIndex = index
-        contents.isMirror = asMirror
-        if !asMirror { contents.jump(to: index.rawValue) }
+        // A new cluster starts at the newest level, and its leader derives the settings from its own members.
+        contents.raise(to: .newest)
+        contents.settings = StoreSettings()
+        contents.isMirror = revision == nil
+        if let revision { contents.jump(to: revision) }
+        // Nothing would release the leases that a backup taken during a move holds.
+        var held: [UInt64] = []
+        contents.leases.forEach(after: 0) { id, terms in
+            if terms.isHeld { held.append(id) }
+            return true
+        }
+        contents.setHeld(false, held)
         // Some of them may have been ended since the backup.
         contents.auth.tokens = TokenTable()
         let old = contents.sessions

@@ -1,14 +1,28 @@
 import Base
 
+extension Keyspace {
+    /// Gives the time to live of a lease that must not expire yet (`MirrorBatch.held`), and nil for any other.
+    public var timeToLiveIfHeld: (UInt64) -> Interval? {
+        let leases = contents.leases
+        return { leases.terms(of: $0).flatMap { $0.isHeld ? .milliseconds($0.ttlMs) : nil } }
+    }
+}
+
 extension KeyspaceContents {
     /// What a lease lives for that etcd did not tell of, as it had ended there: its keys are about to go.
     private static let unknownLeaseMs: UInt64 = 60_000
 
     mutating func apply(_ batch: MirrorBatch) -> Outcome {
         if batch.begins { isMirror = true }
+        setHeld(false, batch.released)
+        if isMirror {
+            setHeld(true, batch.held)
+            if let users = batch.users { auth.replace(with: users) }
+        }
         guard isMirror, batch.after == revision else { return Outcome(revision: revision, result: .none) }
         for lease in batch.leases { take(lease) }
-        var rest = batch.changes[...]
+        if batch.isBulk { follow(bulk: batch) }
+        var rest = batch.isBulk ? [] : batch.changes[...]
         while let first = rest.first {
             let end = rest.firstIndex { $0.revision != first.revision } ?? rest.endIndex
             follow(rest[..<end])
@@ -17,7 +31,7 @@ extension KeyspaceContents {
         work += 20 * (batch.changes.count + batch.leases.count)
         if batch.end > 0 {
             isMirror = false
-            if batch.end > revision { jump(to: batch.end) }
+            if batch.end > revision { jump(to: max(batch.end, revision + RevisionClock.blindStep)) }
         }
         return Outcome(revision: revision, result: .none)
     }
@@ -34,8 +48,17 @@ extension KeyspaceContents {
 
     /// All that was before is compacted.
     mutating func jump(to revision: UInt64) {
-        self.revision = max(revision, self.revision + 1_000_000_000)
+        self.revision = revision
         history.compact(to: self.revision)
+    }
+
+    mutating func setHeld(_ isHeld: Bool, _ ids: [UInt64]) {
+        work += 20 * ids.count
+        for id in ids {
+            guard var terms = leases.terms(of: id), terms.isHeld != isHeld, !terms.isOver else { continue }
+            terms.isHeld = isHeld
+            leases.set(id, terms)
+        }
     }
 
     private mutating func take(_ lease: Lease) {
@@ -43,12 +66,30 @@ extension KeyspaceContents {
             // Those of its keys that are left go with changes that are still to come.
             if leases.keys(of: lease.id, most: 1).isEmpty { leases.remove(lease.id) }
         } else if leases.terms(of: lease.id) == nil || featureLevel >= .boundedLookups {
-            leases.set(lease.id, LeaseTable.Terms(ttlMs: lease.ttlMs))
+            leases.set(lease.id, LeaseTable.Terms(ttlMs: lease.ttlMs, isHeld: leases.terms(of: lease.id)?.isHeld == true))
         }
     }
 
     /// All changes of the next revision.
     fileprivate mutating func follow(_ changes: ArraySlice<KeyChange>) { finish(changes.compactMap { put($0) }) }
+
+    private mutating func follow(bulk batch: MirrorBatch) {
+        guard batch.revoked == 0 else { return end([batch.revoked]) }
+        var (changes, position) = ([Change](), 0)
+        for deletion in batch.deletions {
+            changes += batch.changes[position..<deletion.position].compactMap { put($0) }
+            position = deletion.position
+            var keys = map.record(for: deletion.start) != nil && deletion.start < deletion.end ? [deletion.start] : []
+            map.forEach(after: deletion.start) { record in
+                guard record.key < deletion.end else { return false }
+                keys.append(record.key)
+                return true
+            }
+            for key in keys { changes.append(Change(key: key, previous: map.remove(key))) }
+        }
+        changes += batch.changes[position...].compactMap { put($0) }
+        finish(changes)
+    }
 
     /// The key as it is told, numbers included; nil when nothing was to be done.
     private mutating func put(_ change: KeyChange) -> Change? {
@@ -76,8 +117,9 @@ public struct MirrorLoader: ~Copyable {
     private let nowMs: UInt64
 
     /// Up to `compacted` etcd knows of each key only what it was last.
-    public init(compacted: UInt64, leases: [Lease], nowMs: UInt64) {
+    public init(compacted: UInt64, leases: [Lease], users: AuthTable? = nil, nowMs: UInt64) {
         self.nowMs = nowMs
+        if let users { keyspace.contents.auth = users }
         // Old enough for what is too much to go at once.
         keyspace.contents.timeMs = max(nowMs, 2_000) - 2_000
         keyspace.contents.featureLevel = .newest

@@ -125,7 +125,8 @@ struct LeaseDeadlines: Sendable {
     }
 
     /// Takes out the leases whose time is over, at most as many as one entry ends. Nobody can keep them alive any more.
-    mutating func takeDue(now: Instant) -> [UInt64] {
+    /// A lease for which `heldFor` gives a time is renewed instead.
+    mutating func takeDue(now: Instant, heldFor: (UInt64) -> Interval? = { _ in nil }) -> [UInt64] {
         var due: [UInt64] = []
         var looks = Self.lookedAtPerTurn
         first = .never
@@ -136,6 +137,10 @@ struct LeaseDeadlines: Sendable {
                 guard let deadline = shards[place].deadlines[next.id], deadline != .never else { continue }
                 if deadline > now {
                     shards[place].queue.insert(Due(at: deadline, id: next.id))
+                } else if let timeToLive = heldFor(next.id) {
+                    let renewed = now + timeToLive
+                    shards[place].deadlines[next.id] = renewed
+                    shards[place].queue.insert(Due(at: renewed, id: next.id))
                 } else {
                     shards[place].deadlines[next.id] = .never
                     due.append(next.id)

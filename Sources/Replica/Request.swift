@@ -109,7 +109,7 @@ extension Request.Body {
 
     /// What changed in the etcd that the store follows. Answered with an outcome without a result, whose revision says how far the store is.
     public static func mirror(_ batch: MirrorBatch) -> Request.Body {
-        .propose(Proposal(kind: .mirror, version: MirrorBatch.version, data: batch.encode()), isForwarded: false)
+        .propose(Proposal(kind: .mirror, version: batch.version, data: batch.encode()), isForwarded: false)
     }
 
     /// Changes how much of the past is kept; answered as `compact` is.

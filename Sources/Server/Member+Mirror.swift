@@ -1,13 +1,15 @@
+import Base
 import GRPC
 import Keyspace
+import Node
 import Replica
 import Wire
 
 // The Mirror service (proto/swiftwater/v1/mirror.proto).
 extension Member {
-    /// One revision of an etcd whose `--max-request-bytes` was raised may be large.
-    private static let maxBatchBytes = 15 << 20
-    /// Changes and leases in one request: a little more than the keys that one command may delete (`KeyRange.mostDeleted`).
+    /// One revision of an etcd whose `--max-request-bytes` was raised may be as large as a log segment.
+    private static let maxBatchBytes = 16 << 20
+    /// Changes and leases in one request. A bulk deletion counts as one.
     private static let maxBatchChanges = 55_000
 
     func registerMirrorService() {
@@ -18,10 +20,15 @@ extension Member {
     }
 
     private func follow(_ batch: MirrorBatch, for call: ServerCall) {
-        let count = batch.changes.count + batch.leases.count
+        let count = batch.changes.count + batch.leases.count + batch.held.count + batch.released.count + batch.deletions.count
         guard count <= Self.maxBatchChanges else {
-            let reason = "\(count) changes and leases in one request; at most \(Self.maxBatchChanges) are allowed"
+            let remedy = node.replica.featureLevel < .quotas ? ". Larger deletions need `swiftwater upgrade finalize`" : ""
+            let reason = "\(count) changes and leases in one request; at most \(Self.maxBatchChanges) are allowed\(remedy)"
             return call.fail(Failure(.invalidArgument, reason, notApplied: true))
+        }
+        var batch = batch
+        if node.replica.featureLevel < .quotas {
+            batch.leases = batch.leases.map { Lease(id: $0.id, ttlMs: min($0.ttlMs, Lease.timesToLive.upperBound)) }
         }
         let body = Request.Body.mirror(batch)
         let waiter = PendingCalls.Waiter.then { [self] answer in

@@ -18,9 +18,8 @@ public struct Restoring: Sendable {
     /// The last index that the new log does not have.
     public let base: Index
 
-    /// The log of a restored cluster, and its revisions, go on at so many microseconds since 1970. No other cluster, restored from the same
-    /// backup or not, has come there, as none makes a million entries a second: so no session and no revision of another one is taken
-    /// for its own (a session's id follows from the index of its entry). Where the clock is far behind: a day's full load behind the old log.
+    /// The log of a restored cluster continues at the microseconds since 1970. No other cluster has reached that index, so no session id
+    /// repeats (it derives from an index). If the clock is far behind, the log continues this many entries after the old one.
     private static let step: UInt64 = 10_000_000_000
 
     /// - Parameters:
@@ -38,30 +37,58 @@ public struct Restoring: Sendable {
         Configuration(members: [Configuration.Member(id: member, name: name, address: address)])
     }
 
-    /// Whether something of that name is there already: then nothing is restored.
-    public static func isTaken(_ path: String) -> Bool {
+    private static func exists(_ path: String) -> Bool {
         var status = stat()
         return lstat(path, &status) == 0
     }
 
-    /// Makes the directory under another name, and gives it `path` when all of it is on the disk.
-    /// `asMirror`: it follows the etcd that `keyspace` is a copy of.
-    public func make(_ path: String, of keyspace: consuming Keyspace, asMirror: Bool = false) throws(StartFailure) {
-        let path = Self.trimmed(path)
-        let draft = path + ".restoring"
-        guard !Self.isTaken(path) else { throw .usage("\(path) is there already: a restore makes a new directory") }
-        guard !Self.isTaken(draft) else {
-            throw .usage("\(draft) is there already: another restore is under way, or was broken off; remove it then")
-        }
-        do throws(StartFailure) {
-            keyspace.beginAnew(at: base, asMirror: asMirror)
-            try fill(draft, consume keyspace)
-            guard rename(draft, path) == 0 else { throw .disk(DiskError(errno, from: "rename", nil)) }
+    /// Why nothing can be restored to `path`; nil when it is missing or an empty directory.
+    public static func objection(to path: String) -> String? {
+        guard exists(trimmed(path)) else { return nil }
+        do { return objection(to: try RealDirectory(path: path), at: path) } catch { return "\(error)" }
+    }
+
+    private static func objection(to directory: RealDirectory, at path: String) -> String? {
+        do throws(DiskError) {
+            let names = try directory.foreignNames() + directory.list().map(\.file.name)
+            if names.contains(draftName) { return "\(path) holds an interrupted restore: empty it and restore again" }
+            return names.first.map { "\(path) is not empty (it holds '\($0)'): restore into a new or empty directory" }
         } catch {
-            Self.remove(draft)
-            throw error
+            return "\(path): \(error.call) failed: \(error.message)"
         }
+    }
+
+    private static let draftName = "restoring"
+
+    /// Writes a draft, and puts it in place when all of it is on disk. `revision` is that of `Keyspace.beginAnew`.
+    public func make(_ path: String, of keyspace: consuming Keyspace, revision: UInt64?) throws(StartFailure) {
+        let path = Self.trimmed(path)
+        keyspace.beginAnew(at: base, revision: revision)
+        if Self.exists(path) { try make(inside: path, keyspace) } else { try make(new: path, keyspace) }
+    }
+
+    private func make(new path: String, _ keyspace: consuming Keyspace) throws(StartFailure) {
+        let draft = "\(path).\(Self.draftName)"
+        guard !Self.exists(draft) else { throw .usage("\(draft) exists: remove it, unless another restore is running") }
+        defer { Self.remove(draft) }
+        _ = try fill(draft, keyspace)
+        guard rename(draft, path) == 0 else { throw .disk(DiskError(errno, from: "rename", nil)) }
         do { try RealDirectory.syncParent(of: path) } catch { throw .disk(error) }
+    }
+
+    /// A mount point cannot be replaced, so the files move into it one by one. The identity moves last: until then no member starts there.
+    private func make(inside path: String, _ keyspace: consuming Keyspace) throws(StartFailure) {
+        let locked: RealDirectory
+        do { locked = try RealDirectory(path: path) } catch { throw .directory(error) }
+        if let objection = Self.objection(to: locked, at: path) { throw .usage(objection) }
+        let draft = "\(path)/\(Self.draftName)"
+        defer { withExtendedLifetime(locked) { Self.remove(draft) } }
+        let files = try fill(draft, keyspace)
+        let identities: [DiskFile] = [.identity, .identityCopy].filter(files.contains)
+        for file in files.filter({ !identities.contains($0) }) + identities {
+            guard rename("\(draft)/\(file.name)", "\(path)/\(file.name)") == 0 else { throw .disk(DiskError(errno, from: "rename", file)) }
+            do { try RealDirectory.syncParent(of: draft) } catch { throw .disk(error) }
+        }
     }
 
     private static func trimmed(_ path: String) -> String {
@@ -70,12 +97,14 @@ public struct Restoring: Sendable {
         return path
     }
 
-    private func fill(_ path: String, _ keyspace: consuming Keyspace) throws(StartFailure) {
+    /// Returns the files that it made.
+    private func fill(_ path: String, _ keyspace: consuming Keyspace) throws(StartFailure) -> [DiskFile] {
         let directory: RealDirectory
         do { directory = try RealDirectory(path: path) } catch { throw .directory(error) }
         let configuration = Self.configuration(member, name, address).encode()
         let identity = Identity(member: member, name: name, cluster: cluster, configuration: configuration)
         do { try fill(directory, identity, consume keyspace) } catch { throw .recovery(error) }
+        do { return try directory.list().map(\.file) } catch { throw .disk(error) }
     }
 
     private func fill(_ directory: RealDirectory, _ identity: Identity, _ keyspace: consuming Keyspace) throws(RecoveryFailure) {

@@ -48,6 +48,13 @@ final class ChildProcess: Sendable {
         DispatchQueue(label: "command").async { onEnd(self.wait()) }
     }
 
+    /// Starts a program that outlives this one, without input or output. Returns its process id.
+    static func detach(_ words: [String], environment: [String]) throws(Failure) -> pid_t {
+        try spawn(words.map(Bytes.init(utf8:)), environment.map(Bytes.init(utf8:))) { actions in
+            for descriptor: Int32 in 0...2 { posix_spawn_file_actions_addopen(&actions, descriptor, "/dev/null", O_RDWR, 0) }
+        }
+    }
+
     /// Waits for the end that `onEnd` puts into the box. When the task is cancelled, the child is told to end.
     func ended(_ ending: BlockingBox<Ending>, after work: @escaping @Sendable () -> Void = {}) async -> Ending {
         await withTaskCancellationHandler {

@@ -17,17 +17,16 @@ struct RestoreArguments: ParsableCommand {
             it. The cluster has an id of its own, so that members of the old one are never taken for its members. Restore \
             one member only: two restores make two clusters.
 
-            Every key keeps its value, its revisions and its version; the store goes on at a revision that \
-            no other has come to (the microseconds since 1970), and does not remember what keys were before. Sessions end: clients open \
-            new ones, and learn of writes whose outcome nobody knows. DIR must not be there; it is when all of it is on the \
-            disk. SOURCE may be - for a backup on standard input. Ends with 65 when a backup is not whole, which is named by byte.
+            Keys keep their values, revisions and versions; users and roles are restored too. The store continues at a revision that the \
+            old cluster cannot have reached, without history. Sessions end, and clients open new ones. DIR must be missing or empty. \
+            SOURCE may be - for a backup on standard input. Exits with 65 when a backup is damaged, and names the byte.
 
             A directory is for a cluster that has lost most of its members, or its only one's disk. All that can be read of it is \
             taken, damaged or not, and what may be missing is said. Nothing in it is changed. Of several members that are left take \
             the one whose log ends in the highest term, and then at the highest entry: swiftwater inspect tells both.
 
-            A file of etcd's is what etcdctl snapshot save wrote: keys and leases are taken, users and roles are not. To take over from an \
-            etcd that runs see swiftwater import --help.
+            SOURCE may also be a file from etcdctl snapshot save, or the data directory of an etcd that was stopped cleanly. To migrate a \
+            running etcd, see swiftwater import --help.
             """)
 
     @Argument(
@@ -68,9 +67,7 @@ struct FirstMember {
         } catch {
             throw UsageError("--advertise: \(error)")
         }
-        guard !Restoring.isTaken(directory) else {
-            throw UsageError("\(directory) is there already: a restore makes a new directory")
-        }
+        if let objection = Restoring.objection(to: directory) { throw UsageError(objection) }
     }
 
     /// Makes it, and says what to do with it. `followed`: the etcd that the store follows.
@@ -78,16 +75,29 @@ struct FirstMember {
         of keyspace: consuming Keyspace, from source: RestoreSource, followed: String? = nil, _ format: OutputFormat
     ) throws(Failure) -> Printed {
         let restoring = Restoring(name: name, address: address, behind: source.index)
-        do { try restoring.make(directory, of: keyspace, asMirror: followed != nil) } catch { throw Failure(error) }
+        // An etcd's file does not record its time.
+        let timeMs = source.index == 0 ? 0 : keyspace.logTimeMs
+        let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: timeMs, nowMs: wallMilliseconds()) : nil
+        let (auth, space) = (keyspace.auth, keyspace.space)
+        var remarks = source.remarks
+        if let revision, revision >= RevisionClock.exactLimit {
+            remarks.append("revisions continue at \(revision): Lua clients such as APISIX round numbers of more than 14 digits")
+        }
+        do { try restoring.make(directory, of: keyspace, revision: revision) } catch { throw Failure(error) }
         guard format == .text else {
             return Printed(
                 line: JSONText.of([
                     ("data_dir", directory), ("name", restoring.name), ("address", restoring.address),
                     ("member_id", "\(restoring.member)"), ("cluster_id", "\(restoring.cluster)"), ("log_begins_behind", restoring.base),
-                    ("follows", followed ?? ""), source.json,
+                    ("follows", followed ?? ""), source.json, ("revision", revision ?? source.revision), ("warnings", remarks),
+                    ("auth", JSONText.of([("enabled", auth.isOn), ("users", auth.users.count), ("roles", auth.roles.count)])),
                 ]).text)
         }
-        let next = followed.map {
+        remarks.append("keys and leases take \(ProgressBar.size(UInt64(space.usedBytes))) of the quota")
+        if !auth.users.isEmpty {
+            remarks.append("authentication is \(auth.isOn ? "on" : "off"); users: \(auth.users.count), roles: \(auth.roles.count)")
+        }
+        let next = followed.map { auth.isOn ? "\($0) --etcd-user root" : $0 }.map {
             [
                 "follow etcd: swiftwater --endpoints \(address) mirror --from-etcd \($0)",
                 "take over:   swiftwater --endpoints \(address) mirror --from-etcd \($0) --switch-over",
@@ -96,7 +106,7 @@ struct FirstMember {
         return Printed(
             lines: [
                 "\(BenchReport.grouped(UInt64(source.keyCount))) keys at revision \(source.revision), from \(source.origin)"
-            ] + source.remarks + [
+            ] + remarks + [
                 "\(directory) holds \(restoring.name), the first member of the new cluster \(restoring.cluster)",
                 "",
                 "start it:    swiftwaterd --name \(restoring.name) --data-dir \(directory) --listen \(restoring.address)",
@@ -118,6 +128,7 @@ struct RestoreSource {
 
     /// Puts what a backup, a snapshot of etcd's or a stopped member's directory holds into `keyspace`.
     init(_ path: String, into keyspace: inout Keyspace) throws(Failure) {
+        let path = EtcdFile.path(in: path)
         if StoppedMember.isDirectory(path) {
             var member = try StoppedMember(path)
             (index, remarks, json) = (member.salvage.index, member.remarks, ("member", member.json))
@@ -137,8 +148,12 @@ struct RestoreSource {
     init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(Failure) {
         var found = try EtcdFile(file)
         (origin, index) = ("etcd", 0)
-        remarks =
-            found.isVerified ? [] : ["\(file.name) has no checksum, as a member's own file has none: damage to values would not be seen"]
+        let warnings = [
+            "WARNING: \(file.name) is not from etcdctl snapshot save. If its etcd was killed or is still running, the last acknowledged "
+                + "writes are only in etcd's WAL and are missing here. To include them, start that etcd and save a snapshot",
+            "\(file.name) has no checksum, so damaged values cannot be detected",
+        ]
+        remarks = found.isVerified ? [] : warnings
         swap(&keyspace, &found.keyspace)
         (revision, keyCount) = (keyspace.revision, keyspace.count)
         json = ("etcd", .of([("revision", revision), ("keys", keyCount), ("verified", found.isVerified)]))

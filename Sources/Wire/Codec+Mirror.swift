@@ -12,8 +12,20 @@ extension Wire.Codec {
             message.pointee.begin = batch.begins ? 1 : 0
             (message.pointee.n_changes, message.pointee.changes) = build(batch.changes.map { build($0) })
             (message.pointee.n_leases, message.pointee.leases) = build(batch.leases.map { build($0) })
+            (message.pointee.n_hold_leases, message.pointee.hold_leases) = build(batch.held)
+            (message.pointee.n_release_leases, message.pointee.release_leases) = build(batch.released)
+            message.pointee.revoked_lease = batch.revoked
+            if let users = batch.users?.encode() { message.pointee.users = copy(users) }
+            (message.pointee.n_deletions, message.pointee.deletions) = build(batch.deletions.map { build($0) })
             return pack(message)
         }
+    }
+
+    private func build(_ deletion: MirrorBatch.Deletion) -> UnsafeMutablePointer<Swiftwater__V1__BulkDeletion>? {
+        let message = arena.make(swiftwater__v1__bulk_deletion__init)
+        message.pointee.position = UInt32(deletion.position)
+        (message.pointee.start, message.pointee.end) = (copy(deletion.start), copy(deletion.end))
+        return message
     }
 
     /// Whether it can be applied is judged where it is proposed.
@@ -25,6 +37,17 @@ extension Wire.Codec {
             batch.leases = (0..<request.n_leases).map { place in
                 let info = request.leases[place]!.pointee
                 return Lease(id: info.id, ttlMs: info.ttl_ms)
+            }
+            batch.held = (0..<request.n_hold_leases).map { request.hold_leases[$0] }
+            batch.released = (0..<request.n_release_leases).map { request.release_leases[$0] }
+            batch.deletions = (0..<request.n_deletions).map { place in
+                let deletion = request.deletions[place]!.pointee
+                return MirrorBatch.Deletion(position: Int(deletion.position), start: deletion.start.owned, end: deletion.end.owned)
+            }
+            batch.revoked = request.revoked_lease
+            if request.users.len > 0 {
+                guard let users = try? AuthTable(decoding: request.users.owned) else { throw .malformed("table of users") }
+                batch.users = users
             }
             return batch
         }

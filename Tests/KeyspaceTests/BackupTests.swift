@@ -151,9 +151,10 @@ import Testing
         try feed(&decoder, backup(space), .max)
         var keyspace = try decoder.finish()
         #expect(keyspace.contents.sessions.count == 3)
-        keyspace.beginAnew(at: 1_000_000)
+        keyspace.beginAnew(at: 1_000_000, revision: space.revision + 1_000_000_000)
         var expected = space.contents
         expected.appliedIndex = 1_000_000
+        expected.raise(to: .newest)
         expected.revision += 1_000_000_000
         expected.sessions = SessionTable(
             [], limits: expected.sessions.limits, level: expected.featureLevel, firstID: expected.sessions.firstID)

@@ -27,13 +27,13 @@ struct MirrorTests {
             set("new", "a", at: 12, lease: 7), delete("old", at: 12), set("new", "b", at: 13, created: 12, version: 2, lease: 7),
         ] { loader.add(change) }
         var keyspace = loader.finish()
-        keyspace.beginAnew(at: 100, asMirror: true)
+        keyspace.beginAnew(at: 100, revision: nil)
         return keyspace
     }
 
     private static func apply(_ batch: MirrorBatch, to keyspace: inout Keyspace) throws -> UInt64 {
         let entry = Entry(
-            term: 1, index: keyspace.appliedIndex.next, kind: .mirror, timeMs: 1_700_000_001_000, version: MirrorBatch.version,
+            term: 1, index: keyspace.appliedIndex.next, kind: .mirror, timeMs: 1_700_000_001_000, version: batch.version,
             data: batch.encode())
         #expect(Keyspace.objection(to: entry) == nil)
         return try keyspace.apply(entry, wantsResult: true).revision
@@ -104,6 +104,43 @@ struct MirrorTests {
             let set = Command.single(.set(key: "a", value: .data("1"))).encode()
             let entry = Entry(term: 1, index: keyspace.appliedIndex.next, kind: .command, timeMs: 1_700_000_002_000, data: set)
             #expect(try keyspace.apply(entry, wantsResult: true).revision == revision + 1)
+        }
+    }
+
+    @Test("Ranges and single changes make one revision in their order; the end of a lease makes one too")
+    func followsBulk() throws {
+        var keyspace = Self.mirror()
+        let keys: [Bytes] = ["a", "b", "c", "d", "e", "f"]
+        _ = try Self.apply(MirrorBatch(after: 13, changes: keys.map { Self.set($0, "1", at: 14, lease: 7) }), to: &keyspace)
+        var batch = MirrorBatch(after: 14, changes: [Self.set("x", "1", at: 15)])
+        batch.deletions = [.init(position: 0, start: "d", end: "f"), .init(position: 1, start: "a", end: "c")]
+        for _ in 0..<2 { #expect(try Self.apply(batch, to: &keyspace) == 15) }
+        #expect(Self.changes(of: keyspace, after: 14).map(\.key) == ["d", "e", "x", "a", "b"])
+        var revocation = MirrorBatch(after: 15)
+        revocation.revoked = 7
+        #expect(try Self.apply(revocation, to: &keyspace) == 16)
+        #expect(Self.changes(of: keyspace, after: 15) == ["c", "f", "new"].map { Self.delete($0, at: 16) })
+        for position in [2, Int.max] {
+            batch.deletions[0].position = position
+            #expect(throws: Command.Failure.self) { try MirrorBatch(decoding: batch.encode(), version: 2) }
+        }
+    }
+
+    @Test("A lease stays held through a correction and the switch-over, until it is released or the store is restored")
+    func holdsLeases() throws {
+        for restores in [false, true] {
+            var keyspace = Self.mirror()
+            var (hold, release) = (MirrorBatch(after: 0), MirrorBatch(after: 0))
+            (hold.held, release.released) = ([7], [7])
+            #expect(Entry.neededLevel(.mirror, version: hold.version) == .quotas)
+            _ = try Self.apply(hold, to: &keyspace)
+            _ = try Self.apply(MirrorBatch(after: 13, leases: [Lease(id: 7, ttlMs: 9_000)], end: 13), to: &keyspace)
+            let held = keyspace.timeToLiveIfHeld(7)
+            if restores { keyspace.beginAnew(at: 200, revision: 99) } else { _ = try Self.apply(release, to: &keyspace) }
+            // An open store holds nothing more.
+            _ = try Self.apply(hold, to: &keyspace)
+            let released = keyspace.timeToLiveIfHeld(7)
+            #expect(held == .seconds(9) && released == nil)
         }
     }
 

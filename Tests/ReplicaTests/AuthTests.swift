@@ -283,7 +283,7 @@ struct AuthTests {
         let (old, new, owners) = (keyspace.auth, restored.auth, restored.contents.sessions.sessions.map(\.owner))
         #expect(new.isOn && new.users == old.users && new.roles == old.roles && new.tokens == old.tokens)
         #expect(owners == [ann])
-        restored.beginAnew(at: 1_000)
+        restored.beginAnew(at: 1_000, revision: 1_000)
         #expect(restored.auth[token] == nil)
     }
 

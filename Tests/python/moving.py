@@ -86,7 +86,7 @@ def check_file(binaries, etcd, client):
         equal(entries(here), found)
         ours.tool("--endpoints", ours.endpoints[1], "mirror", "--without-etcd")
         written = here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"a", value=b"b")).header.revision
-        true(written > 10**15, f"revision {written} may have been etcd's")
+        true(10**9 < written < 10**14, f"revision {written} may have been etcd's, or is too long for Lua")
         eventually(lambda: not here.read(key=b"forgotten").kvs, "a lease that nobody keeps alive ends", 20)
         equal(entries(here)[1:], [entry for entry in found if entry[0] != b"forgotten"])
     directory = etcd.directory / "restored"
@@ -157,6 +157,8 @@ def check_move(binaries, etcd, client, put):
         equal((done.returncode, errors), (0, ""))
         last = json.loads(output)["revision"]
         move.is_over = True
+        # The way back releases the leases.
+        os.kill(json.loads(output)["release_process"], signal.SIGTERM)
         # The other one sees that its work is done.
         true("follows no longer" in mirror.communicate(timeout=30)[0].splitlines()[-1], "the mirror ends")
         counts = [writer.count for writer in writers]

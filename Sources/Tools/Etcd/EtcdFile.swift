@@ -13,6 +13,12 @@ struct EtcdFile: ~Copyable {
 
     private static let pieceBytes = 1 << 20
 
+    /// The store's file if `source` is an etcd's data directory; otherwise `source`.
+    static func path(in source: String) -> String {
+        let file = source + "/member/snap/db"
+        return BackupFile.isFile(file) ? file : source
+    }
+
     init(_ file: borrowing BoltFile) throws(Failure) {
         isVerified = try Self.verify(file)
         var compacted: UInt64 = 0
@@ -26,11 +32,13 @@ struct EtcdFile: ~Copyable {
             guard let lease = Lease(stored: value) else { throw Failure("\(file.name) is damaged: a lease cannot be read", code: .damaged) }
             leases.append(lease)
         }
-        var loader = MirrorLoader(compacted: compacted, leases: leases, nowMs: wallMilliseconds())
+        var loader = MirrorLoader(compacted: compacted, leases: leases, users: try file.users(), nowMs: wallMilliseconds())
         let (codec, bar) = (Wire.Codec(), ProgressBar())
         var (last, bytes) = (StoredRevision(main: 0, sub: 0, isDeletion: false), UInt64(0))
         defer { bar.clear() }
         try file.forEach(in: "key") { (name, value) throws(Failure) in
+            // `etcdutl snapshot restore --bump-revision` leaves an empty record at the revision that it marks as compacted.
+            if value.isEmpty, let marker = StoredRevision(name), marker.main <= compacted, marker.sub == 0, !marker.isDeletion { return }
             guard let revision = StoredRevision(name), revision > last, let change = revision.change(value, codec) else {
                 throw Failure("\(file.name) is damaged: what stands behind revision \(last.main) cannot be read", code: .damaged)
             }

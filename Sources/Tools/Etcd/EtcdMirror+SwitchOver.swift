@@ -2,6 +2,7 @@ import Base
 import Client
 import EventLoop
 import GRPC
+import Glibc
 import Keyspace
 import Server
 import Wire
@@ -13,7 +14,31 @@ extension EtcdMirror {
         // Nothing is behind revision 0: this only asks.
         position = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0)) }
         try await compareCounts("is it another etcd than the store was made from")
+        try await bringUsers()
         try await bringLeases()
+    }
+
+    /// Replaces the store's users and roles with etcd's, if its authentication is on. Only a snapshot shows the password hashes.
+    private func bringUsers() async throws(Failure) {
+        let state = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdAuthState() }
+        guard state.isOn, state != authState else { return }
+        try await requireAdditions(to: "take over etcd's users")
+        let download = try EtcdDownload(near: getenv("TMPDIR").map { String(cString: $0) } ?? "/var/tmp")
+        await download.fetch(from: etcd)
+        let users = try download.file().users()
+        guard users.isOn, users.revision >= state.revision ?? 0 else {
+            throw Failure("etcd's snapshot lacks the last change of its users", hint: "run the command again", code: .noAnswer)
+        }
+        var batch = MirrorBatch(after: 0)
+        batch.users = users
+        _ = try await ask("the store") { () throws(ClientError) in try await store.follow(batch) }
+        authState = state
+    }
+
+    func requireAdditions(to purpose: String) async throws(Failure) {
+        guard try await ask("the store", { () throws(ClientError) in try await store.hasMirrorAdditions() }) else {
+            throw Failure("the store needs feature level 18 to \(purpose)", hint: "run: swiftwater upgrade finalize")
+        }
     }
 
     /// As many keys on both sides at the store's revision.
@@ -36,44 +61,42 @@ extension EtcdMirror {
         let theirs = Set(try await ask("etcd") { () throws(ClientError) in try await etcd.etcdLeaseIDs() })
         let known = try await ask("the store") { () throws(ClientError) in try await store.leases() }
         let own = Dictionary(known.map { ($0.id, $0.ttlMs) }) { first, _ in first }
-        let asked = try await etcdLeases(Array(comparingAll ? theirs : theirs.subtracting(own.keys)))
+        let asked = try await etcd.etcdLeases(Array(comparingAll ? theirs : theirs.subtracting(own.keys)))
         var changed =
             own.keys.filter { !theirs.contains($0) }.map { Lease(id: $0) } + asked.filter { $0.ttlMs > 0 && $0.ttlMs != own[$0.id] }
         leases = theirs.union(own.keys)
         while !changed.isEmpty {
-            let batch = MirrorBatch(after: position, leases: Array(changed.prefix(Self.batchLeases)))
+            let batch = MirrorBatch(after: position, leases: Array(changed.prefix(Client.leasesPerBatch)))
             changed.removeFirst(batch.leases.count)
             _ = try await ask("the store") { () throws(ClientError) in try await store.follow(batch) }
         }
     }
 
-    /// Asks for many at a time: nobody can write meanwhile.
-    private func etcdLeases(_ ids: [UInt64]) async throws(Failure) -> [Lease] {
-        var found: [Lease] = []
-        for first in stride(from: 0, to: ids.count, by: Self.leasesAtOnce) {
-            let calls = ids[first...].prefix(Self.leasesAtOnce).map { id in
-                Task { [etcd] () async -> Result<Lease, ClientError> in
-                    do throws(ClientError) { return .success(try await etcd.etcdLease(id)) } catch { return .failure(error) }
-                }
-            }
-            for call in calls { found.append(try await ask("etcd") { () throws(ClientError) in try await call.value.get() }) }
-        }
-        return found
+    /// etcd goes on answering keep-alives while it refuses writes. Returns how many leases are held.
+    private func holdLeases() async throws(Failure) -> Int {
+        let ids = try await ask("the store") { () throws(ClientError) in try await store.leases() }.map(\.id)
+        if !ids.isEmpty { try await requireAdditions(to: Self.holdingPurpose) }
+        try await ask("the store") { () throws(ClientError) in try await store.hold(ids) }
+        return ids.count
     }
 
-    private static let leasesAtOnce = 100
-    private static let batchLeases = 5_000
+    private static let holdingPurpose = "keep leases alive that are still renewed in etcd"
     /// How far the store may be behind when etcd is closed.
     private static let mostBehind: UInt64 = 500
     private static let mostRounds = 20
 
     func switchOver() async throws(Failure) -> Printed {
-        for _ in 0..<Self.mostRounds {
+        if !leases.isEmpty { try await requireAdditions(to: Self.holdingPurpose) }
+        let members = try await ask("etcd") { () throws(ClientError) in try await etcd.learnEtcdMembers() }
+        // Always once, so that a full store or a large revision shows while etcd is still open.
+        for round in 0..<Self.mostRounds {
             let newest = try await extent().revision
-            guard newest > position + Self.mostBehind else { break }
+            guard round == 0 || newest > position + Self.mostBehind else { break }
             try await follow(to: newest)
         }
+        guard !Task.isCancelled else { throw Failure("interrupted: etcd still takes writes", code: .noAnswer) }
         let began = Loop.now
+        let held: Int
         do throws(Failure) {
             let last = try await ask("etcd") { () throws(ClientError) in try await etcd.fenceEtcd() }
             try await follow(to: last)
@@ -81,6 +104,8 @@ extension EtcdMirror {
             guard position == last else { throw Failure("it was ended at revision \(position) of \(last)", code: .noAnswer) }
             try await bringLeases(comparingAll: true)
             try await compareCounts("has etcd lost a change")
+            try await bringUsers()
+            held = try await holdLeases()
             try await endFollowing()
         } catch {
             var failure = error
@@ -89,12 +114,30 @@ extension EtcdMirror {
                 """
             throw failure
         }
-        let took = (Loop.now - began).milliseconds
+        return instructions(after: (Loop.now - began).milliseconds, held: held, members)
+    }
+
+    /// Starts the release of held leases, and tells the operator what is left to do.
+    private func instructions(after milliseconds: UInt64, held: Int, _ members: [Endpoint]) -> Printed {
+        let next = "give all clients the new addresses, then stop etcd on every member. Until it stops, etcd answers reads with stale data"
+        var lines = [
+            "switched over at revision \(position): the store takes writes, and etcd refuses them",
+            "nobody could write for \(milliseconds) ms", "NEXT: \(next)",
+        ]
+        var process: Int32 = 0
+        if held > 0 {
+            lines.append("leases held: \(held). They do not expire here while their holders can still renew them in etcd")
+            do throws(Failure) {
+                process = try startRelease(members)
+                lines.append("background process \(process) releases each one when it expires in etcd or etcd has stopped, and then exits")
+            } catch {
+                writeErrors("swiftwater: no background process releases the leases: \(error)\n")
+            }
+            lines.append("once etcd is stopped, make sure that none stays held: swiftwater mirror --release-leases")
+        }
         return printed(
-            """
-            switched over at revision \(position): the store takes writes, and etcd refuses them
-            nobody could write for \(took) ms. Give all clients the new addresses; they go on from the revisions that they know
-            """, [("milliseconds", took)])
+            lines.joined(separator: "\n"),
+            [("milliseconds", milliseconds), ("held_leases", held), ("release_process", Int(process)), ("next", next)])
     }
 
     private func endFollowing() async throws(Failure) {
@@ -109,11 +152,28 @@ extension EtcdMirror {
 }
 
 extension Runner {
+    /// Without `etcd`, releases all held leases at once.
+    func releaseLeases(watching etcd: Client?) async -> Printed {
+        do throws(Failure) {
+            if let etcd {
+                try await LeaseRelease(etcd: etcd, store: client).run()
+            } else {
+                try await Tools.ask("the store") { () throws(ClientError) in try await client.releaseAllLeases() }
+            }
+            return Printed(line: style == .json ? "{}" : "no lease is held: each expires unless it is renewed here")
+        } catch {
+            return error.printed
+        }
+    }
+
     /// The store takes writes as it is, at a revision that no etcd has come to.
     func goOnWithoutEtcd() async -> Printed {
         do throws(ClientError) {
             let last = try await client.follow(MirrorBatch(after: 0))
-            let revision = try await client.follow(MirrorBatch(after: last, end: max(wallMilliseconds() * 1000, last + 1)))
+            // An interrupted switch-over may have held them.
+            try await client.releaseAllLeases()
+            let now = wallMilliseconds()
+            let revision = try await client.follow(MirrorBatch(after: last, end: RevisionClock.revision(after: last, at: now, nowMs: now)))
             guard style != .json else { return Printed(line: JSONText.of([("revision", revision), ("last", last)]).text) }
             return Printed(line: "the store takes writes. It has what etcd held at revision \(last), and goes on at \(revision)")
         } catch {

@@ -9,10 +9,15 @@ import Wire
 /// several of these do no harm.
 actor EtcdMirror {
     enum Goal { case catchUp, switchOver }
+    /// Runs a `LeaseRelease` for these members of etcd in a process of its own. Returns the process id.
+    typealias StartRelease = @Sendable ([Endpoint]) throws(Failure) -> Int32
 
     let etcd: Client
     let store: Client
     let runner: Runner
+    let startRelease: StartRelease
+    /// etcd's, when its users were last copied.
+    var authState: Wire.Etcd.AuthState?
     /// The store's revision, as it last told.
     var position: UInt64 = 0
     /// The newest revision of etcd's that was heard of.
@@ -31,8 +36,8 @@ actor EtcdMirror {
     private static let batchChanges = 1_000
     private static let batchBytes = 1 << 20
 
-    init(etcd: Client, store: Client, runner: Runner) {
-        (self.etcd, self.store, self.runner) = (etcd, store, runner)
+    init(etcd: Client, store: Client, runner: Runner, startRelease: @escaping StartRelease) {
+        (self.etcd, self.store, self.runner, self.startRelease) = (etcd, store, runner, startRelease)
     }
 
     func run(_ goal: Goal?) async -> Printed {
@@ -77,19 +82,27 @@ actor EtcdMirror {
     /// Takes over all up to a revision of etcd's, or until the task is cancelled.
     func follow(to target: UInt64) async throws(Failure) {
         var lastStep = Loop.now
+        // etcd's time to cut a response into fragments is quadratic in its events, so it is asked to only when a response is too large.
+        var inFragments = false
         while position < target, !isOver, !Task.isCancelled {
             let before = position
             pending = []
             do throws(ClientError) {
-                try await etcd.etcdChanges(from: position + 1) { news in await self.take(news, target) }
+                // A watch reports an expired token in an event. This call renews it.
+                if etcd.options.etcdLogin != nil { _ = try await etcd.etcdPage(from: [0], before: [0, 0], limit: 1) }
+                try await etcd.etcdChanges(from: position + 1, inFragments: inFragments) { news in await self.take(news, target) }
             } catch {
+                if error.isAuthRefusal { throw Failure(error, at: "etcd") }
+                if error.isTooLarge, !inFragments {
+                    inFragments = true
+                    continue
+                }
                 // An etcd in which nothing happens says nothing.
                 if target != .max || newest > position || error.kind == .noAnswer { trouble = "etcd: \(error.brief)" }
             }
             if let failure { throw failure }
             if position > before {
-                lastStep = Loop.now
-                trouble = ""
+                (lastStep, trouble, inFragments) = (Loop.now, "", false)
                 continue
             }
             await lookWhetherOver()
@@ -128,6 +141,8 @@ actor EtcdMirror {
         guard let end = all.dropFirst(told.count).first, let reason = end.ending else { return position < target }
         newest = max(newest, end.revision)
         if end.compacted > position + 1 { failure = forgotten(end.compacted) }
+        let refusal = ClientError(.rejected(Status(.unknown, reason)))
+        if refusal.isAuthRefusal, etcd.options.etcdLogin == nil { failure = Failure(refusal, at: "etcd") }
         trouble = "etcd ended the watch: \(reason)"
         return false
     }
@@ -146,16 +161,9 @@ actor EtcdMirror {
                 trouble = "etcd left out what came between revisions \(position) and \(first.revision)"
                 return false
             }
-            var batch = MirrorBatch(after: position)
-            var bytes = 0
-            while let next = rest.first,
-                next.revision == batch.changes.last?.revision ?? next.revision
-                    || bytes < Self.batchBytes && batch.changes.count < Self.batchChanges
-            {
-                batch.changes.append(rest.removeFirst())
-                bytes += next.size
-            }
+            var batch: MirrorBatch
             do throws(ClientError) {
+                batch = try await nextBatch(of: &rest)
                 batch.leases = try await missingLeases(batch.changes)
                 position = try await store.follow(batch)
             } catch {
@@ -164,9 +172,27 @@ actor EtcdMirror {
             }
             // Another one of these may have been faster.
             guard position == batch.last else { return false }
+            leases.remove(batch.revoked)
             leases.formUnion(batch.changes.compactMap { $0.now?.lease })
         }
         return !Task.isCancelled
+    }
+
+    /// Takes one large revision, or as many small ones as fit.
+    private func nextBatch(of rest: inout ArraySlice<KeyChange>) async throws(ClientError) -> MirrorBatch {
+        var (batch, bytes) = (MirrorBatch(after: position), 0)
+        while case let revision = rest.firstRevision, !revision.isEmpty {
+            bytes += revision.reduce(0) { $0 + $1.size }
+            guard batch.changes.isEmpty || bytes <= Self.batchBytes && batch.changes.count + revision.count <= Self.batchChanges else {
+                break
+            }
+            rest = rest[revision.endIndex...]
+            if batch.changes.isEmpty, MirrorBatch.isWorthCondensing(revision), try await store.hasMirrorAdditions() {
+                return try await MirrorBatch(after: position, condensing: revision, against: store)
+            }
+            batch.changes += revision
+        }
+        return batch
     }
 
     /// Leases that these changes are the first to name.
@@ -185,6 +211,11 @@ actor EtcdMirror {
         case .rejected(let status) where status.code == .failedPrecondition: isOver = true
         case .rejected(let status) where status.code == .invalidArgument:
             failure = Failure("the store cannot take over what came behind revision \(position): \(status.message)")
+        case .rejected where error.isOverQuota:
+            failure = Failure(
+                "the store has reached its quota, and cannot follow etcd beyond revision \(position)",
+                hint: "raise --memory or --quota on every member, then run this command again before etcd compacts that revision")
+        case .rejected where error.isAuthRefusal: failure = Failure(error, at: "the store")
         default: trouble = "the store: \(error.brief)"
         }
     }

@@ -19,7 +19,7 @@ extension EtcdReturn {
         if let failure { throw failure }
         // To the last key.
         (end, hasMore) = (Bytes([0]), true)
-        while let theirs = try await their() { try await remove(theirs) }
+        while let theirs = try await their() { try await remove(theirs, before: nil) }
         try await flush()
         position = moment
         try await raise(to: position)
@@ -29,7 +29,7 @@ extension EtcdReturn {
         do throws(Failure) {
             if let last = entries.last { (end, hasMore) = (last.key.appending(Bytes([0])), true) }
             for entry in entries {
-                while let theirs = try await their(), theirs.key < entry.key { try await remove(theirs) }
+                while let theirs = try await their(), theirs.key < entry.key { try await remove(theirs, before: entry.key) }
                 if let theirs = try await their(), theirs.key == entry.key {
                     page.removeFirst()
                     // With a lower revision in etcd, a compare-and-set on a value in between could succeed.
@@ -64,7 +64,14 @@ extension EtcdReturn {
         }
     }
 
-    private func remove(_ theirs: KeyEntry) async throws(Failure) {
+    /// The store has no key from `theirs` up to `bound`. If more than this page may lie between them, one request deletes all.
+    private func remove(_ theirs: KeyEntry, before bound: Bytes?) async throws(Failure) {
+        let gap = KeyRange.span(from: theirs.key, before: bound)
+        if hasMore, let last = page.last, gap.contains(last.key) {
+            try await flush(deleting: [gap])
+            (page, hasMore, next) = ([], bound != nil, bound ?? next)
+            return
+        }
         page.removeFirst()
         try await add(KeyChange(key: theirs.key, revision: theirs.modified, now: nil))
     }
@@ -93,7 +100,7 @@ extension EtcdReturn {
 
 extension ClientError {
     /// The answer was more than this client receives, or more than it decodes.
-    fileprivate var isTooLarge: Bool {
+    var isTooLarge: Bool {
         switch kind {
         case .rejected(let status): status.code == .resourceExhausted
         case .badAnswer: true
@@ -106,8 +113,13 @@ extension ClientError {
 func ask<T: Sendable>(
     _ side: String, isolation: isolated (any Actor)? = #isolation, _ question: () async throws(ClientError) -> T
 ) async throws(Failure) -> T {
-    do { return try await question() } catch {
-        throw Failure("\(side): \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
+    do { return try await question() } catch { throw Failure(error, at: side) }
+}
+
+extension Failure {
+    init(_ error: ClientError, at side: String) {
+        let hint = error.isAuthRefusal ? "name a user with the role root: --etcd-user for etcd, --user for the store" : nil
+        self.init("\(side): \(error)", hint: hint, code: error.kind == .noAnswer && hint == nil ? .noAnswer : .clusterError)
     }
 }
 

@@ -53,7 +53,6 @@ extension EtcdReturn {
     }
 
     /// Gives etcd the leases of the closed store and no others, each with the full time to live that its holder was last promised.
-    /// Only a switch-over revokes: the claim cannot guard that.
     func handOverLeases() async throws(Failure) {
         let last = lastLeases ?? [:]
         let ended = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdLeaseIDs() }.filter { last[$0] == nil }
@@ -70,7 +69,8 @@ extension EtcdReturn {
     /// etcd raises a time to live to one and a half election timeouts.
     private static let longestRaisedSeconds: UInt64 = 10
 
-    private func revoke(_ id: UInt64) async throws(Failure) {
+    /// The claim cannot guard this request, so it is made only at the switch-over and for a lease with very many keys.
+    func revoke(_ id: UInt64) async throws(Failure) {
         guard try await presentClaim() == claim.value else { throw Self.replaced }
         try await ask("etcd") { () throws(ClientError) in try await etcd.revokeEtcdLease(id) }
     }

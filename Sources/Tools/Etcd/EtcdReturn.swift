@@ -57,6 +57,9 @@ actor EtcdReturn {
     func run(_ goal: EtcdMirror.Goal?) async -> Printed {
         do throws(Failure) {
             try await claimEtcd(for: goal)
+            try await warnOfOpenEtcd()
+            // From here on this process renews them in etcd, so they would stay held for ever.
+            try await ask("the store") { () throws(ClientError) in try await store.releaseAllLeases() }
             try await takeOverLeases()
         } catch {
             return error.printed
@@ -80,6 +83,13 @@ actor EtcdReturn {
         case .failure(let failure) where !isReplaced: return failure.printed
         default: return goal == nil ? printed(Self.replaced.message) : Self.replaced.printed
         }
+    }
+
+    private func warnOfOpenEtcd() async throws(Failure) {
+        guard try await ask("the store", { () throws(ClientError) in try await store.describeAuth().isOn }),
+            (try? await etcd.etcdAuthState().isOn) == false
+        else { return }
+        writeErrors("WARNING: authentication is on in the store and off in etcd. Users are not copied: anybody can read the keys there\n")
     }
 
     private func outcome(of goal: EtcdMirror.Goal?) async -> Result<Printed, Failure> {
@@ -130,7 +140,7 @@ actor EtcdReturn {
         return printed(
             """
             switched over at revision \(position), which is revision \(revision) of etcd: the store refuses writes
-            nobody could write for \(took) ms. Give all clients etcd's addresses
+            nobody could write for \(took) ms. Give all clients etcd's addresses, then stop the store: it answers reads with stale data
             """, [("milliseconds", took)])
     }
 }
@@ -177,12 +187,17 @@ extension EtcdReturn {
         }
     }
 
-    func write(_ changes: [KeyChange]) async throws(ClientError) {
-        guard let written = try await etcd.changeEtcd(changes, if: claim) else {
+    func write(_ changes: [KeyChange], deleting ranges: [KeyRange] = []) async throws(ClientError) {
+        guard let written = try await etcd.changeEtcd(changes, deleting: ranges.flatMap(sparingClaim), if: claim) else {
             isReplaced = true
             throw ClientError(.cancelled(isCertain: true))
         }
         revision = max(revision, written)
+    }
+
+    private func sparingClaim(_ keys: KeyRange) -> [KeyRange] {
+        guard keys.contains(claim.key) else { return [keys] }
+        return [.span(from: keys.bounds.start, before: claim.key), .span(from: claim.key.appending([0]), before: keys.bounds.end)]
     }
 }
 
@@ -205,8 +220,40 @@ extension EtcdReturn {
         }
     }
 
-    /// Whole revisions at a time. Nobody reads etcd yet, so of each key only the last change counts.
+    /// Whole revisions at a time.
     private func take(_ revisions: [KeyChange]) async throws(Failure) {
+        var (rest, taken) = (revisions[...], 0)
+        while case let revision = rest.firstRevision, let number = revision.first?.revision {
+            rest = rest[revision.endIndex...]
+            // If the store cannot list the revision before any more, the keys go one by one.
+            guard MirrorBatch.isWorthCondensing(revision),
+                let batch = try? await MirrorBatch(after: number - 1, condensing: revision, against: store)
+            else { continue }
+            try await take(singly: revisions[taken..<revision.startIndex])
+            try await take(batch)
+            taken = revision.endIndex
+        }
+        try await take(singly: revisions[taken...])
+    }
+
+    /// A large deletion becomes one revision of etcd's, if one transaction there can hold its steps.
+    private func take(_ batch: MirrorBatch) async throws(Failure) {
+        if batch.revoked != 0 {
+            leases[batch.revoked] = nil
+            try await revoke(batch.revoked)
+        }
+        for change in batch.changes { try await add(change) }
+        var ranges = batch.deletions.map(\.keys)[...]
+        repeat {
+            let room = Self.mostChanges - open.count
+            try await flush(deleting: Array(ranges.prefix(room)))
+            ranges = ranges.dropFirst(room)
+        } while !ranges.isEmpty
+        position = batch.last
+    }
+
+    /// Nobody reads etcd yet, so of each key only the last change counts.
+    private func take(singly revisions: ArraySlice<KeyChange>) async throws(Failure) {
         var last: [Bytes: Int] = [:]
         for (place, change) in revisions.enumerated() { last[change.key] = place }
         for (place, change) in revisions.enumerated() where last[change.key] == place { try await add(change) }
@@ -235,14 +282,14 @@ extension EtcdReturn {
         openBytes += change.size
     }
 
-    func flush() async throws(Failure) {
-        guard !open.isEmpty else { return }
+    func flush(deleting ranges: [KeyRange] = []) async throws(Failure) {
+        guard !open.isEmpty || !ranges.isEmpty else { return }
         let changes = open
         (open, openBytes) = ([], 0)
         // A key's new value must not get a revision that an older value had in the store: a stale compare-and-set would succeed.
         try await raise(to: changes.reduce(1) { max($0, $1.revision) } - 1)
         do throws(ClientError) {
-            try await write(changes)
+            try await write(changes, deleting: ranges)
         } catch {
             guard case .rejected(let status) = error.kind, status.message.contains("requested lease not found") else {
                 throw Self.failure(error, writing: changes)
@@ -256,7 +303,7 @@ extension EtcdReturn {
     private static func failure(_ error: ClientError, writing changes: [KeyChange]) -> Failure {
         // Only a change that goes alone exceeds `mostBytes`.
         guard case .rejected = error.kind, let change = changes.first, change.size > mostBytes else {
-            return Failure("etcd: \(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError)
+            return Failure(error, at: "etcd")
         }
         return Failure(
             "etcd refuses the key \(change.key.brief), which has \(change.size) bytes with its value: \(error)",

@@ -48,33 +48,46 @@ extension Wire.Codec {
     }
 
     /// All changes from a revision on.
-    public func encodeEtcdWatch(from revision: UInt64) -> Bytes {
+    public func encodeEtcdWatch(from revision: UInt64, inFragments: Bool) -> Bytes {
         let creation = arena.make(etcdserverpb__watch_create_request__init)
         creation.pointee.key = ProtobufCBinaryData(borrowing: Self.firstKey)
         creation.pointee.range_end = ProtobufCBinaryData(borrowing: Self.firstKey)
         creation.pointee.start_revision = Int64(revision)
-        creation.pointee.fragment = 1
+        creation.pointee.fragment = inFragments ? 1 : 0
         let message = arena.make(etcdserverpb__watch_request__init)
         message.pointee.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST
         message.pointee.create_request = creation
         return pack(message)
     }
 
+    /// One response may hold millions of events, more than the arena does, so each is unpacked on its own.
     public func decodeEtcdNews(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.Etcd.News {
-        try unpack(etcdserverpb__watch_response__unpack, "WatchResponse", span) { response throws(Wire.DecodeFailure) in
-            var news = Wire.Etcd.News(
+        let eventsField = 11
+        guard let envelope = Envelope(span.withUnsafeBytes { Bytes(copying: $0) }, taking: eventsField, most: .max) else {
+            throw .malformed("WatchResponse")
+        }
+        var news = try unpack(etcdserverpb__watch_response__unpack, "WatchResponse", envelope.rest) { response throws(Wire.DecodeFailure) in
+            Wire.Etcd.News(
                 revision: UInt64(bitPattern: response.header?.pointee.revision ?? 0), isFragment: response.fragment != 0,
+                ending: response.canceled != 0 ? try response.cancel_reason.text("cancel_reason", most: .max) : nil,
                 compacted: UInt64(bitPattern: response.compact_revision))
-            if response.canceled != 0 { news.ending = try response.cancel_reason.text("cancel_reason", most: .max) }
-            news.changes.reserveCapacity(response.n_events)
-            for place in 0..<response.n_events {
-                let event = response.events[place]!.pointee
-                guard let pair = event.kv else { throw .missing("kv") }
-                let now = pair.pointee.entry
-                let isDeleted = event.type == MVCCPB__EVENT__EVENT_TYPE__DELETE
-                news.changes.append(KeyChange(key: now.key, revision: now.modified, now: isDeleted ? nil : now))
+        }
+        news.changes = try envelope.elements.map(decodeEtcdEvent)
+        return news
+    }
+
+    private func decodeEtcdEvent(_ bytes: Bytes) throws(Wire.DecodeFailure) -> KeyChange {
+        try unpack(mvccpb__event__unpack, "Event", bytes) { event throws(Wire.DecodeFailure) in
+            guard let now = event.kv?.pointee.entry else { throw .missing("kv") }
+            return KeyChange(key: now.key, revision: now.modified, now: event.type == MVCCPB__EVENT__EVENT_TYPE__DELETE ? nil : now)
+        }
+    }
+
+    public func decodeEtcdClientURLs(_ span: RawSpan) throws(Wire.DecodeFailure) -> [String] {
+        try unpack(etcdserverpb__member_list_response__unpack, "MemberListResponse", span) { response in
+            (0..<response.n_members).map { response.members[$0]!.pointee }.flatMap { member in
+                (0..<member.n_clienturls).map { String(decoding: member.clienturls[$0].buffer, as: UTF8.self) }
             }
-            return news
         }
     }
 
@@ -96,7 +109,9 @@ extension Wire.Codec {
     /// Without a time to live when there is no such lease.
     public func decodeEtcdLease(_ span: RawSpan) throws(Wire.DecodeFailure) -> Lease {
         try unpack(etcdserverpb__lease_time_to_live_response__unpack, "LeaseTimeToLiveResponse", span) {
-            Lease(id: UInt64(bitPattern: $0.id), etcdSeconds: $0.ttl < 0 ? 0 : $0.grantedttl)
+            var lease = Lease(id: UInt64(bitPattern: $0.id), etcdSeconds: $0.ttl < 0 ? 0 : $0.grantedttl)
+            lease.leftMs = min(UInt64(clamping: $0.ttl), lease.etcdSeconds) * 1000
+            return lease
         }
     }
 
@@ -141,7 +156,7 @@ extension Wire.Codec {
     }
 
     /// All of these as one revision, if the key of `claim` has its value. A list is put as JSON.
-    public func encodeEtcdTransaction(_ changes: [KeyChange], if claim: KeyEntry?) -> Bytes {
+    public func encodeEtcdTransaction(_ changes: [KeyChange], deleting ranges: [KeyRange], if claim: KeyEntry?) -> Bytes {
         withExtendedLifetime((changes, claim)) {
             let message = arena.make(etcdserverpb__txn_request__init)
             if let claim {
@@ -153,24 +168,27 @@ extension Wire.Codec {
                 (message.pointee.n_compare, message.pointee.compare) = build([comparison])
             }
             (message.pointee.n_success, message.pointee.success) = build(
-                changes.map { change in
-                    let part = arena.make(etcdserverpb__request_op__init)
-                    if let now = change.now {
-                        let put = arena.make(etcdserverpb__put_request__init)
-                        put.pointee.key = ProtobufCBinaryData(borrowing: change.key)
-                        (put.pointee.value, put.pointee.lease) = (buildEtcd(now.value), Int64(bitPattern: now.lease))
-                        part.pointee.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT
-                        part.pointee.request_put = put
-                    } else {
-                        let deletion = arena.make(etcdserverpb__delete_range_request__init)
-                        deletion.pointee.key = ProtobufCBinaryData(borrowing: change.key)
-                        part.pointee.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE
-                        part.pointee.request_delete_range = deletion
-                    }
-                    return part
-                })
+                ranges.map { build(etcdDeletion: $0) }
+                    + changes.map { change in change.now.map { build(etcdPut: $0) } ?? build(etcdDeletion: .key(change.key)) })
             return pack(message)
         }
+    }
+
+    private func build(etcdPut entry: KeyEntry) -> UnsafeMutablePointer<Etcdserverpb__RequestOp>? {
+        let (part, put) = (arena.make(etcdserverpb__request_op__init), arena.make(etcdserverpb__put_request__init))
+        put.pointee.key = ProtobufCBinaryData(borrowing: entry.key)
+        (put.pointee.value, put.pointee.lease) = (buildEtcd(entry.value), Int64(bitPattern: entry.lease))
+        part.pointee.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT
+        part.pointee.request_put = put
+        return part
+    }
+
+    private func build(etcdDeletion keys: KeyRange) -> UnsafeMutablePointer<Etcdserverpb__RequestOp>? {
+        let (part, deletion) = (arena.make(etcdserverpb__request_op__init), arena.make(etcdserverpb__delete_range_request__init))
+        (deletion.pointee.key, deletion.pointee.range_end) = (copy(keys.bounds.start), copy(keys.etcdEnd))
+        part.pointee.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE
+        part.pointee.request_delete_range = deletion
+        return part
     }
 
     /// The revision that etcd has after it; nil when its comparison failed.
@@ -221,7 +239,7 @@ extension Mvccpb__KeyValue {
 extension Lease {
     /// With a time to live as near to etcd's as there is one; 0: none.
     public init(id: UInt64, etcdSeconds seconds: Int64) {
-        let range = Self.timesToLive
+        let range = Self.etcdTimesToLive
         let longest = Int64(range.upperBound / 1000)
         self.init(id: id, ttlMs: seconds <= 0 ? 0 : max(range.lowerBound, UInt64(min(seconds, longest)) * 1000))
     }

@@ -52,6 +52,51 @@ void   swiftwater__v1__follow_request__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__follow_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__bulk_deletion__init
+                     (Swiftwater__V1__BulkDeletion         *message)
+{
+  static const Swiftwater__V1__BulkDeletion init_value = SWIFTWATER__V1__BULK_DELETION__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__bulk_deletion__get_packed_size
+                     (const Swiftwater__V1__BulkDeletion *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__bulk_deletion__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__bulk_deletion__pack
+                     (const Swiftwater__V1__BulkDeletion *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__bulk_deletion__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__bulk_deletion__pack_to_buffer
+                     (const Swiftwater__V1__BulkDeletion *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__bulk_deletion__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__BulkDeletion *
+       swiftwater__v1__bulk_deletion__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__BulkDeletion *)
+     protobuf_c_message_unpack (&swiftwater__v1__bulk_deletion__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__bulk_deletion__free_unpacked
+                     (Swiftwater__V1__BulkDeletion *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__bulk_deletion__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__follow_response__init
                      (Swiftwater__V1__FollowResponse         *message)
 {
@@ -97,7 +142,7 @@ void   swiftwater__v1__follow_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__follow_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor swiftwater__v1__follow_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor swiftwater__v1__follow_request__field_descriptors[10] =
 {
   {
     "after_revision",
@@ -159,18 +204,83 @@ static const ProtobufCFieldDescriptor swiftwater__v1__follow_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "hold_leases",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__FollowRequest, n_hold_leases),
+    offsetof(Swiftwater__V1__FollowRequest, hold_leases),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "release_leases",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__FollowRequest, n_release_leases),
+    offsetof(Swiftwater__V1__FollowRequest, release_leases),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "users",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FollowRequest, users),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deletions",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__FollowRequest, n_deletions),
+    offsetof(Swiftwater__V1__FollowRequest, deletions),
+    &swiftwater__v1__bulk_deletion__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revoked_lease",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FollowRequest, revoked_lease),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__follow_request__field_indices_by_name[] = {
   0,   /* field[0] = after_revision */
   4,   /* field[4] = begin */
   1,   /* field[1] = changes */
+  8,   /* field[8] = deletions */
   3,   /* field[3] = end_revision */
+  5,   /* field[5] = hold_leases */
   2,   /* field[2] = leases */
+  6,   /* field[6] = release_leases */
+  9,   /* field[9] = revoked_lease */
+  7,   /* field[7] = users */
 };
 static const ProtobufCIntRange swiftwater__v1__follow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__follow_request__descriptor =
 {
@@ -180,11 +290,75 @@ const ProtobufCMessageDescriptor swiftwater__v1__follow_request__descriptor =
   "Swiftwater__V1__FollowRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__FollowRequest),
-  5,
+  10,
   swiftwater__v1__follow_request__field_descriptors,
   swiftwater__v1__follow_request__field_indices_by_name,
   1,  swiftwater__v1__follow_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__follow_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__bulk_deletion__field_descriptors[3] =
+{
+  {
+    "position",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__BulkDeletion, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__BulkDeletion, start),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__BulkDeletion, end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__bulk_deletion__field_indices_by_name[] = {
+  2,   /* field[2] = end */
+  0,   /* field[0] = position */
+  1,   /* field[1] = start */
+};
+static const ProtobufCIntRange swiftwater__v1__bulk_deletion__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__bulk_deletion__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.BulkDeletion",
+  "BulkDeletion",
+  "Swiftwater__V1__BulkDeletion",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__BulkDeletion),
+  3,
+  swiftwater__v1__bulk_deletion__field_descriptors,
+  swiftwater__v1__bulk_deletion__field_indices_by_name,
+  1,  swiftwater__v1__bulk_deletion__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__bulk_deletion__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__follow_response__field_descriptors[1] =

@@ -18,6 +18,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "swiftwater/v1/lease.pb-c.h"
 
 typedef struct Swiftwater__V1__FollowRequest Swiftwater__V1__FollowRequest;
+typedef struct Swiftwater__V1__BulkDeletion Swiftwater__V1__BulkDeletion;
 typedef struct Swiftwater__V1__FollowResponse Swiftwater__V1__FollowResponse;
 
 
@@ -51,10 +52,54 @@ struct  Swiftwater__V1__FollowRequest
    * The store takes no writes of clients from here on, whatever its revision: an etcd is to take its place. The other fields count as ever.
    */
   protobuf_c_boolean begin;
+  /*
+   * These leases do not expire until they are released: their holders may still renew them in etcd. Applies at any revision.
+   */
+  size_t n_hold_leases;
+  uint64_t *hold_leases;
+  /*
+   * These leases expire again, after a full time to live. Applies at any revision, and also after the switch-over.
+   */
+  size_t n_release_leases;
+  uint64_t *release_leases;
+  /*
+   * Replaces all users and roles. Encoded as in a backup. Applies at any revision.
+   */
+  ProtobufCBinaryData users;
+  /*
+   * With any of these the request is exactly one revision, which `changes` belong to.
+   */
+  size_t n_deletions;
+  Swiftwater__V1__BulkDeletion **deletions;
+  /*
+   * If not 0, the request is one revision, which revokes this lease. There are no `changes` or `deletions` then.
+   */
+  uint64_t revoked_lease;
 };
 #define SWIFTWATER__V1__FOLLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__follow_request__descriptor) \
-    , 0, 0,NULL, 0,NULL, 0, 0 }
+    , 0, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, {0,NULL}, 0,NULL, 0 }
+
+
+/*
+ * Deletes many keys, in byte order.
+ */
+struct  Swiftwater__V1__BulkDeletion
+{
+  ProtobufCMessage base;
+  /*
+   * How many of `changes` come before it.
+   */
+  uint32_t position;
+  /*
+   * The keys from `start` up to, but not including, `end`.
+   */
+  ProtobufCBinaryData start;
+  ProtobufCBinaryData end;
+};
+#define SWIFTWATER__V1__BULK_DELETION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__bulk_deletion__descriptor) \
+    , 0, {0,NULL}, {0,NULL} }
 
 
 struct  Swiftwater__V1__FollowResponse
@@ -89,6 +134,25 @@ Swiftwater__V1__FollowRequest *
 void   swiftwater__v1__follow_request__free_unpacked
                      (Swiftwater__V1__FollowRequest *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__BulkDeletion methods */
+void   swiftwater__v1__bulk_deletion__init
+                     (Swiftwater__V1__BulkDeletion         *message);
+size_t swiftwater__v1__bulk_deletion__get_packed_size
+                     (const Swiftwater__V1__BulkDeletion   *message);
+size_t swiftwater__v1__bulk_deletion__pack
+                     (const Swiftwater__V1__BulkDeletion   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__bulk_deletion__pack_to_buffer
+                     (const Swiftwater__V1__BulkDeletion   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__BulkDeletion *
+       swiftwater__v1__bulk_deletion__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__bulk_deletion__free_unpacked
+                     (Swiftwater__V1__BulkDeletion *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__FollowResponse methods */
 void   swiftwater__v1__follow_response__init
                      (Swiftwater__V1__FollowResponse         *message);
@@ -113,6 +177,9 @@ void   swiftwater__v1__follow_response__free_unpacked
 typedef void (*Swiftwater__V1__FollowRequest_Closure)
                  (const Swiftwater__V1__FollowRequest *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__BulkDeletion_Closure)
+                 (const Swiftwater__V1__BulkDeletion *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__FollowResponse_Closure)
                  (const Swiftwater__V1__FollowResponse *message,
                   void *closure_data);
@@ -123,6 +190,7 @@ typedef void (*Swiftwater__V1__FollowResponse_Closure)
 /* --- descriptors --- */
 
 extern const ProtobufCMessageDescriptor swiftwater__v1__follow_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__bulk_deletion__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__follow_response__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -1,0 +1,54 @@
+import Base
+import Client
+import Glibc
+import Synchronization
+
+/// A snapshot of an etcd that runs, on its way into a file that has no name: it is gone with this process, however that ends.
+final class EtcdDownload: Sendable {
+    private let descriptor: Int32
+    private let path: String
+    private let bar = ProgressBar()
+    private let state = Mutex((bytes: UInt64(0), failure: Failure?.none))
+
+    /// The file is made in `directory`, or in its nearest ancestor that exists.
+    init(near directory: String) throws(Failure) {
+        var directory = directory
+        while !StoppedMember.isDirectory(directory + "/"), directory != "." {
+            directory = directory.lastIndex(of: "/").map { String(directory[..<$0]) } ?? "."
+        }
+        path = "\(directory)/.etcd-snapshot-\(UInt64.random(in: 0 ... .max))"
+        descriptor = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw Failure("open", on: path) }
+        unlink(path)
+    }
+
+    deinit { close(descriptor) }
+
+    func fetch(from etcd: Client) async {
+        defer { bar.clear() }
+        do throws(ClientError) { try await etcd.eachEtcdSnapshotPiece { self.take($0) } } catch {
+            let failure = Failure(error, at: "etcd")
+            state.withLock { $0.failure = $0.failure ?? failure }
+        }
+    }
+
+    /// The result of `fetch`.
+    func file() throws(Failure) -> BoltFile {
+        if let failure = state.withLock({ $0.failure }) { throw failure }
+        return try BoltFile(fcntl(descriptor, F_DUPFD_CLOEXEC, 0), name: "etcd's snapshot")
+    }
+
+    private func take(_ pieces: [(piece: Bytes, left: UInt64)]) -> Bool {
+        state.withLock { state in
+            for (piece, left) in pieces {
+                guard write(piece.array, to: descriptor) else {
+                    state.failure = Failure("write", on: path)
+                    return false
+                }
+                state.bytes += UInt64(piece.count)
+                bar.show(state.bytes, of: state.bytes + left, "\(ProgressBar.size(state.bytes)) from etcd")
+            }
+            return true
+        }
+    }
+}

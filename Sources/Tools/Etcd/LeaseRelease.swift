@@ -1,0 +1,81 @@
+import Base
+import Client
+import EventLoop
+import GRPC
+import Keyspace
+
+/// Releases each lease that the store holds since the switch-over, once its holder can no longer rely on etcd: the lease has expired
+/// there, or etcd has been stopped for its time to live. If this process dies, the leases stay held.
+struct LeaseRelease {
+    let etcd: Client
+    let store: Client
+
+    /// An etcd that has been down for this long counts as stopped for good, whatever the time to live.
+    private static let longestRestart = Interval.seconds(60)
+    private static let pause = Interval.milliseconds(500)
+
+    func run() async throws(Failure) {
+        var held = try await ask("the store") { () throws(ClientError) in try await store.leases() }
+        var asksAt: [UInt64: Instant] = [:]
+        var (seenAt, knowsMembers) = (Loop.now, false)
+        while !held.isEmpty {
+            var free: Set<UInt64> = []
+            if await etcd.isEtcdStopped() {
+                let downtime = Loop.now - seenAt
+                free = Set(held.filter { downtime > min(.milliseconds($0.ttlMs), Self.longestRestart) + Self.pause }.map(\.id))
+            } else {
+                do throws(Failure) {
+                    if !knowsMembers { _ = try await ask("etcd") { () throws(ClientError) in try await etcd.learnEtcdMembers() } }
+                    knowsMembers = true
+                    for lease in try await etcd.etcdLeases(held.map(\.id).filter { asksAt[$0] ?? .zero <= Loop.now }) {
+                        if lease.ttlMs == 0 { free.insert(lease.id) }
+                        asksAt[lease.id] = Loop.now + .milliseconds(lease.leftMs)
+                    }
+                } catch {
+                    writeErrors("waiting: \(error)\n")
+                }
+                seenAt = Loop.now
+            }
+            try await ask("the store") { () throws(ClientError) in try await store.release(Array(free)) }
+            held.removeAll { free.contains($0.id) }
+            do { try await Task.sleep(nanoseconds: Self.pause.nanoseconds) } catch {
+                throw Failure("interrupted: up to \(held.count) leases are still held", code: .noAnswer)
+            }
+        }
+    }
+}
+
+extension Client {
+    static let leasesPerBatch = 5_000
+
+    func releaseAllLeases() async throws(ClientError) {
+        if try await hasMirrorAdditions() { try await release(try await leases().map(\.id)) }
+    }
+
+    fileprivate func release(_ ids: [UInt64]) async throws(ClientError) { try await send(ids) { $0.released = $1 } }
+
+    func hold(_ ids: [UInt64]) async throws(ClientError) { try await send(ids) { $0.held = $1 } }
+
+    private func send(_ ids: [UInt64], _ fill: (inout MirrorBatch, [UInt64]) -> Void) async throws(ClientError) {
+        for first in stride(from: 0, to: ids.count, by: Self.leasesPerBatch) {
+            var batch = MirrorBatch(after: 0)
+            fill(&batch, Array(ids[first...].prefix(Self.leasesPerBatch)))
+            _ = try await follow(batch)
+        }
+    }
+
+    /// Asks for a hundred at a time.
+    nonisolated func etcdLeases(_ ids: [UInt64]) async throws(Failure) -> [Lease] {
+        let atOnce = 100
+        var found: [Lease] = []
+        for first in stride(from: 0, to: ids.count, by: atOnce) {
+            let calls = ids[first...].prefix(atOnce).map { id in
+                Task { () async -> Result<Lease, ClientError> in
+                    do throws(ClientError) { return .success(try await self.etcdLease(id)) } catch { return .failure(error) }
+                }
+            }
+            for call in calls { found.append(try await Tools.ask("etcd") { () throws(ClientError) in try await call.value.get() }) }
+        }
+        return found
+    }
+}
