@@ -84,6 +84,7 @@ let package = Package(
         .systemLibrary(name: "CJemalloc", pkgConfig: "jemalloc", providers: [.apt(["libjemalloc-dev"])]),
         .systemLibrary(name: "CYAML", pkgConfig: "yaml-0.1", providers: [.apt(["libyaml-dev"])]),
         .target(name: "CArguments", publicHeadersPath: "."),
+        .target(name: "CMemory", publicHeadersPath: "."),
         .target(name: "CProto", dependencies: ["CProtobufC"]),
 
         // Pure: no Foundation, no clock, no randomness, no I/O, no async.
@@ -125,7 +126,8 @@ let package = Package(
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [
-                "CArguments", "CJemalloc", "CYAML", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging, argumentParser,
+                "CArguments", "CJemalloc", "CMemory", "CYAML", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging,
+                argumentParser,
                 configuration,
             ],
             swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
