@@ -73,19 +73,20 @@ extension KeyspaceContents {
     /// All changes of the next revision.
     fileprivate mutating func follow(_ changes: ArraySlice<KeyChange>) { finish(changes.compactMap { put($0) }) }
 
+    private static let shortestRun = 1_000
+
     private mutating func follow(bulk batch: MirrorBatch) {
         guard batch.revoked == 0 else { return end([batch.revoked]) }
         var (changes, position) = ([Change](), 0)
         for deletion in batch.deletions {
             changes += batch.changes[position..<deletion.position].compactMap { put($0) }
             position = deletion.position
-            var keys = map.record(for: deletion.start) != nil && deletion.start < deletion.end ? [deletion.start] : []
-            map.forEach(after: deletion.start) { record in
-                guard record.key < deletion.end else { return false }
-                keys.append(record.key)
-                return true
-            }
-            for key in keys { changes.append(Change(key: key, previous: map.remove(key))) }
+            guard deletion.start < deletion.end else { continue }
+            let before = map
+            let run = Change.many { body in before.forEach(in: deletion.keys) { body(Change(key: $0.key, previous: $0)) } }
+            before.forEach(in: deletion.keys) { map.remove($0.key) }
+            // A run keeps the earlier version of the tree's nodes, which for a few keys takes more memory than a list.
+            if before.count - map.count >= Self.shortestRun { changes.append(run) } else { [run].forEachKey { changes.append($0) } }
         }
         changes += batch.changes[position...].compactMap { put($0) }
         finish(changes)
