@@ -50,6 +50,7 @@ extension Keyspace {
             case .lease:
                 let ids = try LeaseChange(decoding: entry.data, version: entry.version).ended
                 return ids.reduce(0) { $0 + contents.leases.keyCount(of: $1) } > leasedKeys
+            case .mirror where entry.version > 1: return try MirrorBatch(decoding: entry.data, version: entry.version).isBulk
             default: return false
             }
         } catch {

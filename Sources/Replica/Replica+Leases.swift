@@ -33,7 +33,7 @@ extension Replica {
         guard raft.role == .leader || limits.sabotage == .oldLeaderEndsLeases, leases.term == raft.term, now >= leasesDue else {
             return nil
         }
-        var ids = leases.takeDue(now: now)
+        var ids = leases.takeDue(now: now, heldFor: keyspace.timeToLiveIfHeld)
         if !ids.isEmpty, !confirmed.isEmpty {
             let renewed = leasesBeingRenewed
             if ids.contains(where: renewed.contains) { leases.giveBack(ids.filter(renewed.contains), now: now) }

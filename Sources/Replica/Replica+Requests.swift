@@ -147,7 +147,7 @@ extension Replica {
             case .mirror:
                 let batch = try MirrorBatch(decoding: proposal.data, version: proposal.version)
                 if keyspace.space.isFull, batch.changes.contains(where: { $0.now != nil }) { return .noSpace }
-                return keyspace.isMirror || batch.begins ? nil : .mirrorsNothing
+                return keyspace.isMirror || batch.begins || !batch.released.isEmpty ? nil : .mirrorsNothing
             case .command:
                 guard proposal.sessionID == 0 || proposal.sequence > 0 else {
                     return Failure(.invalidArgument, "a session's sequences begin at 1")

@@ -16,8 +16,8 @@ struct Envelope {
     /// More than `NodeLimits.forwardBytes` and `Parameters.maxBatchBytes`.
     static let maxBatchBytes = 2 << 20
 
-    /// Nil when `message` is not the encoding of any message, or has more than `maxElements` elements. `field` is the repeated field's number, at most 15.
-    init?(_ message: Bytes, taking field: Int) {
+    /// Nil when `message` is not the encoding of any message, or has more than `most` elements. `field` is the repeated field's number, at most 15.
+    init?(_ message: Bytes, taking field: Int, most: Int = Envelope.maxElements) {
         var reader = ByteReader(message)
         /// What stands between the elements, in runs: one run, in front, from every writer that keeps the order.
         var runs: [Range<Int>] = []
@@ -26,7 +26,7 @@ struct Envelope {
                 let start = reader.offset
                 let (number, type) = try reader.readTag()
                 if number == field {
-                    guard type == .lengthDelimited, elements.count < Self.maxElements else { return nil }
+                    guard type == .lengthDelimited, elements.count < most else { return nil }
                     elements.append(try reader.readLengthDelimited())
                 } else {
                     try reader.skip(type)
