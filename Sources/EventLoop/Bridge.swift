@@ -1,10 +1,18 @@
 public import Base
+import Synchronization
 
 /// Passes a client's bytes on to somebody who reads and writes a socket on a thread of their own, and the answers back. Neither side
 /// is read from while the other takes nothing: what waits here is what one read brought, each way.
 ///
 /// Confined to the loop of the client's connection.
 public final class Bridge {
+    /// Set by the other thread while the present response is one that its client may stop reading, such as a watch.
+    public final class PausePermit: Sendable {
+        fileprivate let isGranted = Atomic(false)
+        public func set(_ isGranted: Bool) { self.isGranted.store(isGranted, ordering: .relaxed) }
+    }
+
+    public let pausePermit = PausePermit()
     private let client: TCPConnection
     /// Our end of the local socket.
     private let inner: TCPConnection
@@ -62,6 +70,9 @@ public final class Bridge {
         waiting = queued + client.unacknowledgedBytes
         if waiting != before || stuckSince == nil { stuckSince = now }
     }
+
+    /// Whether being stuck is no reason to drop the client. The client must still be read, so that its close is noticed.
+    public var mayPause: Bool { pausePermit.isGranted.load(ordering: .relaxed) && inner.isOpen && inner.queuedBytes == 0 }
 
     /// Whether bytes for the client wait here, or may still come.
     public var isSending: Bool { inner.isOpen || client.queuedBytes > 0 }

@@ -42,6 +42,7 @@ struct Responder {
         if !asked.isHead || reply.lacksRoom { makeRoom(for: &reply, to: asked.client.host, on: channel) }
         // Who was not told that the body may come will not send it: what comes next on this connection, nobody could tell.
         if incoming.isAwaited { reply.headers.append(("Connection", "close")) }
+        visitor.allowPauses(reply.stream != nil && ["/watch", "/election/observe"].contains(where: asked.path.hasSuffix))
         traffic.count(reply.status)
         return Response(reply, to: asked, allowing: origin)
     }

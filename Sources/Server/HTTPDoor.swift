@@ -19,6 +19,10 @@ public struct HTTPVisitor: Sendable {
     /// Counts the client until both the loop and the gateway have released it. A client that resets its requests is gone from the loop at
     /// once, while its sockets still wait for the gateway's thread (CVE-2023-44487).
     fileprivate let place: Shares.Place
+    fileprivate var pausePermit: Bridge.PausePermit?
+
+    /// Says whether the client may stop reading the next response for any time. It still gives way when connections or memory run short.
+    public func allowPauses(_ isAllowed: Bool) { pausePermit?.set(isAllowed) }
 
     public var host: Substring { peer.withoutPort }
     /// The client has reset its connection or its request: nobody would read an answer.
@@ -138,7 +142,9 @@ final class HTTPDoor: @unchecked Sendable {
         if !tick.isActive { tick.start(after: .seconds(2), repeating: .seconds(2)) }
         let certificate = (client.filter as? TLSFilter)?.peer
         serve(
-            HTTPVisitor(socket: bridge.socket, peer: peer, certificate: certificate, isStranger: Access(client) == .stranger, place: place))
+            HTTPVisitor(
+                socket: bridge.socket, peer: peer, certificate: certificate, isStranger: Access(client) == .stranger, place: place,
+                pausePermit: bridge.pausePermit))
     }
 
     /// Has the gateway answer a request that came over HTTP/2.
@@ -188,7 +194,9 @@ final class HTTPDoor: @unchecked Sendable {
 
     private func endStuck() {
         look()
-        for bridge in bridges.values where bridge.stuckSince.map({ lookedAt - $0 >= Self.patience }) == true { bridge.reset() }
+        for bridge in bridges.values where !bridge.mayPause && bridge.stuckSince.map({ lookedAt - $0 >= Self.patience }) == true {
+            bridge.reset()
+        }
     }
 }
 

@@ -240,7 +240,8 @@ def check_progress_comes_at_its_interval_to_started_watches_that_ask():
 def check_a_negative_start_revision_is_refused():
     with running() as (_, store), Watches(store).create(key=b"a", start_revision=-1) as watches:
         answer = watches.next()
-        equal((answer.watch_id, answer.canceled, answer.cancel_reason), (-1, True, "etcdserver: mvcc: required revision has been compacted"))
+        equal((answer.watch_id, answer.canceled), (-1, True))
+        equal(answer.cancel_reason, "etcdserver: mvcc: required revision has been compacted")
 
 
 def check_an_observer_sees_every_proclaimed_value():
@@ -305,7 +306,7 @@ def check_every_api_follows_a_large_deletion_that_is_compacted_at_once():
         equal(list(islice((change.key for message in native for change in message.changes), KEYS + 1)), keys)
         equal(list(islice((change["key"].encode() for event in events for change in event["changes"]), KEYS + 1)), keys)
         eventually(lambda: output().count("\n") == KEYS + 2, "the command line prints every change", 60)
-        print(f"      {after.header.raft_term - deleted.raft_term} elections; the watchers added {peak_mib(cluster) - peak} MiB to the peak")
+        print(f"      {after.header.raft_term - deleted.raft_term} elections; watchers added {peak_mib(cluster) - peak} MiB to the peak")
 
 
 def check_an_unread_compacted_revision_gives_way_to_new_writes():

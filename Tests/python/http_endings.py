@@ -83,7 +83,13 @@ def check_a_stop_lets_a_long_answer_be_read_to_its_end_and_cuts_off_one_that_is_
         true("stopping took too long" not in alone.logs(), alone.logs())
 
 
-def check_a_slow_reader_keeps_its_connection_for_longer_than_one_that_reads_nothing(cluster, members):
+def check_slow_readers_and_paused_watchers_keep_their_connections(cluster, members):
+    watches = []
+    for asked in request("GET", "/v1/kv/watch?key=list"), request("POST", "/v3/watch", b'{"create_request":{"key":"bGlzdA=="}}'):
+        with connect(members[1], 4096) as watcher:
+            watcher.sendall(asked)
+            watches.append(http.client.HTTPResponse(watcher))
+            watches[-1].begin()
     set_long_list(members[1])
     with connect(members[1], 4096) as slow, http.client.HTTPResponse(slow) as response:
         slow.sendall(request("GET", "/keys/list"))
@@ -94,6 +100,9 @@ def check_a_slow_reader_keeps_its_connection_for_longer_than_one_that_reads_noth
             body += response.read(1000)
             time.sleep(0.5)
         equal(len(json.loads(body + response.read())), 1400)
+    for watch in watches:
+        with watch:
+            true(any(len(line) > 1_400_000 for line in watch), "the paused watch has ended")
 
 
 def append_until_refused(member, key, writer, statuses):
