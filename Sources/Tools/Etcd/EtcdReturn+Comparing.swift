@@ -17,6 +17,8 @@ extension EtcdReturn {
             }
         }
         if let failure { throw failure }
+        // The listing may have ended early, and the keys after it must not be deleted.
+        guard !Task.isCancelled else { throw Failure("interrupted before all keys were compared", code: .noAnswer) }
         // To the last key.
         (end, hasMore) = (Bytes([0]), true)
         while let theirs = try await their() { try await remove(theirs, before: nil) }
