@@ -142,6 +142,8 @@ def check_many_watches_on_one_stream_keep_nobody_waiting(cluster, store):
     def requests(count, **watch):
         yield from [rpc.WatchRequest(create_request=watch)] * count
         yield from [rpc.WatchRequest(progress_request={})] * 500
+        # Watches of a future revision get no progress, so this is their first answer.
+        yield rpc.WatchRequest(cancel_request={})
 
     other, before = Store(cluster.endpoints[0]), long_turns(cluster)
     for start in (0, 10**9):

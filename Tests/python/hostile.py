@@ -227,7 +227,8 @@ def check_transactions_that_wait_for_their_reader_count_as_they_are_decoded(worl
     pb = member.pb
     member.set(b"unread", b"x" * 1_400_000)
     get = pb.GetRequest(key=b"unread").SerializeToString()
-    pings = pb.TransactRequest(operations=[pb.Operation(ping=pb.PingRequest())] * 4_000).SerializeToString()
+    # Only a large answer waits for its reader.
+    pings = pb.TransactRequest(operations=[{"ping": {}}] * 3_999 + [{"get": {"key": b"unread"}}]).SerializeToString()
     with world.http2() as connection:
         connection.sendall(frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 0)) + b"".join(call(n, b"/swiftwater.v1.KV/Get", get) for n in (1, 3, 5, 7)))
         send_all(connection, b"".join(call(stream, b"/swiftwater.v1.KV/Transact", pings) for stream in range(9, 8_000, 2)))
@@ -587,7 +588,7 @@ def check_thousands_of_connections_that_speak_at_once_are_all_read(world):
                 os.kill(pid, signal.SIGCONT)
             for connection in connections[:count]:
                 said = b""
-                while not said.endswith(b"answered"):
+                while b"answered" not in said:
                     if not (more := connection.recv(1000)):
                         raise AssertionError("a connection was closed")
                     said += more
