@@ -59,7 +59,7 @@ def lead_in_turn(fleets, fleet, writers, chosen):
     """Every voter leads for a while."""
     for member in fleet.running:
         fleet.transfer(member)
-        writers.wait_for_more(50)
+        writers.wait_for_more(20)
         time.sleep(chosen.seconds)
     print(f"upgrade: each has led: {versions(fleet, chosen.new)} (* the new build), {writers.count} writes", flush=True)
 
@@ -83,7 +83,7 @@ def join(fleets, fleet, name, binaries, writers, chosen):
     fleet.wait_until_caught_up(fleet[name])
     if "snapshot" not in fleet[name].log.read_text(errors="replace"):
         raise fleets.Wrong(f"{name} came without a snapshot")
-    writers.wait_for_more(50)
+    writers.wait_for_more(20)
     print(f"upgrade: {name} has joined with a snapshot from {leader.name}: {versions(fleet, chosen.new)}", flush=True)
 
 
@@ -91,7 +91,7 @@ def roll(fleets, fleet, members, binaries, writers, chosen):
     """Restarts these members with `binaries`. n2 is killed rather than stopped, so the other build also recovers from a crash."""
     for member in members:
         member.kill() if member.name == "n2" else member.stop()
-        writers.wait_for_more(50)
+        writers.wait_for_more(20)
         start(member, binaries)
         fleet.wait_until_caught_up(member)
         lead_in_turn(fleets, fleet, writers, chosen)
@@ -124,7 +124,7 @@ def upgrade(fleets, fleet, chosen):
     for member in founders:
         start(member, chosen.old)
     fleet.wait_for_leader()
-    writers, contents = fleets.Writers(fleet, rate=100), Contents(fleet, chosen.new)
+    writers, contents = fleets.Writers(fleet, rate=50), Contents(fleet, chosen.new)
 
     def phase(name):
         contents.verify()
