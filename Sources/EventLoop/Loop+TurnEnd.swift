@@ -56,7 +56,9 @@ extension Loop {
         let (end, idle) = (uv_hrtime(), uv_metrics_idle_time(uv))
         if let lastTurn {
             let (whole, waited) = (end - lastTurn.end, idle - lastTurn.idle)
-            turnTimes.note(Interval(nanoseconds: whole > waited ? whole - waited : 0))
+            let time = Interval(nanoseconds: whole > waited ? whole - waited : 0)
+            turnTimes.note(time)
+            turnWork.note(turnOf: time)
         }
         lastTurn = (end, idle)
     }

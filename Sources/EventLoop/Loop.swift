@@ -46,6 +46,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var postponed = RoundRobin<Int, () -> Void>()
     /// How long the loop was busy at a time, from waking up to waiting again, by the clock. Loop's thread only.
     public internal(set) var turnTimes = Durations()
+    public internal(set) var turnWork = TurnWork()
     /// When the last turn ended, and how long the loop had waited in all until then.
     var lastTurn: (end: UInt64, idle: UInt64)?
     /// Requests on libuv's pool that have not come back.

@@ -1,3 +1,4 @@
+public import Base
 import Glibc
 
 /// A write to a connection that the peer has reset is an error to handle, not a reason to end the process.
@@ -45,4 +46,11 @@ public func raiseOpenFileLimit() -> Int {
     raised.rlim_cur = limit.rlim_max
     if setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &raised) == 0 { limit = raised }
     return Int(clamping: limit.rlim_cur)
+}
+
+/// The processor time of the calling thread. Costs a system call.
+public func threadTime() -> Instant {
+    var time = timespec()
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+    return Instant(nanoseconds: UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec))
 }

@@ -1,5 +1,5 @@
 import Base
-import Glibc
+import EventLoop
 
 // From the bytes of DATA frames to the messages that a handler gets.
 extension ServerCall {
@@ -102,6 +102,7 @@ extension ServerCall {
         }
         do throws(Compression.Failure) {
             // 20 ns for each byte that is allowed: several times what a compressor's output needs. But less than an election timeout.
+            // It is processor time, so that a busy machine gets no honest message refused.
             let end = message.count > Compression.pieceBytes ? threadTime() + .milliseconds(min(5 + UInt64(limit) / 50_000, 300)) : nil
             unpacked = try compression.unpack(message, limit: min(limit, allowed)) { end.map { threadTime() > $0 } ?? false }
             // The storage does not move, and `unpacked` holds it.
@@ -116,11 +117,4 @@ extension ServerCall {
         }
         return nil
     }
-}
-
-/// Processor time, so that a busy machine gets no honest message refused.
-private func threadTime() -> Instant {
-    var time = timespec()
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
-    return Instant(nanoseconds: UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec))
 }

@@ -57,6 +57,7 @@ struct Metrics {
         page.add("commit_duration_seconds", "From appending a batch of entries to committing it, on the leader.", measured.commits)
         page.add("apply_duration_seconds", "Steps of the member that applied entries.", measured.applies)
         page.add("loop_turn_seconds", "How long the event loop was busy at a time.", measured.turns)
+        page.add("loop_turn_cpu_seconds", "The processor time of the event loop's turns.", measured.turnWork)
     }
 
     private mutating func addPeers() {
@@ -79,6 +80,10 @@ struct Metrics {
         page.add(
             "requests_total", .counter, "Requests of clients that this member was asked.",
             each: [(["kind": "read"], report.counters.reads), (["kind": "write"], report.counters.writes)])
+        page.add("requests_answered_total", .counter, "Client requests that were answered.", report.counters.answered)
+        page.add(
+            "requests_waited_microseconds_total", .counter, "Total time that client requests waited.",
+            report.counters.waitedNanoseconds / 1_000)
         page.add("request_duration_seconds", "From the head of a client's request to its answer.", each: calls(openEnded: false))
         page.add("stream_duration_seconds", "Calls that wait by design, such as watches and locks.", each: calls(openEnded: true))
         page.add("requests_in_flight", .gauge, "Requests that wait for an answer.", report.requestsInFlight)

@@ -64,3 +64,7 @@ extension Failure {
     public static let noSpace = Failure(
         .resourceExhausted, "the store has reached its quota: delete keys, or raise --memory or --quota on every member")
 }
+
+extension Outcome {
+    public var isOutOfSpace: Bool { if case .failed(let failure) = result { failure.reason == .noSpace } else { false } }
+}

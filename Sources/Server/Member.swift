@@ -285,6 +285,7 @@ public actor Member {
 
     private func give(_ answer: Answer) {
         if case .failed(let failure) = answer.result, let reason = RefusalReason(failure) { meters.refusals[reason, default: 0] += 1 }
+        if case .outcome(let outcome) = answer.result, outcome.isOutOfSpace { meters.refusals[.noSpace, default: 0] += 1 }
         tracer?.traceparents[answer.id] = nil
         give(answer, to: calls.take(answer.id))
     }

@@ -36,7 +36,3 @@ extension World {
         wake(member)
     }
 }
-
-extension Outcome {
-    var isOutOfSpace: Bool { if case .failed(let failure) = result { failure.reason == .noSpace } else { false } }
-}

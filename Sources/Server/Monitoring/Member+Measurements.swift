@@ -12,6 +12,7 @@ public struct Measurements: Sendable {
     public var requests: [String: CallDurations]
     public var refusals: [(reason: String, count: UInt64)]
     public var turns: Durations
+    public var turnWork: Durations
     public var syncs: Durations
     /// For how long the present write of the log has been running.
     public var pendingSync: Interval
@@ -72,7 +73,8 @@ extension Member {
         return Measurements(
             requests: server.clientDurations.merging(meters.routes) { call, _ in call },
             refusals: ofCallers + RefusalReason.allCases.map { ($0.rawValue, meters.refusals[$0] ?? 0) },
-            turns: loop.turnTimes, syncs: disk.syncs, pendingSync: disk.syncingSince.map { loop.now - $0 } ?? .zero,
+            turns: loop.turnTimes, turnWork: loop.turnWork.durations, syncs: disk.syncs,
+            pendingSync: disk.syncingSince.map { loop.now - $0 } ?? .zero,
             commits: meters.commits.durations, applies: meters.applies,
             roundTrips: node.replica.configuration.members.compactMap { peer in connections[peer.id].map { (peer.name, $0.roundTrips) } },
             diskQueues: disk.queues, connections: server.connectionCount, unsentBytes: server.outboundBytes,

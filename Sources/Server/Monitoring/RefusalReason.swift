@@ -7,6 +7,7 @@ enum RefusalReason: String, CaseIterable {
     case behind
     case overloaded
     case diskFull = "disk_full"
+    case noSpace = "no_space"
     /// A value or a request is too large.
     case limit
     /// The member stops, was removed, or waits for an upgrade of others.
@@ -19,6 +20,7 @@ enum RefusalReason: String, CaseIterable {
         case .behind: self = .behind
         case .tooManyWaiting: self = .overloaded
         case .diskFull, .disksFull: self = .diskFull
+        case .noSpace: self = .noSpace
         case _ where failure.code == .resourceExhausted: self = .limit
         case _ where failure.code == .unavailable && failure.notApplied: self = .unavailable
         default: return nil
