@@ -66,7 +66,8 @@ extension Client {
             return true
         } catch {
             guard case .rejected(let status) = error.kind, status.code == .notFound else { throw error }
-            return false
+            // Revoking many keys outlasts the first attempt, and the repeat then finds no lease.
+            return error.elapsed >= options.readAttempt
         }
     }
 

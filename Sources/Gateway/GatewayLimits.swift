@@ -66,6 +66,8 @@ struct GatewayLimits {
     var idleSeconds: Int64 = 60
     /// How long a request waits for its answer before it gets 503: the contract's five seconds, less the way there.
     var patience = Interval.milliseconds(4_500)
+    /// The same for a request that may delete millions of keys. Without a leader it still fails early.
+    var deletionPatience = Interval.seconds(60)
     /// Keys, and bytes of keys, in one answer; the next page goes on behind the last.
     var pageKeys = 10_000
     var pageBytes = 1 << 20

@@ -30,7 +30,8 @@ enum KVAPI {
             command.isReadOnly
             ? .read(command, request.freshness)
             : .write(command.encode(), session: id.sessionID, sequence: id.sequence, awaited: id.lowestAwaited)
-        let answer = await member.submitted(asked, writing: command.isReadOnly ? nil : command, within: limits.patience)
+        let answer = await member.submitted(
+            asked, writing: command.isReadOnly ? nil : command, within: command.deletesRanges ? limits.deletionPatience : limits.patience)
         var isTransaction = false
         if case .transact = request.operation { isTransaction = true }
         let outcome = try answer.result.applied(inTransaction: isTransaction).get()

@@ -19,7 +19,7 @@ enum LeasesAPI {
 
     static func revoke(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
         let id = try await decode(JSONLeaseID.self, from: body).id
-        return .json(200, ["revision": try await ask(.revokeLease(id), member, limits).revision])
+        return .json(200, ["revision": try await member.submit(.revokeLease(id), within: limits.deletionPatience).applied().get().revision])
     }
 
     static func timeToLive(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {

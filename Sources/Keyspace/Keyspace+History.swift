@@ -72,7 +72,12 @@ extension KeyspaceContents {
         revision += 1
         moveToLeases(changes)
         guard history.isOn else { return }
-        let isOnly = changes.count == 1 && changes[0].run == nil
+        let isOnly = changes.count == 1
+        if isOnly, let run = changes[0].run {
+            // Each key of a lone run is deleted exactly once, so nothing needs to be looked up.
+            return run.visit { change in _ = change.withPrevious { history.add($0, $1, revision: revision, timeMs: timeMs, deletes: true) }
+            }
+        }
         changes.forEachKey { map.remember($0, isOnly: isOnly, revision: revision, timeMs: timeMs, in: &history) }
     }
 

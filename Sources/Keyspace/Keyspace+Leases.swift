@@ -101,12 +101,16 @@ extension KeyspaceContents {
     }
 
     private mutating func removeKeys(of lease: UInt64) -> Change {
-        let (before, table) = (map, leases)
-        table.forEachKey(of: lease) { key in
-            map.remove(key)
-            leases.drop(key, of: lease)
-            work += Self.workPerLeasedKey
+        let (before, table, count) = (map, leases, leases.keyCount(of: lease))
+        work += count * Self.workPerLeasedKey
+        leases.dropKeys(of: lease)
+        if map.isWorthRebuilding(without: count) {
+            map.rebuild { $0.lease != lease }
+            return .many { body in
+                before.forEach(in: .prefix(Bytes())) { if $0.lease == lease { body(Change(key: $0.key, previous: $0, lease: lease)) } }
+            }
         }
+        table.forEachKey(of: lease) { map.remove($0) }
         return .many { body in table.forEachKey(of: lease) { body(Change(key: $0, previous: before.record(for: $0), lease: lease)) } }
     }
 
@@ -117,7 +121,7 @@ extension KeyspaceContents {
             guard change.lease != change.previous?.lease ?? 0 else { return }
             if let old = change.previous?.lease, old != 0 {
                 leases.drop(change.key, of: old)
-                if featureLevel >= .boundedPast { left.append(old) } else { leases.removeIfUnused(old) }
+                if featureLevel >= .boundedPast { if left.last != old { left.append(old) } } else { leases.removeIfUnused(old) }
             }
             guard change.lease != 0 else { return }
             if let ttlMs = change.ttlMs { leases.set(change.lease, LeaseTable.Terms(ttlMs: ttlMs, isOwn: true)) }

@@ -84,7 +84,7 @@ extension KeyspaceContents {
             guard deletion.start < deletion.end else { continue }
             let before = map
             let run = Change.many { body in before.forEach(in: deletion.keys) { body(Change(key: $0.key, previous: $0)) } }
-            before.forEach(in: deletion.keys) { map.remove($0.key) }
+            map.remove(in: deletion.keys)
             // A run keeps the earlier version of the tree's nodes, which for a few keys takes more memory than a list.
             if before.count - map.count >= Self.shortestRun { changes.append(run) } else { [run].forEachKey { changes.append($0) } }
         }

@@ -95,7 +95,7 @@ extension KeyspaceContents {
             page.entries.reserveCapacity(count)
             before.forEach(in: keys) { page.entries.append(KeyEntry($0)) }
         }
-        before.forEach(in: keys) { map.remove($0.key) }
+        map.remove(in: keys)
         if count > 0 { changes.append(.many { body in before.forEach(in: keys) { body(Change(key: $0.key, previous: $0)) } }) }
         return .rangeDeleted(page)
     }

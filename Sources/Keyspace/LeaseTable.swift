@@ -68,6 +68,8 @@ struct LeaseTable: Sendable {
     /// Forgets a key of a lease. The lease stays.
     mutating func drop(_ key: Bytes, of id: UInt64) { attached.remove(Self.key(id, key)) }
 
+    mutating func dropKeys(of id: UInt64) { attached.remove(in: .prefix(Self.key(id))) }
+
     mutating func detach(_ key: Bytes, from id: UInt64) {
         drop(key, of: id)
         removeIfUnused(id)

@@ -4,7 +4,7 @@ import Base
 /// has them too, and changed in place if not. A copy of the map is therefore O(1) and stays as it is; what it
 /// costs later is a copy of each node (at most `Node.capacity` records) that either map changes first.
 ///
-/// Every operation on a key is O(log n) in time and in nodes copied; nothing is ever rebuilt as a whole.
+/// Every operation on a key is O(log n) in time and in nodes copied; only a bulk removal rebuilds the tree.
 struct OrderedMap: Sendable {
     private(set) var root = Node()
     /// What the records count against the quota.
@@ -140,6 +140,29 @@ struct OrderedMap: Sendable {
         // Only here does the tree grow lower.
         while root.children.count == 1 { root = root.children[0] }
         return old
+    }
+
+    /// Removes the records of a range.
+    mutating func remove(in keys: KeyRange) {
+        let (start, end) = keys.bounds
+        guard isWorthRebuilding(without: count(from: start, before: end)) else {
+            let before = self
+            return before.forEach(in: keys) { remove($0.key) }
+        }
+        rebuild { record in !record.withKey(keys.contains) }
+    }
+
+    /// Copying a record into a new tree costs a fraction of removing one.
+    func isWorthRebuilding(without removed: Int) -> Bool { removed > count / 4 }
+
+    /// O(all records).
+    mutating func rebuild(keeping isKept: (Record) -> Bool) {
+        var builder = MapBuilder()
+        forEach(after: nil) { record in
+            if isKept(record) { builder.append(record) }
+            return true
+        }
+        self = builder.finish()
     }
 
     private static func remove(_ node: inout Node, _ key: Bytes) -> Record? {

@@ -114,6 +114,20 @@ extension Keyspace {
         #expect(long.space == short.space)
     }
 
+    @Test("a lease with many keys ends in one revision, among few or many other keys", arguments: [2, 10])
+    func largeLease(every: Int) throws {
+        var store = try Keyspace(quota: 1 << 30)
+        for id in 5...6 as ClosedRange<UInt64> { try store.run(LeaseChange.grant(id: id, ttlMs: 1_000)) }
+        for number in 0..<3_000 {
+            _ = try store.run(.setLeased(key: Bytes(utf8: "k\(number)"), value: value(1), lease: .granted(id: number % every == 0 ? 5 : 6)))
+        }
+        let (revision, digest) = (store.revision, store.digestOfEverything(at: store.revision))
+        #expect(try store.run(LeaseChange.revoke(id: 5)).revision == revision + 1)
+        #expect(store.count == 3_000 - 3_000 / every)
+        #expect(store.digestOfEverything(at: revision) == digest)
+        #expect(try store.reloaded().space == store.space)
+    }
+
     @Test("a long entry is invisible until it is committed, and then is one revision")
     func longEntry() throws {
         var store = try Keyspace(quota: 1 << 30)

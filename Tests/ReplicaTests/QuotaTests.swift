@@ -1,8 +1,10 @@
 import Base
 import Consensus
 import Keyspace
+import Node
 import Replica
 import Testing
+import VirtualDisk
 
 extension VirtualCluster {
     fileprivate func restart(_ number: Int, _ change: (inout ReplicaLimits) -> Void) {

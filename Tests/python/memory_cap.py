@@ -69,7 +69,7 @@ def main():
     with Sized(sys.argv[1], cap=700 << 20) as cluster:
         for number, size in enumerate(map(int, sys.argv[2:] or [262_144, 300])):
             if not runner.check(f"filled with values of {size} bytes, and emptied", fill_and_empty, cluster, number, size):
-                print(cluster.logs())
+                print("exit codes:", [process.poll() for process in cluster.processes])
                 break
     return runner.finish()
 

@@ -34,7 +34,8 @@ struct EtcdAPI: Sendable {
         }
         let waits = call.answersInStream || Self.waiting.contains(path)
         let host = asked.client.host
-        let stream = await member.open(path, messages, within: waits ? nil : limits.patience, needsLeader: asked.needsLeader) { [traffic] in
+        let patience = Self.deleting.contains(path) ? limits.deletionPatience : limits.patience
+        let stream = await member.open(path, messages, within: waits ? nil : patience, needsLeader: asked.needsLeader) { [traffic] in
             traffic.room(for: $0, to: host)
         }
         // A half-close cancels these calls. A keep-alive is short, so it is still answered.
@@ -68,6 +69,8 @@ struct EtcdAPI: Sendable {
 
     private static let streamBodyBytes = 1 << 20
     private static let streamObjects = 4_000
+
+    private static let deleting: Set<String> = ["/etcdserverpb.KV/DeleteRange", "/etcdserverpb.KV/Txn", "/etcdserverpb.Lease/LeaseRevoke"]
 
     /// Their answers come when somebody else has done something.
     private static let waiting: Set<String> = ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]
