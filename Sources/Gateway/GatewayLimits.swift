@@ -84,7 +84,7 @@ struct GatewayLimits {
         let asJSON = max(2 * largest, member.memory.share(16, atMost: 6 * largest)) + (1 << 20)
         (bodyBytes, answerBytes) = (max(bodyBytes, asJSON), max(answerBytes, asJSON))
         bodyBytesHeld.fit(16, of: member.memory, least: bodyBytes)
-        answerBytesHeld.fit(8, of: member.memory, least: answerBytes)
+        answerBytesHeld.fit(12, of: member.memory, least: answerBytes)
         resultWeightHeld = max(member.memory.share(4, atMost: resultWeightHeld), 2 * answerBytesHeld.ofHost)
     }
 }

@@ -39,7 +39,8 @@ struct Responder {
         } else {
             reply = await guarded(&asked, of: visitor, &incoming, declared: request.headers[.contentLength].flatMap { Int($0) })
         }
-        if !asked.isHead || reply.lacksRoom { makeRoom(for: &reply, to: asked.client.host, on: channel) }
+        // The metrics are needed most when other clients have taken all room.
+        if !asked.isHead && asked.path != "/metrics" || reply.lacksRoom { makeRoom(for: &reply, to: asked.client.host, on: channel) }
         // Who was not told that the body may come will not send it: what comes next on this connection, nobody could tell.
         if incoming.isAwaited { reply.headers.append(("Connection", "close")) }
         visitor.allowPauses(reply.stream != nil && ["/watch", "/election/observe"].contains(where: asked.path.hasSuffix))

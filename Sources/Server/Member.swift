@@ -139,10 +139,10 @@ public actor Member {
         logsEveryEvent = log.logLevel <= .trace
         directory = started.directory
         server = started.server
-        var options = ChannelOptions()
-        options.maxMessageBytes = Self.maxOwnAnswerBytes
-        options.maxInboundBytes = 2 * Self.maxOwnAnswerBytes
-        channel = started.server.makeChannel(options: options)
+        var own = ChannelOptions()
+        own.maxMessageBytes = options.buffer(24, atMost: Self.maxOwnAnswerBytes)
+        own.maxInboundBytes = 2 * own.maxMessageBytes
+        channel = started.server.makeChannel(options: own)
         health = started.health
         startedAt = started.loop.now
         faults = started.faults

@@ -20,8 +20,8 @@ public struct MemoryBudget: Sendable, Equatable {
     /// The smallest of this machine's RAM, the limits of this process's control groups, and its resource limits.
     public static func detected() -> MemoryBudget {
         let ram = sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE))
-        // Mapped libraries count against the address space too.
-        let limits = [limit(RLIMIT_DATA), limit(RLIMIT_AS) / 4 * 3, controlGroupLimit(reading: lines(of:)) ?? .max]
+        // Resource limits also count what is mapped and not resident: stacks, free extents, and for RLIMIT_AS the libraries.
+        let limits = [limit(RLIMIT_DATA) / 8 * 7, limit(RLIMIT_AS) / 3 * 2, controlGroupLimit(reading: lines(of:)) ?? .max]
         return MemoryBudget(bytes: limits.reduce(ram, min))
     }
 

@@ -4,11 +4,13 @@
     memory_cap.py BINARIES [SIZE…]      one round for each value size; 262144 and 300 unless others are given
 """
 
+import base64
 import concurrent.futures
 import itertools
 import sys
 
 import grpc
+import httpx
 
 from etcd_services import Watches, fails, rpc
 from expect import equal, true
@@ -38,6 +40,17 @@ def alarms(store):
     return {alarm.alarm for alarm in store.maintenance.Alarm(rpc.AlarmRequest()).alarms}
 
 
+def list_as_json(endpoint, keys, size):
+    """Lists that may be too long for this member are refused at worst, and a page is served."""
+    def ask(limit):
+        body = {"key": base64.b64encode(b"/junk/").decode(), "range_end": "AA==", "limit": limit}
+        return httpx.post(f"http://{endpoint}/v3/kv/range", json=body, timeout=60, trust_env=False)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        equal({answer.status_code for answer in pool.map(ask, [keys, keys // 3, keys // 6, keys // 6])} - {200, 429}, set())
+    page = ask(keys // 50).json()
+    equal((len(page["kvs"]), page["more"], base64.b64decode(page["kvs"][-1]["value"])), (keys // 50, True, bytes(size)))
+
+
 def fill_and_empty(cluster, number, size):
     """One member is down while the store fills, and so has to catch up from a snapshot."""
     absent, asked = number % 3, (number + 1) % 3
@@ -47,7 +60,7 @@ def fill_and_empty(cluster, number, size):
     lease = store.grant(3600).ID
     store.put(b"kept/%d" % number, lease=lease)
     written = fill_up(store, size)
-    true(written * (size + 220) > 140 << 20, f"only {written} keys fit")
+    true(written * (size + 220) > 120 << 20, f"only {written} keys fit")
     cluster.restart(absent)
     cluster.connect()
     equal([count(each, b"junk/") for each in cluster.stores], [written] * 3)
@@ -55,6 +68,7 @@ def fill_and_empty(cluster, number, size):
     fails(*NO_SPACE, store.leases.LeaseGrant, rpc.LeaseGrantRequest(TTL=60))
     equal(next(store.leases.LeaseKeepAlive(iter([rpc.LeaseKeepAliveRequest(ID=lease)]))).TTL, 3600)
     true(sum(len(part.blob) for part in store.maintenance.Snapshot(rpc.SnapshotRequest())) > written * size, "a whole backup")
+    list_as_json(cluster.endpoints[asked], written, size)
     with Watches(store).create(**store.all(b"junk/")) as watch:
         watch.next()
         equal(store.kv.DeleteRange(rpc.DeleteRangeRequest(**store.all(b"junk/")), timeout=60).deleted, written)

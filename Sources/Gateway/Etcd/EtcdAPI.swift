@@ -43,28 +43,45 @@ struct EtcdAPI: Sendable {
         guard await member.hasNext(stream) else { return Self.refusal(stream.status, inStream: call.answersInStream) }
         guard call.answersInStream else {
             await member.end(stream)
-            return try await nextAnswer(of: stream, call, member) { Data($0.text.utf8) }.map { Self.json(200, $0) }
-                ?? Self.refusal(stream.status)
+            return try await nextAnswer(of: stream, member) { try response($0, to: call) } ?? Self.refusal(stream.status)
         }
         var reply = Reply(200, contentType: "application/json")
         reply.stream = ReplyStream {
             await member.end(stream)
         } run: { write in
             var lines = EtcdResultLines()
-            while let text = try await nextAnswer(of: stream, call, member, { lines.add($0) }) { try await send(text, to: host, write) }
+            while let text = try await nextAnswer(of: stream, member, { lines.add(try schema.json($0, as: call.answer)) }) {
+                try await send(text, to: host, write)
+            }
             if lines.isWithinLine { try await write(Data("\n".utf8)) }
             if !stream.status.isOK { try await send(Self.line(Self.streamError(stream.status)), to: host, write) }
         }
         return reply
     }
 
-    private func nextAnswer(of stream: OwnStream, _ call: Schema.Call, _ member: Member, _ encode: (JSONText) -> Data) async throws -> Data?
+    private func nextAnswer<Made: Sendable>(of stream: OwnStream, _ member: Member, _ encode: (Bytes) throws -> Made) async throws -> Made?
     {
         guard let message = await member.next(stream) else { return nil }
         defer { withExtendedLifetime(message.room) {} }
-        return try await WorkThreads.run(weight: message.bytes.count) {
-            encode(try schema.json(message.bytes, as: call.answer))
+        return try await WorkThreads.run(weight: message.bytes.count) { try encode(message.bytes) }
+    }
+
+    /// Stops as soon as the text is too long to be sent.
+    private func response(_ message: Bytes, to call: Schema.Call) throws -> Reply {
+        let most = limits.answerBytesHeld.ofHost
+        var body = Data(capacity: message.count / 2 * 3)
+        do {
+            try schema.writeJSON(message, as: call.answer) { piece in
+                guard body.count + piece.utf8.count <= most else { throw NoRoom() }
+                body.append(contentsOf: piece.utf8)
+            }
+        } catch is NoRoom {
+            return Self.refusal(
+                Status(
+                    .resourceExhausted, "the request was executed, but its response exceeds \(most) bytes of JSON: set a limit, or use gRPC"
+                ))
         }
+        return Self.json(200, body)
     }
 
     private static let streamBodyBytes = 1 << 20

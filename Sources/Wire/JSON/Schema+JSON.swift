@@ -37,7 +37,7 @@ extension Schema {
         return .object(members)
     }
 
-    private func json(_ value: Bytes, _ kind: Field.Kind) throws(ByteReader.Failure) -> JSONText {
+    func json(_ value: Bytes, _ kind: Field.Kind) throws(ByteReader.Failure) -> JSONText {
         switch kind {
         case .message(let type): try json(value, as: type)
         case .text: .string(value.withUnsafeBytes { String(decoding: $0, as: UTF8.self) })
@@ -45,7 +45,7 @@ extension Schema {
         }
     }
 
-    private func json(_ number: UInt64, _ kind: Field.Kind) -> JSONText {
+    func json(_ number: UInt64, _ kind: Field.Kind) -> JSONText {
         switch kind {
         case .signed(bits: 64): .string("\(Int64(bitPattern: number))")
         case .signed: .integer(Int64(bitPattern: number))
