@@ -118,8 +118,10 @@ public struct MirrorLoader: ~Copyable {
     private let nowMs: UInt64
 
     /// Up to `compacted` etcd knows of each key only what it was last.
-    public init(compacted: UInt64, leases: [Lease], users: AuthTable? = nil, nowMs: UInt64) {
+    /// History beyond `quota` is dropped (0: no quota).
+    public init(compacted: UInt64, leases: [Lease], users: AuthTable? = nil, quota: Int = 0, nowMs: UInt64) {
         self.nowMs = nowMs
+        keyspace.contents.settings.quota = quota
         if let users { keyspace.contents.auth = users }
         // Old enough for what is too much to go at once.
         keyspace.contents.timeMs = max(nowMs, 2_000) - 2_000
@@ -147,6 +149,7 @@ public struct MirrorLoader: ~Copyable {
         keyspace.contents.follow(open[...])
         open.removeAll(keepingCapacity: true)
         keyspace.contents.history.age(to: nowMs)
+        keyspace.contents.trimHistory()
         while keyspace.hasWaste { keyspace.sweep() }
     }
 

@@ -90,6 +90,17 @@ extension Keyspace {
         }
     }
 
+    @Test("an import keeps only the history that fits the quota")
+    func importedHistory() {
+        var loader = MirrorLoader(compacted: 1, leases: [], quota: 8 << 20, nowMs: 5_000)
+        for revision in 2...200 as ClosedRange<UInt64> {
+            let entry = KeyEntry(key: "k", value: value(100_000), created: 2, modified: revision, version: revision - 1)
+            loader.add(KeyChange(key: "k", revision: revision, now: entry))
+        }
+        let space = loader.finish().space
+        #expect((6 << 20...9 << 20).contains(space.historyBytes))
+    }
+
     @Test("a deletion needs no room", arguments: [0, 100, 507, 600])
     func deletionFits(size: Int) throws {
         var store = try Keyspace(quota: 1 << 30)

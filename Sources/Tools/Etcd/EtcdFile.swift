@@ -32,7 +32,8 @@ struct EtcdFile: ~Copyable {
             guard let lease = Lease(stored: value) else { throw Failure("\(file.name) is damaged: a lease cannot be read", code: .damaged) }
             leases.append(lease)
         }
-        var loader = MirrorLoader(compacted: compacted, leases: leases, users: try file.users(), nowMs: wallMilliseconds())
+        var loader = MirrorLoader(
+            compacted: compacted, leases: leases, users: try file.users(), quota: MemoryBudget.detected().quota, nowMs: wallMilliseconds())
         let (codec, bar) = (Wire.Codec(), ProgressBar())
         var (last, bytes) = (StoredRevision(main: 0, sub: 0, isDeletion: false), UInt64(0))
         defer { bar.clear() }
