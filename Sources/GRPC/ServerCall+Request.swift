@@ -195,6 +195,7 @@ extension ServerCall {
     /// A malformed request is a stream error (RFC 9113, 8.1.1).
     func rejectMalformed() {
         guard phase == .opening || phase == .running, let session else { return }
+        session.noteComplaint("a malformed request on stream \(streamID)")
         reset(NGHTTP2_PROTOCOL_ERROR)
         tellCancelled()
         // The stream lives until the client reads the reset.

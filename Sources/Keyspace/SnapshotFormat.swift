@@ -48,7 +48,7 @@ public struct SnapshotHead: Sendable, Equatable {
         limits = contents.sessions.limits
         firstSessionID = contents.sessions.firstID
         past = contents.history.past
-        if featureLevel < .quotas { past?.knowsCompacted = false }
+        if featureLevel < .quotas { past.update { $0.knowsCompacted = false } }
         isMirror = contents.isMirror
         settings = contents.settings
     }
@@ -107,7 +107,8 @@ public struct SnapshotHead: Sendable, Equatable {
         isMirror = format > 4 ? try fields.number() != 0 : format == 4
         if format > 5 {
             settings = try StoreSettings(decoding: try fields.counted())
-            past?.knowsCompacted = try fields.number() != 0
+            let knowsCompacted = try fields.number() != 0
+            past.update { $0.knowsCompacted = knowsCompacted }
         }
         if format > 5 ? try fields.number() != 0 : format == 5 {
             let bytes = try fields.counted()

@@ -259,11 +259,11 @@ struct SessionTests {
         #expect(server.session.complaint?.contains("max concurrent streams exceeded") == true)
     }
 
-    @Test("Of a long header field that nghttp2 refuses, only the start is kept for the log")
+    @Test("A refused header field is noted for the log, and not quoted")
     func longComplaint() {
         let server = RawServer()
         server.feed(RawFrame.start + RawFrame.call(1, "/t.T/Echo", [("connection", String(repeating: "a", count: 10_000))]))
-        #expect(server.session.complaint?.utf8.count == 200)
+        #expect(server.session.complaint == "a malformed request on stream 1")
     }
 
     @Test("A connection that never shakes hands is let go")

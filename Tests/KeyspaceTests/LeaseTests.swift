@@ -60,7 +60,7 @@ extension Keyspace {
             #expect(throws: Command.Failure.self) { try LeaseChange(decoding: hex(bytes + "00"), version: 1) }
             #expect(throws: Command.Failure.self) { try LeaseChange(decoding: hex(bytes), version: 2) }
         }
-        for ttlMs in [0, 999, Lease.timesToLive.upperBound + 1, .max] {
+        for ttlMs in [0, 999, Lease.etcdTimesToLive.upperBound + 1, .max] {
             #expect(throws: Command.Failure.unknownTimeToLive(ttlMs)) {
                 try LeaseChange(decoding: LeaseChange.grant(id: 1, ttlMs: ttlMs).encode(), version: 1)
             }

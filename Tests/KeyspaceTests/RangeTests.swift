@@ -5,11 +5,11 @@ import Testing
 
 /// Ranges that are read and deleted, and puts that keep what is there: what etcd's clients ask for.
 @Suite struct RangeTests {
-    /// At the newest level, with these keys: each is set by an entry of its own, from revision 2 on.
-    private static func store(_ pairs: [(Bytes, Bytes)] = []) throws -> Keyspace {
+    /// With these keys: each is set by an entry of its own, from revision 2 on.
+    private static func store(_ pairs: [(Bytes, Bytes)] = [], at level: FeatureLevel = .newest) throws -> Keyspace {
         var space = Keyspace()
         _ = try space.apply(
-            Entry(term: 1, index: 1, kind: .featureLevel, timeMs: 1, data: FeatureLevel.newest.encode()), wantsResult: false)
+            Entry(term: 1, index: 1, kind: .featureLevel, timeMs: 1, data: level.encode()), wantsResult: false)
         for (key, value) in pairs { try space.run(.set(key: key, value: .data(value))) }
         return space
     }
@@ -167,7 +167,7 @@ import Testing
 
     @Test("a key whose lease has ended is gone for a put that would keep a part of it")
     func dying() throws {
-        var space = try Self.store()
+        var space = try Self.store(at: .lastAutomatic)
         try space.run(.grant(id: 9, ttlMs: 10_000))
         for number in 0...LeaseChange.mostKeys { try space.run(.put(KeyPut(Bytes(utf8: "k\(1000 + number)"), .data(""), lease: 9))) }
         try space.run(.revoke(id: 9))
@@ -218,10 +218,14 @@ import Testing
         func reason(_ operations: [Operation]) throws -> OperationFailure.Reason? {
             try space.failure(.transaction(Transaction(operations)))?.reason
         }
-        #expect(try reason([ahead, .put(KeyPut("x", nil, lease: 5))]) == .keyMissing("x"))
-        #expect(try reason([ahead, .put(KeyPut("x", .data(""), lease: 5))]) == .leaseUnknown(5))
+        #expect(try reason([ahead, .put(KeyPut("x", nil, lease: 5))]) == .revisionAhead(newest: 6))
+        #expect(try reason([.put(KeyPut("x", nil, lease: 5)), ahead]) == .keyMissing("x"))
         #expect(try reason([.set(key: "z", value: .data("")), ahead]) == .revisionAhead(newest: 6))
         #expect(space.revision == 6 && space.count == 4, "all was undone")
+        // Before level 18, puts come first.
+        space = try Self.store(at: .lastAutomatic)
+        #expect(try reason([ahead, .put(KeyPut("x", nil, lease: 5))]) == .keyMissing("x"))
+        #expect(try reason([ahead, .put(KeyPut("x", .data(""), lease: 5))]) == .leaseUnknown(5))
     }
 
     @Test("a revision is compacted once; whoever asks again is told so")
@@ -251,7 +255,7 @@ import Testing
 
     @Test("puts that keep a long value fill the last second of the past only up to a ceiling")
     func keptValues() throws {
-        var space = try Self.store([("a", Bytes(repeatElement(0, count: 1 << 20)))])
+        var space = try Self.store([("a", Bytes(repeatElement(0, count: 1 << 20)))], at: .lastAutomatic)
         for _ in 0..<1_000 { try space.run(.put(KeyPut("a", nil))) }
         let mebibytes = space.pastBytes >> 20
         #expect((256 + 512...256 + 514).contains(mebibytes))

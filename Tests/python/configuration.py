@@ -25,7 +25,7 @@ CLEAN = {name: value for name, value in os.environ.items() if not name.startswit
 WAYS = ["flags", "environment", "settings.yaml", "settings.json"]
 # By what the help calls a flag's value. None of them is a default.
 SAMPLES = {"": True, "host:port": "127.0.0.9:9", "name=host:port,…": "a=h:1,b=h:2", "size": "3KiB", "time": "7s", "level": "error",
-           "format": "json", "http://host:port": "http://h:1", "share": "0.5"}
+           "format": "json", "http://host:port": "http://h:1", "share": "0.5", "count": "9"}
 
 
 def variable(name):

@@ -418,8 +418,8 @@ def check_nested_transactions_compare_a_bounded_number_of_puts_and_deletes(clust
         return within(within(leaves[first:first + 8]) for first in range(0, len(leaves), 8))
     equal(parse(ask_large(cluster, "/etcdserverpb.KV/Txn", nested(10)))[2], 1)
     with costing_less_than(0.5, cluster):
-        for count in (120, 300):
-            equal(ask_large(cluster, "/etcdserverpb.KV/Txn", nested(count)), "etcdserver: too many operations in txn request")
+        equal(parse(ask_large(cluster, "/etcdserverpb.KV/Txn", nested(120)))[2], 1)
+        equal(ask_large(cluster, "/etcdserverpb.KV/Txn", nested(300)), "etcdserver: too many operations in txn request")
 
 
 def check_a_deletion_of_a_range_does_not_look_at_all_changes_before_it(cluster):

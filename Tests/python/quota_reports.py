@@ -6,6 +6,7 @@
 
 import base64
 import shutil
+import re
 import sys
 
 import httpx
@@ -69,6 +70,7 @@ def check_a_full_store_raises_the_alarm(world):
     equal(world.http.post("/v1/kv/set", json={"key": "more", "value": {"data": "x"}}).status_code, 503)
     true(b"quota" in ask(world, "set", "more", "x", code=2).stderr, "the refusal does not name the quota")
     true(b"(full" in ask(world, "status").stdout, "status does not say that the store is full")
+    true(re.search(r'refused_total{reason="no_space"} [1-9]', world.http.get("/metrics").text), "the refusals are not counted")
     world.shows("Store full", "bad", "(100%)")
 
 

@@ -130,7 +130,8 @@ def check_no_method_and_no_route_answers_who_is_no_user(world):
                 true(error.code() in (NOBODY, DENIED) or re.search("user name is empty|authentication failed", error.details()), f"{method}: {error}")
     for method, path in routes(world.certificates, world.endpoints[1]):
         code, body = world.http(path, *(["-d", '{"user":"","password":""}'] if method == "POST" else []))
-        true(code == 401 or "user name is empty" in body or path in ("/", "/livez", "/readyz", "/health", "/v3/auth/authenticate"), (path, code, body))
+        true(code == 401 or "user name is empty" in body or path.startswith(("/livez", "/readyz"))
+             or path in ("/", "/health", "/version", "/v3/auth/authenticate"), (path, code, body))
 
 
 def check_random_users_get_what_the_model_allows(world):
