@@ -3,9 +3,25 @@
 
 #define _GNU_SOURCE
 #include <pthread.h>
+#include <sys/resource.h>
 
 // One arena, in which any free extent serves any request: memory that one thread frees is then of use to all others.
-const char *malloc_conf = "narenas:1,oversize_threshold:0,lg_extent_max_active_fit:64,dirty_decay_ms:2000";
+#define ONE_ARENA "narenas:1,oversize_threshold:0,lg_extent_max_active_fit:64"
+
+const char *malloc_conf = ONE_ARENA ",dirty_decay_ms:2000";
+
+static int is_limited(int resource) {
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+}
+
+// Under a resource limit, free memory must also be unmapped. Otherwise it stays mapped: holes count against vm.max_map_count.
+static void choose_allocator_settings(void) {
+    if (is_limited(RLIMIT_DATA) || is_limited(RLIMIT_AS)) malloc_conf = ONE_ARENA ",dirty_decay_ms:250,retain:false";
+}
+
+// Runs before the constructors of shared libraries, which allocate.
+__attribute__((used, section(".preinit_array"))) static void (*const before_libraries)(void) = choose_allocator_settings;
 
 // A member has some twenty threads, and each would map 8 MiB.
 __attribute__((constructor)) static void shrink_thread_stacks(void) {

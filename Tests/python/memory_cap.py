@@ -75,7 +75,7 @@ def fill_and_empty(cluster, number, size):
         store.put(b"resumed")
         equal(len(watch.events(written)), written)
     equal([(count(each, b"junk/"), count(each, b"kept/"), alarms(each)) for each in cluster.stores], [(0, number + 1, set())] * 3)
-    print(f"      {written} keys; MiB mapped {cluster.mebibytes('VmData')}, resident at most {cluster.mebibytes('VmHWM')}")
+    print(f"      {written} keys; peak MiB: address space {cluster.mebibytes('VmPeak')}, resident {cluster.mebibytes('VmHWM')}")
 
 
 def main():
