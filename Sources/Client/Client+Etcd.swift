@@ -51,8 +51,7 @@ extension Client {
     /// Adds the addresses that etcd's members advertise to this client's endpoints. Returns all endpoints.
     @discardableResult
     public func learnEtcdMembers() async throws(ClientError) -> [Endpoint] {
-        let urls = try read(try await call(Self.etcdMembersPath, Bytes(), isSafe: true), isWrite: false, codec.decodeEtcdClientURLs)
-        learn(urls.filter { $0.hasPrefix("http") }.compactMap { $0.split(separator: "/").last.flatMap { Endpoint(String($0)) } })
+        learn(try endpoints(inMemberList: try await call(Self.etcdMembersPath, Bytes(), isSafe: true)))
         return endpoints
     }
 
@@ -131,7 +130,6 @@ extension Client {
     private static let etcdWatchPath = MethodPath("/etcdserverpb.Watch/Watch")
     private static let etcdLeasesPath = MethodPath("/etcdserverpb.Lease/LeaseLeases")
     private static let etcdTimeToLivePath = MethodPath("/etcdserverpb.Lease/LeaseTimeToLive")
-    private static let etcdMembersPath = MethodPath("/etcdserverpb.Cluster/MemberList")
     private static let etcdAlarmPath = MethodPath("/etcdserverpb.Maintenance/Alarm")
     private static let etcdSnapshotPath = MethodPath("/etcdserverpb.Maintenance/Snapshot")
 }

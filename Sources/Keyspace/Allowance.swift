@@ -89,9 +89,7 @@ extension Outcome {
         guard case .failed(let failure) = result, case .overAllowance(let needed) = failure.reason else { return nil }
         return Int(clamping: needed)
     }
-}
 
-extension Outcome {
     /// Whether the command failed at one of its `Ceilings`.
     public var isOverCeiling: Bool { if case .failed(let failure) = result { failure.isTooMuch } else { false } }
 }

@@ -2,7 +2,7 @@ import Base
 
 // Entries that read and delete ranges of keys, and puts that keep what is there.
 extension KeyRange {
-    /// What a command that is no `LongEntry` may delete by its ranges: some 200 ms of every member's time, in which nobody hears from a leader.
+    /// The most keys that a command may delete on the event loop: about 200 ms without heartbeats. More need a `LongEntry`.
     static let mostDeleted = 50_000
     /// In the unit of `Keyspace.work`. Removing a key changes the map and the history.
     static let workPerDeleted = 20

@@ -16,8 +16,11 @@ public struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID:
 
     func contains(_ id: Element.ID) -> Bool { present[id] != nil }
 
-    public mutating func append(_ element: Element) { order.append(enter(element)) }
-    mutating func prepend(_ element: Element) { order.prepend(enter(element)) }
+    public mutating func append(_ element: Element) {
+        tickets += 1
+        present[element.id] = (tickets, element)
+        order.append((tickets, element.id))
+    }
 
     mutating func popFirst() -> Element? {
         while let first = order.popFirst() { if isValid(first) { return remove(first.id) } }
@@ -27,12 +30,6 @@ public struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID:
     public mutating func remove(_ id: Element.ID) -> Element? {
         if order.count > 2 * present.count + 16 { order = order.filter(isValid) }
         return present.removeValue(forKey: id)?.element
-    }
-
-    private mutating func enter(_ element: Element) -> (ticket: Int, id: Element.ID) {
-        tickets += 1
-        present[element.id] = (tickets, element)
-        return (tickets, element.id)
     }
 
     private func isValid(_ place: (ticket: Int, id: Element.ID)) -> Bool { present[place.id]?.ticket == place.ticket }

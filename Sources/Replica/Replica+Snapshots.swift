@@ -99,10 +99,8 @@ extension Replica {
 
     /// Bytes of the newest snapshot's content; 0 when there is none.
     public var snapshotBytes: Int { storage.snapshot?.length ?? 0 }
-    /// Bytes on the disk of what a restart reads: the newest snapshot, and the log behind it.
-    var neededBytes: Int { snapshotBytes + storage.logBytesSinceSnapshot }
-    /// The same with the log that is kept for members that lag.
-    var keptBytes: Int { max(neededBytes, snapshotBytes + storage.neededLogBytes) }
+    /// Disk space of the newest snapshot, the log after it, and the log that is kept for members that lag.
+    var keptBytes: Int { snapshotBytes + max(storage.logBytesSinceSnapshot, storage.neededLogBytes) }
 
     /// Hands out the next piece of work, unless the disk is behind or it is too early for it.
     mutating func continueSnapshot(into effects: inout ReplicaEffects) {

@@ -107,9 +107,10 @@ extension Member {
 
     /// Answers a call with what `encode` makes of a version of the store.
     func read(
-        for call: ServerCall, _ right: Right, _ encode: @escaping @Sendable (FrozenKeyspace, Wire.Etcd.Header) throws(Status) -> Bytes
+        for call: ServerCall, _ right: Right, freshness: Freshness = .linearizable,
+        _ encode: @escaping @Sendable (FrozenKeyspace, Wire.Etcd.Header) throws(Status) -> Bytes
     ) {
-        scan(for: call, right) { keyspace, header in
+        scan(for: call, right, freshness) { keyspace, header in
             Result<Bytes, Status> { () throws(Status) in try encode(keyspace, header) }
         } then: { result in
             switch result {

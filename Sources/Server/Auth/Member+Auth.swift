@@ -99,8 +99,7 @@ extension Member {
             guard let cost = Password.bcryptCost(of: hash), Self.bcryptCosts.contains(cost) else {
                 return Failure(.invalidArgument, "hashedPassword is not a bcrypt hash with a cost in \(Self.bcryptCosts)")
             }
-            guard node.replica.featureLevel < .quotas else { return nil }
-            return Failure(.failedPrecondition, "hashedPassword needs feature level 18: run `swiftwater upgrade finalize`")
+            return node.replica.featureLevel < .quotas ? .needsFinalizing("hashedPassword") : nil
         default: return nil
         }
     }

@@ -155,7 +155,6 @@ extension GRPCServer {
             }
         }
     }
-
 }
 
 extension ServerCall {

@@ -29,7 +29,7 @@ extension Member {
         // There is nothing to be tidied up.
         server.register(etcd: "/etcdserverpb.Maintenance/Defragment", of: self) { call, _ in call.reply(Bytes()) }
         server.register(etcd: "/etcdserverpb.Maintenance/Hash", of: self) { [unowned self] call, _ in
-            hashLocalStore(for: call) { keyspace, header in
+            read(for: call, .inspect, freshness: hashFreshness) { keyspace, header in
                 Wire.Codec().encodeEtcdHash(UInt32(truncatingIfNeeded: keyspace.digest(at: keyspace.revision)), header)
             }
         }
@@ -77,23 +77,11 @@ extension Member {
         call.reply(codec.encodeEtcdAlarms(full: isListed ? [node.identity.member] : [], etcdHeader(revision: node.replica.revision)))
     }
 
-    /// Works without a leader, as in etcd: operators compare the survivors of a lost quorum.
-    private func hashLocalStore(
-        for call: ServerCall, _ encode: @escaping @Sendable (FrozenKeyspace, Wire.Etcd.Header) throws(Status) -> Bytes
-    ) {
-        scan(for: call, .inspect, isReady ? .linearizable : .local) { keyspace, header in
-            Result<Bytes, Status> { () throws(Status) in try encode(keyspace, header) }
-        } then: { result in
-            switch result {
-            case .success(.success(let message)): call.reply(message)
-            case .success(.failure(let status)): call.fail(status)
-            case .failure(let failure): call.fail(Dismissal(failure: failure))
-            }
-        }
-    }
+    /// Hashes work without a leader, as in etcd: operators compare the survivors of a lost quorum.
+    private var hashFreshness: Freshness { isReady ? .linearizable : .local }
 
     private func tellHash(_ call: ServerCall, at revision: Int64) {
-        hashLocalStore(for: call) { keyspace, header throws(Status) in
+        read(for: call, .inspect, freshness: hashFreshness) { keyspace, header throws(Status) in
             let revision = revision <= 0 ? keyspace.revision : UInt64(revision)
             guard revision <= keyspace.revision else { throw EtcdStatus.futureRevision }
             guard revision >= keyspace.compactedRevision else { throw EtcdStatus.compacted }

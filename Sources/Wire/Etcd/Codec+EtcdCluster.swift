@@ -5,18 +5,6 @@ public import Consensus
 
 // etcd's Cluster service: its members have URLs, ours one address for all.
 extension Wire.Codec {
-    /// The client URLs in a MemberListResponse.
-    public func decodeEtcdMemberURLs(_ span: RawSpan) throws(Wire.DecodeFailure) -> [String] {
-        try unpack(etcdserverpb__member_list_response__unpack, "MemberListResponse", span) { message throws(Wire.DecodeFailure) in
-            var urls: [String] = []
-            for number in 0..<message.n_members {
-                let member = message.members[number]!.pointee
-                for place in 0..<member.n_clienturls { urls.append(try member.clienturls[place].text("clientURLs")) }
-            }
-            return urls
-        }
-    }
-
     /// Whether the answer must be up to date.
     public func decodeEtcdMemberList(_ span: RawSpan) throws(Wire.DecodeFailure) -> Bool {
         try unpack(etcdserverpb__member_list_request__unpack, "MemberListRequest", span) { $0.linearizable != 0 }

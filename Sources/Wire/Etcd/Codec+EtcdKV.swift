@@ -136,12 +136,8 @@ extension Operation {
 extension KeyRange {
     fileprivate func containsAny(of sorted: [Bytes]) -> Bool {
         let start = only ?? bounds.start
-        var (low, high) = (0, sorted.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if sorted[middle] < start { low = middle + 1 } else { high = middle }
-        }
-        return low < sorted.count && contains(sorted[low])
+        let first = sorted.partitionPoint { $0 >= start }
+        return first < sorted.count && contains(sorted[first])
     }
 
     fileprivate var isOpen: Bool { if case .span(_, nil) = self { true } else { false } }
