@@ -66,8 +66,7 @@ def check_a_revoke_answers_with_the_revision_of_its_deletion(binaries):
         def write():
             while not done.is_set():
                 store.put(b"other")
-        for _ in range(4):
-            pool.submit(write)
+        writers = [pool.submit(write) for _ in range(4)]
         try:
             for _ in range(30):
                 lease = store.grant().ID
@@ -76,6 +75,8 @@ def check_a_revoke_answers_with_the_revision_of_its_deletion(binaries):
                 equal([count(store, b"a/", revision=at) for at in (revision - 1, revision)], [1, 0])
         finally:
             done.set()
+        for writer in writers:
+            writer.result()
 
 
 def check_lease_ids_differ_between_clusters_and_ttls_have_etcds_range(binaries):
