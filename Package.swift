@@ -32,15 +32,22 @@ let hotFunctionsFirst = LinkerSetting.unsafeFlags(
         "-Xlinker", "--symbol-ordering-file=\(Context.packageDirectory)/packaging/hot-functions.txt",
     ], .when(configuration: .release))
 
-func room(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = []) -> Target {
-    .target(name: name, dependencies: dependencies, exclude: exclude, swiftSettings: settings)
+func system(_ name: String, pkgConfig: String, apt: String) -> Target {
+    .systemLibrary(name: name, path: "Sources/C/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
+}
+
+/// A module is named after its folder.
+func moduleName(_ folder: String) -> String { String(folder.split(separator: "/").last!) }
+
+func room(_ folder: String, _ dependencies: [Target.Dependency], exclude: [String] = []) -> Target {
+    .target(name: moduleName(folder), dependencies: dependencies, path: "Sources/\(folder)", exclude: exclude, swiftSettings: settings)
 }
 
 /// A room of classes that every request passes through. Only debug builds check for overlapping access at run time: the checks took a
 /// twentieth of the time of a small read.
-func busyRoom(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+func busyRoom(_ folder: String, _ dependencies: [Target.Dependency]) -> Target {
     .target(
-        name: name, dependencies: dependencies,
+        name: moduleName(folder), dependencies: dependencies, path: "Sources/\(folder)",
         swiftSettings: settings + [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))])
 }
 
@@ -74,34 +81,35 @@ let package = Package(
     ],
     targets: [
         // System libraries: a module map and a shim header each.
-        .systemLibrary(name: "CUV", pkgConfig: "libuv", providers: [.apt(["libuv1-dev"])]),
-        .systemLibrary(name: "CNGHTTP2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CCrypt", pkgConfig: "libxcrypt", providers: [.apt(["libcrypt-dev"])]),
-        .systemLibrary(name: "CProtobufC", pkgConfig: "libprotobuf-c", providers: [.apt(["libprotobuf-c-dev"])]),
-        .systemLibrary(name: "CEdit", pkgConfig: "libedit", providers: [.apt(["libedit-dev"])]),
-        .systemLibrary(name: "CISAL", pkgConfig: "libisal", providers: [.apt(["libisal-dev"])]),
-        .systemLibrary(name: "CJemalloc", pkgConfig: "jemalloc", providers: [.apt(["libjemalloc-dev"])]),
-        .systemLibrary(name: "CYAML", pkgConfig: "yaml-0.1", providers: [.apt(["libyaml-dev"])]),
-        .target(name: "CArguments", publicHeadersPath: "."),
-        .target(name: "CMemory", publicHeadersPath: "."),
-        .target(name: "CProto", dependencies: ["CProtobufC"]),
+        system("CUV", pkgConfig: "libuv", apt: "libuv1-dev"),
+        system("CNGHTTP2", pkgConfig: "libnghttp2", apt: "libnghttp2-dev"),
+        system("COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
+        system("CCrypt", pkgConfig: "libxcrypt", apt: "libcrypt-dev"),
+        system("CProtobufC", pkgConfig: "libprotobuf-c", apt: "libprotobuf-c-dev"),
+        system("CEdit", pkgConfig: "libedit", apt: "libedit-dev"),
+        system("CISAL", pkgConfig: "libisal", apt: "libisal-dev"),
+        system("CJemalloc", pkgConfig: "jemalloc", apt: "libjemalloc-dev"),
+        system("CYAML", pkgConfig: "yaml-0.1", apt: "libyaml-dev"),
+        .target(name: "CArguments", path: "Sources/C/CArguments", publicHeadersPath: "."),
+        .target(name: "CMemory", path: "Sources/C/CMemory", publicHeadersPath: "."),
+        .target(name: "CProto", dependencies: ["CProtobufC"], path: "Sources/C/CProto"),
 
         // Pure: no Foundation, no clock, no randomness, no I/O, no async.
-        room("Base", ["CISAL"]),
-        room("Consensus", ["Base"]),
-        room("Keyspace", ["Base"]),
-        room("LogFormat", ["Base"]),
-        room("Storage", ["Base", "Consensus", "LogFormat", deque]),
-        room("Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", deque, heap]),
-        room("Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", containers]),
-        room("Simulation", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", deque]),
+        room("Core/Base", ["CISAL"]),
+        room("Core/Consensus", ["Base"]),
+        room("Core/Keyspace", ["Base"]),
+        room("Core/LogFormat", ["Base"]),
+        room("Core/Admission", ["Base", deque]),
+        room("Core/Storage", ["Base", "Consensus", "LogFormat", deque]),
+        room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", deque, heap]),
+        room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", containers]),
+        room("Tools/Simulation", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", deque]),
 
         // Edges: where the world comes in.
-        busyRoom("EventLoop", ["Base", "CUV", deque]),
-        busyRoom("TLS", ["Base", "EventLoop", "COpenSSL", "CCrypt"]),
-        busyRoom("GRPC", ["Base", "EventLoop", "TLS", "CNGHTTP2", deque]),
-        busyRoom("Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
+        busyRoom("IO/EventLoop", ["Base", "CUV", deque]),
+        busyRoom("IO/TLS", ["Base", "EventLoop", "COpenSSL", "CCrypt"]),
+        busyRoom("IO/GRPC", ["Base", "EventLoop", "TLS", "CNGHTTP2", deque]),
+        busyRoom("IO/Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
         busyRoom(
             "Server",
             [
@@ -114,15 +122,15 @@ let package = Package(
                 "Base", "Consensus", "Keyspace", "Replica", "EventLoop", "TLS", "GRPC", "Wire", "Server",
                 hummingbird, nioCore, nioPosix, nioHTTP1, nioHTTPTypes, httpTypes, logging,
             ],
-            resources: [.embedInCode("page")], swiftSettings: settings),
-        room("Client", ["Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
+            path: "Sources/API", resources: [.embedInCode("Dashboard/page")], swiftSettings: settings),
+        room("Tools/Client", ["Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
         room(
             "Tools",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
                 "Wire",
                 "Server", "Client", "CEdit", histogram, argumentParser,
-            ]),
+            ], exclude: ["Client", "Simulation"]),
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [

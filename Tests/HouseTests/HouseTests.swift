@@ -74,14 +74,16 @@ import Testing
     func generatedCodeCheckCanFail() throws {
         let copy = FileManager.default.temporaryDirectory.appendingPathComponent("house-\(UUID().uuidString)")
         defer { try? FileManager.default.removeItem(at: copy) }
-        try FileManager.default.createDirectory(at: copy.appendingPathComponent("Sources"), withIntermediateDirectories: true)
-        for part in ["scripts", "proto", "Sources/CProto", "Sources/Wire"] {
+        for layer in ["Sources/C", "Sources/IO"] {
+            try FileManager.default.createDirectory(at: copy.appendingPathComponent(layer), withIntermediateDirectories: true)
+        }
+        for part in ["scripts", "proto", "Sources/C/CProto", "Sources/IO/Wire"] {
             try FileManager.default.copyItem(at: Tree.root.appendingPathComponent(part), to: copy.appendingPathComponent(part))
         }
         #expect(try Tree.run(["scripts/generate-proto", "--check"], in: copy).status == 0)
-        let headers = try FileManager.default.subpathsOfDirectory(atPath: copy.appendingPathComponent("Sources/CProto").path)
+        let headers = try FileManager.default.subpathsOfDirectory(atPath: copy.appendingPathComponent("Sources/C/CProto").path)
         let header = try #require(headers.sorted().first(where: { $0.hasSuffix(".pb-c.h") }))
-        let file = copy.appendingPathComponent("Sources/CProto").appendingPathComponent(header)
+        let file = copy.appendingPathComponent("Sources/C/CProto").appendingPathComponent(header)
         try (String(contentsOf: file, encoding: .utf8) + "\n").write(to: file, atomically: true, encoding: .utf8)
         #expect(try Tree.run(["scripts/generate-proto", "--check"], in: copy).status != 0)
     }

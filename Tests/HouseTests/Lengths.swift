@@ -3,7 +3,7 @@
 ///
 /// What is measured: a file's lines, all of them; a function's lines from the one with `func`, `init`,
 /// `deinit` or `subscript` to its closing brace, both counted, comments and blank lines too. Accessors
-/// and closures are part of what they stand in. Generated code (Sources/CProto) is C and not looked at.
+/// and closures are part of what they stand in. Generated code (Sources/C/CProto) is C and not looked at.
 enum Lengths {
     static let file = 400
     static let function = 70

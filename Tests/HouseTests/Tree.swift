@@ -13,7 +13,7 @@ struct Finding: Equatable, CustomStringConvertible {
 /// One Swift file: its text, and the same text with the insides of comments and strings blanked out,
 /// newlines kept, so that both have the same lines.
 struct SourceFile {
-    /// From the package's root: `Sources/Base/Bytes.swift`.
+    /// From the package's root: `Sources/Core/Base/Bytes.swift`.
     var path: String
     var text: String
     var code: String
@@ -24,10 +24,17 @@ struct SourceFile {
         self.code = blankingCommentsAndStrings(text)
     }
 
-    /// The target a file belongs to: the second part of its path.
+    /// The target that a file belongs to.
     var room: String {
-        let parts = path.split(separator: "/")
-        return parts.count > 2 ? String(parts[1]) : ""
+        let folders = path.split(separator: "/").dropFirst().dropLast().map(String.init)
+        guard let layer = folders.first else { return "" }
+        let inner = folders.dropFirst().first ?? ""
+        return switch (layer, inner) {
+        case ("C", _), ("Core", _), ("IO", _), ("Tools", "Client"), ("Tools", "Simulation"): inner
+        case ("API", "Native"), ("API", "Etcd"): inner + "API"
+        case ("API", _): "Gateway"
+        default: layer
+        }
     }
 
     var isTest: Bool { path.hasPrefix("Tests/") }

@@ -231,7 +231,7 @@ def routes(certificates, endpoint):
     """Every route that the member's OpenAPI document names, and those of the page and of etcd's gateway, which it does not."""
     paths = json.loads(curl(certificates, f"https://{endpoint}/openapi.json")[0])["paths"]
     found = [(method.upper(), re.sub("[{}]", "", path)) for path in paths for method in paths[path] if method in ("get", "post")]
-    table = (ROOT / "Sources/Gateway/Etcd/EtcdPaths.swift").read_text()
+    table = (ROOT / "Sources/API/JSON/Etcd/EtcdPaths.swift").read_text()
     found += [("POST", f"/v3/{path}") for path in re.findall(r'"([a-z/]+)": "/', table)]
     for start, calls in re.findall(r'"([a-z/]+)", "\w+\.\w+",\s+\[(.*?)\]', table, re.S):
         found += [("POST", f"/v3/{start}/{path}") for path in re.findall(r'"([a-z-]+)":', calls)]

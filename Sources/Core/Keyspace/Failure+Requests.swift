@@ -1,0 +1,53 @@
+extension Failure {
+    /// Of a write whose outcome nobody here knows.
+    public static func inDoubt(_ cause: String) -> Failure {
+        Failure(
+            .unknown, "\(cause): it may or may not be applied; send it again with the same request_id, or read first",
+            notApplied: false)
+    }
+
+    /// A repeat gets the first request's answer, which answers no other kind of request.
+    public static let otherRequest = Failure(
+        .failedPrecondition, "this request_id belongs to an earlier request of another kind: use each sequence for one request",
+        notApplied: true)
+
+    public static let noLeader = Failure(
+        .unavailable, "no leader is known: ask another member; a majority of them must be up and reach each other")
+    public static let needsUpgrade = Failure(
+        .unavailable,
+        "some member runs an older version, which knows neither comparisons nor a past of the store: upgrade all members. Or this one is still catching up"
+    )
+    public static let leasesUnknown = Failure(
+        .unavailable, "some member runs an older version, which knows no leases: upgrade all members. Or this one is still catching up")
+    public static let rangesUnknown = Failure(
+        .unavailable,
+        "some member runs an older version, which neither reads nor deletes ranges in transactions: upgrade all members. Or this one is still catching up"
+    )
+    public static let usersUnknown = Failure(
+        .unavailable, "some member runs an older version, which knows no users: upgrade all members. Or this one is still catching up")
+    public static let mirrors = OperationFailure(operation: 0, reason: .mirrors).refusal(inTransaction: false)
+    /// To whoever brings what changed there.
+    public static let mirrorsNothing = Failure(
+        .failedPrecondition, "this store follows no etcd, or no longer: it takes the writes of clients")
+    public static let noRequest = Failure(.invalidArgument, "nobody may ask for an entry of this kind")
+    public static let behind = Failure(
+        .unavailable, "this member lags behind the leader and has not caught up in time: ask another one")
+    public static let removed = Failure(
+        .unavailable, "this member was removed from the cluster: ask another")
+    public static let notLeader = Failure(.unavailable, "this member does not lead")
+    public static let stopping = Failure(.unavailable, "this member is shutting down")
+    public static let leadershipLost = inDoubt("leadership was lost after the write was sent")
+    public static let tooManyWaiting = Failure(
+        .resourceExhausted, "too many requests are in flight at this member: try again with fewer at a time")
+    public static let diskFull = Failure(
+        .resourceExhausted, "the leader's disk is full: reads go on, writes resume when space returns")
+    public static let disksFull = Failure(
+        .resourceExhausted,
+        "the disks of so many members are full that no majority can write: reads go on, writes resume when space returns")
+    public static let tooLarge = Failure(
+        .resourceExhausted, "the request is larger than one log entry can be: send it in parts")
+    public static let overtaken = Failure(
+        .unavailable, "another leader's entry took the place of this write, which is not applied: try again")
+    public static let transferTimedOut = Failure(
+        .deadlineExceeded, "the other member did not take over in time; the leader has not changed")
+}
