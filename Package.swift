@@ -84,6 +84,7 @@ let package = Package(
         system("CUV", pkgConfig: "libuv", apt: "libuv1-dev"),
         system("CNGHTTP2", pkgConfig: "libnghttp2", apt: "libnghttp2-dev"),
         system("COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
+        system("CSHA256", pkgConfig: "libcrypto", apt: "libssl-dev"),
         system("CCrypt", pkgConfig: "libxcrypt", apt: "libcrypt-dev"),
         system("CProtobufC", pkgConfig: "libprotobuf-c", apt: "libprotobuf-c-dev"),
         system("CEdit", pkgConfig: "libedit", apt: "libedit-dev"),
@@ -95,7 +96,7 @@ let package = Package(
         .target(name: "CProto", dependencies: ["CProtobufC"], path: "Sources/C/CProto"),
 
         // Pure: no Foundation, no clock, no randomness, no I/O, no async.
-        room("Core/Base", ["CISAL"]),
+        room("Core/Base", ["CISAL", "CSHA256"]),
         room("Core/Consensus", ["Base"]),
         room("Core/Keyspace", ["Base"]),
         room("Core/LogFormat", ["Base"]),
@@ -103,7 +104,7 @@ let package = Package(
         room("Core/Storage", ["Base", "Consensus", "LogFormat", deque]),
         room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", deque, heap]),
         room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", containers]),
-        room("Tools/Simulation", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", deque]),
+        room("Tools/Simulation", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", deque, heap]),
 
         // Edges: where the world comes in.
         busyRoom("IO/EventLoop", ["Base", "CUV", deque]),

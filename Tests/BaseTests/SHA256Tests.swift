@@ -19,4 +19,17 @@ struct SHA256Tests {
         let million = Array(repeating: Bytes(repeatElement(97, count: 1_000)), count: 1_000)
         #expect(sum(million) == "cdc76e5c9914fb9281a1c7e284d73e67f1809a48a497200e046d39ccc7112cd0")
     }
+
+    @Test("A copy continues independently")
+    func copies() {
+        var (first, whole) = (SHA256(), SHA256())
+        first.add("ab")
+        var second = first
+        first.add("x")
+        second.add("c")
+        whole.add("abc")
+        let (changed, copied, expected) = (first.finish(), second.finish(), whole.finish())
+        #expect(copied == expected)
+        #expect(changed != expected)
+    }
 }

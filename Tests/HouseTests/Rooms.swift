@@ -12,7 +12,7 @@ enum Rooms {
     /// A sealed border: the only room that sees a C library.
     static let seals = [
         "CProto": "Wire", "CProtobufC": "Wire", "CUV": "EventLoop", "CNGHTTP2": "GRPC", "COpenSSL": "TLS", "CEdit": "Tools",
-        "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CCrypt": "TLS",
+        "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CSHA256": "Base", "CCrypt": "TLS",
     ]
 
     /// What no pure room may say: each of these brings in a clock, a generator, a thread or a device.
