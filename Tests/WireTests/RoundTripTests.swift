@@ -93,7 +93,7 @@ struct RoundTripTests {
         try file.write(to: written)
 
         let (status, output) = try run(
-            Self.python, [Self.root.appending(path: "Tests/python/wire_cross_check.py").path, written.path, variants.path])
+            Self.python, [Self.root.appending(path: "Tests/python/native/wire_cross_check.py").path, written.path, variants.path])
         #expect(status == 0, "\(output)")
         #expect(output.hasSuffix("\(samples.count) checked, 0 wrong\n"))
 

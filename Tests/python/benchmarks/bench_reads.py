@@ -23,7 +23,7 @@ import tempfile
 import bench_vs_etcd as bench
 from bench_vs_etcd import Broken, Swiftwater, compiled_messages, free_ports, h2load
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 STRENGTHS = ("LINEARIZABLE", "LEASE", "LOCAL")
 
 

@@ -17,7 +17,7 @@ import tempfile
 from google.protobuf import json_format
 from grpc_tools import protoc
 
-PROTO = pathlib.Path(__file__).resolve().parents[2] / "proto"
+PROTO = pathlib.Path(__file__).resolve().parents[3] / "proto"
 FILES = ["kv", "lease", "cluster", "raft", "fault", "mirror", "auth"]
 
 
