@@ -107,9 +107,9 @@ let package = Package(
         room("Tools/Simulation", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", deque, heap]),
 
         // Edges: where the world comes in.
-        busyRoom("IO/EventLoop", ["Base", "CUV", deque]),
+        busyRoom("IO/EventLoop", ["Base", "Admission", "CUV", deque]),
         busyRoom("IO/TLS", ["Base", "EventLoop", "COpenSSL", "CCrypt"]),
-        busyRoom("IO/GRPC", ["Base", "EventLoop", "TLS", "CNGHTTP2", deque]),
+        busyRoom("IO/GRPC", ["Base", "Admission", "EventLoop", "TLS", "CNGHTTP2", deque]),
         busyRoom("IO/Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
         busyRoom(
             "Server",
@@ -160,9 +160,9 @@ let package = Package(
             "ReplicaTests", [containers, "VirtualDisk", "Node", "Replica", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
             resources: [.copy("Golden")]),
         tests("SimulationTests", ["Simulation", "Replica", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
-        tests("EventLoopTests", ["EventLoop", "CUV", "Base"]),
+        tests("EventLoopTests", ["EventLoop", "Admission", "CUV", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
-        tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Base"], resources: [.copy("grpcio_client.py")]),
+        tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),
         tests("WireTests", ["Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
         tests("ServerTests", ["Server", "EventLoop", "Storage", "Replica", "Keyspace", "Consensus", "Base", logging]),
         tests("ClientTests", ["Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),

@@ -36,6 +36,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     /// The jobs being run: swapped with `jobs`, so that both keep their memory. Loop's thread only.
     var running: [Job] = []
     var turnEnds: [TurnEnd] = []
+    var connectionsMade: UInt64 = 0
     var readBudget = ReadBudget()
     /// See `unpark`.
     var parked = Deque<TCPConnection>()

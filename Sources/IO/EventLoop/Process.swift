@@ -36,6 +36,12 @@ public struct ConnectionBudget: Sendable, Equatable {
     }
 }
 
+/// How many file descriptors this process may have.
+public func openFileLimit() -> Int {
+    var limit = rlimit()
+    return getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 ? Int(clamping: limit.rlim_cur) : 1024
+}
+
 /// Lets this process open as many files and connections as the system allows it at all. Returns the limit
 /// that now holds.
 @discardableResult

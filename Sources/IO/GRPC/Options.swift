@@ -1,8 +1,11 @@
+public import Admission
 import Base
 public import TLS
 
 /// The limits of a server. Each says what happens at it.
 public struct ServerOptions: Sendable {
+    /// The limits that all connections share. Each server needs its own.
+    public var ledger = Ledger()
     /// Longest request message, in bytes, decompressed too; a method may have another limit. A longer one: RESOURCE_EXHAUSTED,
     /// and its bytes are not kept.
     public var maxMessageBytes = 4 << 20

@@ -1,3 +1,4 @@
+public import Admission
 public import Base
 import CUV
 import DequeModule
@@ -34,6 +35,10 @@ public final class TCPConnection: Handle {
     public var writeLimit = 16 * 1024 * 1024
 
     public let peerAddress: SocketAddress?
+    /// The peer's host, and a number that no other connection of this loop has.
+    public let flow: Flow
+    /// Set by the server that accepted the connection. The connection leaves it after `onClose`.
+    public var seat: Seat?
     /// The same for all connections from one host.
     public var hostHash: Int? { peerAddress?.host.hashValue }
 
@@ -82,6 +87,8 @@ public final class TCPConnection: Handle {
     /// Takes over an open, connected socket.
     init(loop: Loop, connected tcp: UnsafeMutablePointer<uv_tcp_t>, peer: SocketAddress?) {
         peerAddress = peer ?? SocketAddress { uv_tcp_getpeername(tcp, $0, $1) }
+        loop.connectionsMade += 1
+        flow = Flow(tenant: UInt64(truncatingIfNeeded: (peerAddress?.host).hashValue), connection: loop.connectionsMade)
         lastRead = loop.turnTime
         super.init(loop: loop)
         adopt(tcp)
@@ -253,6 +260,7 @@ public final class TCPConnection: Handle {
         onDrain = nil
         onClose = nil
         told?(closeReason)
+        seat?.leave()
     }
 }
 

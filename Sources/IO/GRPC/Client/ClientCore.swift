@@ -1,6 +1,6 @@
 import Base
 import CNGHTTP2
-import EventLoop
+public import EventLoop
 
 /// What the channels of one loop share: one flush at the end of a turn, one wheel of deadlines, one buffer, however
 /// many channels there are.
@@ -99,6 +99,18 @@ final class ClientCore: @unchecked Sendable {
         call.reset()
         pool.append(call)
     }
+}
+
+/// Writes what all channels of a loop have to send, without waiting for the end of the turn. Confined to that loop.
+public final class ChannelFlusher {
+    private var core: ClientCore?
+
+    public init(on loop: Loop) { core = ClientCore.join(loop) }
+
+    /// Not from a handler of a call.
+    public func flush() { core?.flush() }
+
+    public func close() { core.take()?.leave() }
 }
 
 extension Channel {

@@ -1,3 +1,4 @@
+public import Admission
 public import Base
 public import EventLoop
 
@@ -115,6 +116,8 @@ public final class GRPCServer: @unchecked Sendable {
     public func forEachCall(_ body: (ServerCall) -> Void) { for session in sessions { session.calls.forEach(body) } }
 
     public var options: ServerOptions { core.options }
+    public var ledger: Ledger { core.ledger }
+    public var connections: ConnectionTable { core.connections }
     public var connectionCount: Int { links.count }
     public var openCallCount: Int { core.openCalls }
     /// Whether a handler still holds a call whose stream is gone.
@@ -192,7 +195,9 @@ public final class GRPCServer: @unchecked Sendable {
             return tcp.close()
         }
         core.now = loop.now
-        let session = ServerSession(core: core, peer: peer)
+        let seat = core.connections.admit(tcp.flow, at: core.now)
+        tcp.seat = seat
+        let session = ServerSession(core: core, seat: seat, peer: peer)
         session.isOwn = isOwn
         let link = SessionLink(tcp: tcp, session: session, buffer: buffer, isAccepted: true)
         let id = ObjectIdentifier(link)

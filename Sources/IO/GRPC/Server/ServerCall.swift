@@ -1,3 +1,4 @@
+public import Admission
 public import Base
 import CNGHTTP2
 public import TLS
@@ -14,6 +15,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     /// Who calls, where there is a gate; and what the gate wants to find again. Both stay when the call is closed.
     public var caller = Caller.anonymous
     public var context: AnyObject?
+    /// The connection's flow; the gate may replace its tenant. It stays when the call is closed.
+    public var flow = Flow.member
     /// Streams: each request message in turn, lent for the time of the call. Set it before the handler returns.
     public var onMessage: ((RawSpan) -> Void)?
     /// Streams: bytes have come of a message that is not whole yet.
@@ -185,6 +188,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     func open(on session: ServerSession, stream id: Int32) {
         self.session = session
         streamID = id
+        flow = session.seat.flow
         phase = .opening
         (caller, inputWaits, requestBytes, isRequestCounted) = (.anonymous, nil, 0, false)
         (syntax, lane, isLongLived) = (RequestSyntax(), .bulk, false)

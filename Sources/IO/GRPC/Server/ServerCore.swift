@@ -1,3 +1,4 @@
+import Admission
 import Base
 import CNGHTTP2
 
@@ -28,6 +29,8 @@ final class ServerMethod {
 /// What all connections of a server share. It knows no loop: `now` is what it is told.
 final class ServerCore {
     let options: ServerOptions
+    let ledger: Ledger
+    let connections: ConnectionTable
     let flushList: FlushList
     private(set) var methods: [Bytes: ServerMethod] = [:]
     var unknownMethod = Status.noSuchMethod
@@ -73,6 +76,8 @@ final class ServerCore {
         self.options = options
         self.flushList = flushList
         self.now = now
+        ledger = options.ledger
+        connections = ConnectionTable(ledger: ledger)
         outbound = ByteBudget(limit: options.maxOutboundBytes)
         inbound = ByteBudget(limit: options.maxInboundBytes)
         deadlines = TimeoutWheel(tick: .milliseconds(5), slots: 2048, now: now)

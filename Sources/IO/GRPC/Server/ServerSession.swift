@@ -1,3 +1,4 @@
+import Admission
 import Base
 import CNGHTTP2
 import DequeModule
@@ -7,6 +8,7 @@ import TLS
 /// The server's side of one connection: streams become calls.
 final class ServerSession: HTTP2Session {
     let core: ServerCore
+    let seat: Seat
     /// The call whose header block is being read: header blocks are never interleaved (RFC 9113, 4.3).
     unowned(unsafe) var reading: ServerCall?
     /// Open calls, as a ring through them: nghttp2 does not tell which streams are open when it is deleted.
@@ -58,7 +60,8 @@ final class ServerSession: HTTP2Session {
     /// The connection closes a second after `makeRoom`. Without that deadline, a stream with no window would keep it open for ever.
     private var isEvicted = false
 
-    init(core: ServerCore, peer: String) {
+    init(core: ServerCore, seat: Seat, peer: String) {
+        self.seat = seat
         self.core = core
         streamLimit = core.options.maxConcurrentStreams
         abandoned = AbandonedCalls(partOf: core.abandoned)

@@ -1,0 +1,95 @@
+extension Ledger {
+    /// docs/MEMORY.md lists the limits and what happens at each.
+    public enum Account: Int, CaseIterable, Sendable {
+        /// gRPC and HTTP/1.1 together; see `ConnectionTable`.
+        case connections
+        /// See `Ledger.isPinned`. Fewer than `connections`, so that watchers cannot lock out writers, nor lock waiters the unlock.
+        case pinnedConnections
+        /// Open HTTP/2 streams.
+        case calls
+        /// Bytes of requests that are being received, and of the headers of open calls.
+        case inbound
+        /// Bytes held for responses that clients have not read.
+        case outbound
+        /// Bytes of large requests, from their announcement until their response.
+        case uploads
+        /// Bytes of cancelled requests that are still being worked on.
+        case abandonedBytes
+        /// Requests that wait for a commit or a read index.
+        case requests, requestBytes
+        case watchers, watchedBytes, lockWaiters, healthWatchers, dashboards
+        /// Requests of peers for log records.
+        case fetches
+        /// Calls to other members on behalf of a client.
+        case callsOut
+        case backups
+    }
+}
+
+extension Ledger.Account {
+    /// For the log, snapshots, outgoing connections and name lookups. A member that cannot open its next segment must stop.
+    private static let reservedDescriptors = 256
+
+    func limit(memory: Int, descriptors: Int, maxMessageBytes: Int) -> Int {
+        func buffer(_ divisor: Int, atMost most: Int, messages: Int = 2) -> Int {
+            max(min(memory / divisor, most), messages * maxMessageBytes)
+        }
+        let connections = min(max(descriptors / 4, descriptors - Self.reservedDescriptors), max(20_000, memory / (256 << 10)))
+        return switch self {
+        case .connections: connections
+        case .pinnedConnections: connections - connections / 6
+        case .calls: 1 << 17
+        case .inbound, .abandonedBytes: buffer(12, atMost: 256 << 20)
+        case .outbound: buffer(6, atMost: 512 << 20, messages: 4)
+        case .uploads: buffer(16, atMost: 64 << 20) / 4
+        case .requests: 65_536
+        case .requestBytes: buffer(16, atMost: 64 << 20)
+        case .watchers: 100_000
+        case .watchedBytes: buffer(12, atMost: 256 << 20) / 4
+        case .lockWaiters: 10_000
+        case .healthWatchers: 1_024
+        case .dashboards: 80
+        case .fetches, .callsOut: 16
+        case .backups: 2
+        }
+    }
+
+    /// A connection may draw on the reserve until it holds this much. Zero: the account has no reserve.
+    var smallHolding: Int {
+        switch self {
+        case .calls, .requests, .watchers, .lockWaiters, .healthWatchers: 128
+        case .requestBytes, .watchedBytes: 256 << 10
+        case .dashboards: 1
+        case .connections, .pinnedConnections, .inbound, .outbound, .uploads, .abandonedBytes, .fetches, .callsOut, .backups: 0
+        }
+    }
+
+    var pinsConnection: Bool { self == .watchers || self == .lockWaiters }
+
+    /// The label in metrics.
+    public var name: String { words.name }
+    /// What the account counts, for error messages.
+    var unit: String { words.unit }
+
+    private var words: (name: String, unit: String) {
+        switch self {
+        case .connections: ("connections", "connections")
+        case .pinnedConnections: ("pinned_connections", "connections with a watch or a lock waiter")
+        case .calls: ("calls", "open calls")
+        case .inbound: ("inbound_bytes", "bytes of unfinished requests")
+        case .outbound: ("outbound_bytes", "bytes of unread responses")
+        case .uploads: ("upload_bytes", "bytes of large requests")
+        case .abandonedBytes: ("abandoned_bytes", "bytes of cancelled requests")
+        case .requests: ("requests", "waiting requests")
+        case .requestBytes: ("request_bytes", "bytes of waiting requests")
+        case .watchers: ("watchers", "watchers")
+        case .watchedBytes: ("watched_bytes", "bytes of watched keys")
+        case .lockWaiters: ("lock_waiters", "lock waiters")
+        case .healthWatchers: ("health_watchers", "health watchers")
+        case .dashboards: ("dashboards", "dashboards")
+        case .fetches: ("fetches", "log fetches")
+        case .callsOut: ("calls_out", "calls to other members")
+        case .backups: ("backups", "backups")
+        }
+    }
+}

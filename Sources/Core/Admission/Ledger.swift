@@ -1,0 +1,89 @@
+/// Counts the bytes and places that clients hold in a member, against limits that derive from its memory and file descriptors.
+///
+/// Confined to the member's loop. It is `Sendable` only so that options can carry it there.
+public final class Ledger: @unchecked Sendable {
+    @usableFromInline struct Balance {
+        @usableFromInline var limit: Int
+        @usableFromInline var used = 0
+        var refusals: UInt64 = 0
+    }
+
+    private struct Holding: Hashable {
+        var account: Account
+        var connection: UInt64
+    }
+
+    @usableFromInline var balances: [Balance]
+    /// What each connection has taken with `take`. Invariant: no value is zero.
+    private var holdings: [Holding: Int] = [:]
+
+    /// `limits` replaces the derived limits of some accounts.
+    public init(memory: Int = 4 << 30, descriptors: Int = 1 << 20, maxMessageBytes: Int = 4 << 20, limits: [Account: Int] = [:]) {
+        balances = Account.allCases.map {
+            Balance(limit: limits[$0] ?? $0.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes))
+        }
+    }
+
+    @inlinable public func used(_ account: Account) -> Int { balances[account.rawValue].used }
+    @inlinable public func limit(_ account: Account) -> Int { balances[account.rawValue].limit }
+    public func refusals(_ account: Account) -> UInt64 { balances[account.rawValue].refusals }
+
+    // MARK: For callers that know what their connection holds
+
+    /// The reserve rule: beyond the limit, a fifth more is kept for connections that hold little. It goes by connection and not by host,
+    /// because a proxy is one host. Counts a refusal when it returns false.
+    @inlinable
+    public func admits(_ account: Account, _ amount: Int = 1, holding: @autoclosure () -> Int) -> Bool {
+        used(account) + amount <= limit(account) || reserveAdmits(account, amount, holding: holding())
+    }
+
+    @usableFromInline
+    func reserveAdmits(_ account: Account, _ amount: Int, holding: Int) -> Bool {
+        if used(account) + amount - limit(account) <= limit(account) / 5, holding <= account.smallHolding - amount { return true }
+        countRefusal(account)
+        return false
+    }
+
+    /// Counts `amount` regardless of the limit. A negative amount is released.
+    @inlinable public func add(_ account: Account, _ amount: Int) { balances[account.rawValue].used += amount }
+
+    public func countRefusal(_ account: Account) { balances[account.rawValue].refusals += 1 }
+
+    // MARK: By flow
+
+    /// Takes `amount` if the reserve rule allows it. Release it with the same flow, also after the connection has closed.
+    public func take(_ account: Account, _ amount: Int = 1, for flow: Flow) -> Bool {
+        guard amount > 0 else { return true }
+        let holding = Holding(account: account, connection: flow.connection)
+        guard admits(account, amount, holding: holdings[holding] ?? 0) else { return false }
+        if account.pinsConnection, !isPinned(flow) {
+            guard admits(.pinnedConnections, holding: 0) else { return false }
+            add(.pinnedConnections, 1)
+        }
+        holdings[holding, default: 0] += amount
+        add(account, amount)
+        return true
+    }
+
+    public func release(_ account: Account, _ amount: Int = 1, for flow: Flow) {
+        guard amount > 0 else { return }
+        let holding = Holding(account: account, connection: flow.connection)
+        let left = holdings[holding, default: 0] - amount
+        precondition(left >= 0, "more \(account.name) released than taken")
+        holdings[holding] = left > 0 ? left : nil
+        add(account, -amount)
+        if account.pinsConnection, !isPinned(flow) { add(.pinnedConnections, -1) }
+    }
+
+    /// Whether the connection carries a watch or waits for a lock. It then never gives way to a new connection.
+    public func isPinned(_ flow: Flow) -> Bool {
+        holdings[Holding(account: .watchers, connection: flow.connection)] != nil
+            || holdings[Holding(account: .lockWaiters, connection: flow.connection)] != nil
+    }
+
+    /// Names the limit that has just refused a request for `account`.
+    public func explainRefusal(_ account: Account) -> String {
+        let full = account.pinsConnection && used(account) < limit(account) ? .pinnedConnections : account
+        return "this member is at its limit of \(limit(full)) \(full.unit); retry later or use another member"
+    }
+}
