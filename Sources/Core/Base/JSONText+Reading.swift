@@ -14,6 +14,13 @@ extension JSONText {
 
     /// Deeper nesting is refused, so that no text can use up the stack.
     public static let maxDepth = 64
+    /// Bounds the memory of a tree. A list of the largest default size has 786,432 items.
+    public static let maxValues = 2_000_000
+    /// These two bound the search for a repeated name.
+    public static let maxMembers = 64
+    public static let maxNameBytes = 256
+    /// `String` compares and hashes a run of combining marks in quadratic time: 64 KB of them took 0.3 s.
+    public static let maxCombiningMarks = 1_000
 
     /// Reads one JSON value and nothing behind it but blanks (RFC 8259), strictly: no member twice, no unpaired surrogates,
     /// no bytes that are not UTF-8. Whole numbers that fit are `unsigned`, or `integer` when they are negative.
@@ -41,13 +48,19 @@ extension JSONText {
     /// The member of an object with this name.
     public subscript(name: String) -> JSONText? {
         guard case .object(let members) = self else { return nil }
-        return members.first { $0.0 == name }?.1
+        return members.first { $0.0.hasSameBytes(as: name) }?.1
     }
+}
+
+extension String {
+    /// Compares in linear time. `==` normalizes, which is quadratic in a run of combining marks.
+    public func hasSameBytes(as other: String) -> Bool { utf8.count == other.utf8.count && utf8.elementsEqual(other.utf8) }
 }
 
 private struct JSONReader {
     let bytes: [UInt8]
     var offset = 0
+    private var valueCount = 0
 
     init(bytes: [UInt8]) { self.bytes = bytes }
 
@@ -68,6 +81,8 @@ private struct JSONReader {
 
     mutating func readValue(depth: Int) throws(JSONText.Failure) -> JSONText {
         guard depth < JSONText.maxDepth else { throw failure("nested too deep") }
+        valueCount += 1
+        guard valueCount <= JSONText.maxValues else { throw failure("more than \(JSONText.maxValues) values") }
         skipBlanks()
         switch next {
         case UInt8(ascii: "{"): return try readObject(depth: depth)
@@ -96,7 +111,9 @@ private struct JSONReader {
             skipBlanks()
             guard next == UInt8(ascii: "\"") else { throw failure("no member's name") }
             let name = try readString()
-            guard !members.contains(where: { $0.0 == name }) else { throw failure("the member \"\(name)\" a second time") }
+            guard name.utf8.count <= JSONText.maxNameBytes else { throw failure("a name of more than \(JSONText.maxNameBytes) bytes") }
+            guard members.count < JSONText.maxMembers else { throw failure("an object of more than \(JSONText.maxMembers) members") }
+            guard !members.contains(where: { $0.0.hasSameBytes(as: name) }) else { throw failure("'\(name)' occurs twice in one object") }
             skipBlanks()
             guard take(":") else { throw failure("no colon behind a member's name") }
             members.append((name, try readValue(depth: depth + 1)))
@@ -120,8 +137,25 @@ private struct JSONReader {
     }
 
     private mutating func readString() throws(JSONText.Failure) -> String {
+        let text = try readCharacters()
+        guard text.utf8.count > 2 * JSONText.maxCombiningMarks, !text.utf8Span.isKnownASCII else { return text }
+        var run = 0
+        for scalar in text.unicodeScalars {
+            let isMark =
+                !scalar.isASCII && (scalar.properties.isGraphemeExtend || scalar.properties.canonicalCombiningClass != .notReordered)
+            run = isMark ? run + 1 : 0
+            if run > JSONText.maxCombiningMarks { throw failure("more than \(JSONText.maxCombiningMarks) combining marks in a row") }
+        }
+        return text
+    }
+
+    private mutating func readCharacters() throws(JSONText.Failure) -> String {
         offset += 1
-        var text: [UInt8] = []
+        let plain =
+            offset..<(bytes[offset...].firstIndex { $0 == UInt8(ascii: "\"") || $0 == UInt8(ascii: "\\") || $0 < 0x20 } ?? bytes.count)
+        offset = plain.upperBound
+        if take("\"") { return String(decoding: bytes[plain], as: UTF8.self) }
+        var text = Array(bytes[plain])
         while let byte = next {
             switch byte {
             case UInt8(ascii: "\""):
@@ -157,7 +191,7 @@ private struct JSONReader {
                 code = 0x1_0000 + (code & 0x3ff) << 10 + low & 0x3ff
             }
             guard let scalar = Unicode.Scalar(code) else { throw failure("half a surrogate pair") }
-            text.append(contentsOf: Array(String(Character(scalar)).utf8))
+            text.append(contentsOf: scalar.utf8)
         default: throw JSONText.Failure("an escape that JSON does not have", at: offset - 1)
         }
     }
@@ -201,41 +235,5 @@ private struct JSONReader {
         if isWhole, let number = Int64(text) { return .integer(number) }
         guard let number = Double(text), number.isFinite else { throw JSONText.Failure("a number that is too large", at: first) }
         return .number(number)
-    }
-}
-
-extension Bytes {
-    /// The bytes of a base 64 text (RFC 4648, section 4), padded and without blanks; nil when it is none.
-    public init?(base64 text: String) {
-        let characters = Array(text.utf8)
-        guard characters.count % 4 == 0 else { return nil }
-        var result: [UInt8] = []
-        var padding = 0
-        for start in stride(from: 0, to: characters.count, by: 4) {
-            var group: UInt32 = 0
-            for character in characters[start..<start + 4] {
-                let digit: UInt8
-                switch character {
-                case UInt8(ascii: "A")...UInt8(ascii: "Z"): digit = character - 65
-                case UInt8(ascii: "a")...UInt8(ascii: "z"): digit = character - 71
-                case UInt8(ascii: "0")...UInt8(ascii: "9"): digit = character + 4
-                case UInt8(ascii: "+"): digit = 62
-                case UInt8(ascii: "/"): digit = 63
-                case UInt8(ascii: "="):
-                    padding += 1
-                    group <<= 6
-                    continue
-                default: return nil
-                }
-                guard padding == 0 else { return nil }
-                group = group << 6 | UInt32(digit)
-            }
-            guard padding <= 2 else { return nil }
-            for place in 0..<3 - padding { result.append(UInt8(truncatingIfNeeded: group >> UInt32(16 - 8 * place))) }
-        }
-        // One way to write each: the bits that the padding leaves over are zero.
-        let written = Bytes(result)
-        guard Base.base64(written) == text else { return nil }
-        self = written
     }
 }

@@ -1,5 +1,5 @@
 /// A JSON value (RFC 8259), with its members in the order they were given.
-public indirect enum JSONText: Sendable {
+public enum JSONText: Sendable {
     case null
     case bool(Bool)
     case integer(Int64)
@@ -54,18 +54,23 @@ public indirect enum JSONText: Sendable {
 
     /// Writes valid UTF-8 as a JSON string. It makes no `String`: a list may have a million items.
     public static func write(string utf8: RawSpan, into writer: inout ByteWriter) {
+        writer.write(UInt8(ascii: "\""))
+        write(escaping: utf8, into: &writer)
+        writer.write(UInt8(ascii: "\""))
+    }
+
+    /// Writes a part of a string, without quotes. The part may end inside a character.
+    public static func write(escaping utf8: RawSpan, into writer: inout ByteWriter) {
         let forms = forms
         // Each byte's form is stored as a whole word, and the next one overwrites what is too much.
-        let start = writer.reserve(6 * utf8.byteCount + 10)
-        start.storeBytes(of: UInt8(ascii: "\""), as: UInt8.self)
-        var end = start + 1
+        let start = writer.reserve(6 * utf8.byteCount + 8)
+        var end = start
         for place in utf8.byteOffsets {
             let (word, count) = forms[Int(utf8.unsafeLoad(fromUncheckedByteOffset: place, as: UInt8.self))]
             end.storeBytes(of: word.littleEndian, as: UInt64.self)
             end += count
         }
-        end.storeBytes(of: UInt8(ascii: "\""), as: UInt8.self)
-        writer.end += end + 1 - start
+        writer.end += end - start
     }
 
     /// By byte: what stands for it, first byte lowest.
@@ -85,23 +90,4 @@ public indirect enum JSONText: Sendable {
         default: byte < 0x20 || byte == 0x7f ? "\\u00\(byte >> 4)\(String(byte & 15, radix: 16))" : nil
         }
     }
-}
-
-/// Base 64 (RFC 4648, section 4): how JSON shows bytes that are no text.
-public func base64(_ bytes: Bytes) -> String {
-    let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-    var result: [UInt8] = []
-    result.reserveCapacity(bytes.count / 3 * 4 + 4)
-    var offset = 0
-    while offset < bytes.count {
-        let taken = min(3, bytes.count - offset)
-        var group: UInt32 = 0
-        for place in 0..<3 { group = group << 8 | (place < taken ? UInt32(bytes[offset + place]) : 0) }
-        for place in 0..<4 {
-            let digit = Int(group >> UInt32(18 - 6 * place) & 63)
-            result.append(place <= taken ? alphabet[digit] : UInt8(ascii: "="))
-        }
-        offset += 3
-    }
-    return String(decoding: result, as: UTF8.self)
 }
