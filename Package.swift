@@ -101,10 +101,13 @@ let package = Package(
         room("Core/Keyspace", ["Base"]),
         room("Core/LogFormat", ["Base"]),
         room("Core/Admission", ["Base", deque]),
+        room("Core/Watch", ["Base", "Keyspace", "Admission", deque, heap]),
         room("Core/Storage", ["Base", "Consensus", "LogFormat", deque]),
-        room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", deque, heap]),
-        room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", containers]),
-        room("Tools/Simulation", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", deque, heap]),
+        room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", deque, heap]),
+        room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", containers]),
+        room(
+            "Tools/Simulation",
+            ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", deque, heap]),
 
         // Edges: where the world comes in.
         busyRoom("IO/EventLoop", ["Base", "Admission", "CUV", deque]),
@@ -151,15 +154,18 @@ let package = Package(
         tests("BaseTests", ["Base"]),
         tests("ConsensusTests", ["Consensus", "Base"], resources: [.copy("Scenarios")]),
         tests("KeyspaceTests", ["Keyspace", "Base"]),
+        tests("AdmissionTests", ["Admission", "Base"]),
+        tests("WatchTests", ["Watch", "Admission", "Keyspace", "Base"]),
         tests("LogFormatTests", ["LogFormat", "Base"]),
         .target(
             name: "VirtualDisk", dependencies: ["Storage", "LogFormat", "Base"], path: "Tests/VirtualDisk",
             swiftSettings: settings),
         tests("StorageTests", ["VirtualDisk", "Storage", "LogFormat", "Consensus", "Server", "Base", deque]),
         tests(
-            "ReplicaTests", [containers, "VirtualDisk", "Node", "Replica", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
+            "ReplicaTests",
+            [containers, "VirtualDisk", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
             resources: [.copy("Golden")]),
-        tests("SimulationTests", ["Simulation", "Replica", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
+        tests("SimulationTests", ["Simulation", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
         tests("EventLoopTests", ["EventLoop", "Admission", "CUV", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
         tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),

@@ -2,11 +2,11 @@
 /// above it, and the three rooms at the heart import `Base` alone.
 enum Rooms {
     static let order = [
-        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", "Node", "Simulation",
+        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation",
         "EventLoop", "TLS", "GRPC", "Wire", "Server", "Client", "Gateway", "Tools",
         "swiftwaterd", "swiftwater",
     ]
-    static let pure: Set = ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", "Node", "Simulation"]
+    static let pure: Set = ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation"]
     static let knowsBaseAlone: Set = ["Consensus", "Keyspace", "LogFormat"]
 
     /// A sealed border: the only room that sees a C library.
@@ -62,7 +62,7 @@ func importFindings(in file: SourceFile) -> [Finding] {
 /// Planted bugs: the rooms whose rules they break carry the switch, the simulator sets it, and nothing at the edges can
 /// see it, however it imports.
 func sabotageFindings(in file: SourceFile) -> [Finding] {
-    let mayKnow: Set = ["Base", "Consensus", "Keyspace", "Storage", "Replica", "Node", "Simulation"]
+    let mayKnow: Set = ["Base", "Consensus", "Keyspace", "Watch", "Storage", "Replica", "Node", "Simulation"]
     guard !file.isTest, !mayKnow.contains(file.room) else { return [] }
     return file.codeLines.enumerated().compactMap { offset, line in
         guard line.contains("_spi(Sabotage)") || contains(line, "keepsBrokenLaws") else { return nil }

@@ -4,6 +4,7 @@ import Testing
 
 @testable import Keyspace
 @testable import Replica
+@testable import Watch
 
 private func setting(_ key: Bytes, session: UInt64 = 0) -> Request.Body {
     .write(Command.single(.set(key: key, value: .data("v"))).encode(), session: session, sequence: session == 0 ? 0 : 1)
@@ -12,7 +13,7 @@ private func setting(_ key: Bytes, session: UInt64 = 0) -> Request.Body {
 /// The watches of a member whose turns have little time: to judge a watch is one unit of `work`.
 private struct Screened: ~Copyable {
     var keyspace: Keyspace
-    var rights = WatchRights(ReplicaLimits())
+    var rights = WatchRights(WatchLimits())
     private var watchers = Watchers()
 
     init() throws { keyspace = try Keyspace(after: beginning) }
@@ -85,7 +86,7 @@ struct AuthTests {
     @Test("a watch ends before it hears of a write that is applied in the same turn as the loss of its right")
     func watches() throws {
         var keyspace = try Keyspace(after: beginning)
-        var (rights, watchers, news) = (WatchRights(ReplicaLimits()), Watchers(), [WatchNews]())
+        var (rights, watchers, news) = (WatchRights(WatchLimits()), Watchers(), [WatchNews]())
         rights.pass([.begin(WatchID(1), WatchRequest(.prefix("a/")), from: 2, by: ann)], to: &watchers)
         watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
         rights.screen(&news, of: &watchers, keyspace, work: 100)

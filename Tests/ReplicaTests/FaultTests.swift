@@ -4,6 +4,7 @@ import Keyspace
 import Storage
 import Testing
 import VirtualDisk
+import Watch
 
 @testable import Replica
 

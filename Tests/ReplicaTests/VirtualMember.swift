@@ -7,6 +7,7 @@ import LogFormat
 import Replica
 import Storage
 import VirtualDisk
+import Watch
 
 /// A whole member on a virtual disk. Its disk operations wait in `operations` until they are run; what it has
 /// answered stays in `answers`.

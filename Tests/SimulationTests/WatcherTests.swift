@@ -1,6 +1,7 @@
 import Base
 import Keyspace
 import Testing
+import Watch
 
 @testable import Replica
 @testable import Simulation

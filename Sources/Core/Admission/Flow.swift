@@ -1,3 +1,5 @@
+public import Base
+
 /// Identifies a client wherever clients take turns: first by tenant, then by connection within the tenant.
 public struct Flow: Hashable, Sendable {
     /// A user, or a host while no user is known.
@@ -8,4 +10,9 @@ public struct Flow: Hashable, Sendable {
 
     /// The member's own requests.
     public static let member = Flow(tenant: 0, connection: 0)
+
+    /// The same connection, with a user (`AuthTable.userID`) as its tenant.
+    public func of(user: Caller) -> Flow {
+        Flow(tenant: user.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }, connection: connection)
+    }
 }

@@ -47,6 +47,8 @@ extension Sabotage {
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
         case .olderRevisionInSnapshot: 47
+        case .firstComeFirstServed, .watchersNotByClient: 48
+        case .noReservedShare: 49
         }
     }
 
@@ -128,6 +130,9 @@ extension Sabotage {
         case .answeredBeforeCommit: "a write is answered when it is proposed"
         case .forwardRetried: "a write that was passed on is passed on again when its outcome is unknown"
         case .unknownEntryTaken: "an entry of a kind that this version does not know is let into the log"
+        case .noReservedShare: "keep-alives wait in the same queue as reads and writes"
+        case .firstComeFirstServed: "the scheduler serves requests in order of arrival, whichever client sent them"
+        case .watchersNotByClient: "a client gets one turn at the history for each of its watches"
         case .logNotKept: "the log is cut behind a snapshot though a member that catches up still needs it"
         case .forwardsNotSplit: "all writes that waited for a leader are passed on in one call, larger than it takes"
         case .clockDecidesApply: "an entry that is old by this member's wall clock is not applied"
@@ -222,6 +227,7 @@ extension Sabotage {
         case .keepAliveUnconfirmed, .oldLeaderEndsLeases: "etcd, issue 15247"
         case .olderRevisionInSnapshot: "etcd, issues 13766, 14685 and 17780"
         case .fullDiskCompacts: "etcd, issue 18667"
+        case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"
         }
     }
 }

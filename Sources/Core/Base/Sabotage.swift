@@ -118,4 +118,9 @@
     case historyByWallClock = "history-by-wall-clock"
     case comparesOnArrival = "compares-on-arrival"
     case unknownEntryTaken = "unknown-entry-taken"
+
+    // The scheduler
+    case noReservedShare = "no-reserved-share"
+    case firstComeFirstServed = "first-come-first-served"
+    case watchersNotByClient = "watchers-not-by-client"
 }

@@ -6,6 +6,10 @@ extension Failure {
             notApplied: false)
     }
 
+    public static func needsFinalizing(_ feature: String) -> Failure {
+        Failure(.failedPrecondition, "\(feature) needs a finalized upgrade: run `swiftwater upgrade finalize`")
+    }
+
     /// A repeat gets the first request's answer, which answers no other kind of request.
     public static let otherRequest = Failure(
         .failedPrecondition, "this request_id belongs to an earlier request of another kind: use each sequence for one request",
@@ -36,6 +40,7 @@ extension Failure {
         .unavailable, "this member was removed from the cluster: ask another")
     public static let notLeader = Failure(.unavailable, "this member does not lead")
     public static let stopping = Failure(.unavailable, "this member is shutting down")
+    public static let callEnded = Failure(.unavailable, "the call has ended")
     public static let leadershipLost = inDoubt("leadership was lost after the write was sent")
     public static let tooManyWaiting = Failure(
         .resourceExhausted, "too many requests are in flight at this member: try again with fewer at a time")

@@ -1,3 +1,4 @@
+public import Admission
 public import Base
 import BasicContainers
 public import Consensus
@@ -45,6 +46,7 @@ public struct Node: ~Copyable {
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
 
+    public let admission = AdmissionStatistics()
     var comparing = Comparing()
     let startedAt: Instant
     var now: Instant
@@ -86,6 +88,7 @@ public struct Node: ~Copyable {
         input.heard.clear()
         for newcomer in input.newcomers { introduce(newcomer, into: &effects) }
         input.newcomers.clear()
+        (input.released, input.cancelled, input.closesQueues) = ([], [], false)
         guard stepGroups(&input, into: &effects) else { return }
         for group in groups.indices { noteLeader(of: group) }
         keepPeers(&input.turns, into: &effects)

@@ -13,6 +13,12 @@ public struct NodeInput: ~Copyable {
     public var heard: [Heard] = []
     /// Servers that somebody wants added.
     public var newcomers: [Newcomer] = []
+    /// Granted slots whose jobs have ended.
+    public var released: [RequestID] = []
+    /// Requests whose callers have gone. Those that still wait in the scheduler fail with `Failure.callEnded`.
+    public var cancelled: [RequestID] = []
+    /// From this turn on, requests fail with `Failure.stopping` instead of waiting. The member's own requests still wait.
+    public var closesQueues = false
 
     public init(groups: Int = 1) { turns = Array(repeating: Turn(), count: groups) }
 
@@ -24,7 +30,9 @@ public struct NodeInput: ~Copyable {
 
     /// Whether nothing has happened but time.
     @inlinable public var isEmpty: Bool {
-        guard completions.isEmpty, heard.isEmpty, newcomers.isEmpty else { return false }
+        guard completions.isEmpty, heard.isEmpty, newcomers.isEmpty, released.isEmpty, cancelled.isEmpty, !closesQueues else {
+            return false
+        }
         // Not `allSatisfy`, which copies each turn.
         for group in turns.indices where !turns[group].isEmpty { return false }
         return true
@@ -57,6 +65,8 @@ public struct NodeEffects: Sendable {
     public var orders: [Order] = []
     /// What happened to peers, also when nobody watches the group.
     public var notes: [PeerNote] = []
+    /// Requests that began to wait in the scheduler. A request may wait several times, and may be answered in the same turn.
+    public var queued: [RequestID] = []
 
     public init(groups: Int = 1) { self.groups = Array(repeating: ReplicaEffects(), count: groups) }
 
@@ -77,6 +87,7 @@ public struct NodeEffects: Sendable {
         operations.clear()
         orders.clear()
         notes.clear()
+        queued.clear()
     }
 }
 

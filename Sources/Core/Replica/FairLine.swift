@@ -1,3 +1,4 @@
+import Base
 import DequeModule
 
 /// A queue in which clients take turns: a client with very many elements mostly waits for itself.

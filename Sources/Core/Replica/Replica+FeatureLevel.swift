@@ -82,9 +82,3 @@ extension Request.Body {
         .propose(Proposal(kind: .featureLevel, data: FeatureLevel.newest.encode()), isForwarded: false)
     }
 }
-
-extension Failure {
-    public static func needsFinalizing(_ feature: String) -> Failure {
-        Failure(.failedPrecondition, "\(feature) needs a finalized upgrade: run `swiftwater upgrade finalize`")
-    }
-}

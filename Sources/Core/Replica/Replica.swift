@@ -106,8 +106,7 @@ public struct Replica: ~Copyable {
     var costlyTurnAt: Instant?
     var restsUntil = Instant.zero
 
-    var watchers: Watchers
-    var watchRights: WatchRights
+    var watchers: Watches
     /// A leader's alone.
     var leases = LeaseDeadlines()
 
@@ -222,8 +221,7 @@ public struct Replica: ~Copyable {
         self.firstIndex = firstIndex
         self.storage = storage
         self.limits = limits
-        watchers = Watchers(limits)
-        watchRights = WatchRights(limits)
+        watchers = Watches(limits.watch)
         self.now = now
         input = Input(now: now)
         // The start has read everything.
@@ -284,11 +282,8 @@ public struct Replica: ~Copyable {
         noteBacklog()
         watchLeases()
         if hasWaste { keyspace.sweep() }
-        watchRights.pass(turn.watches, to: &watchers)
+        watchers.step(turn.watches, keyspace, now: now, isFollowing: isFollowing, lagsByDisk: lagsByDisk, into: &effects.news)
         turn.watches.clear()
-        watchers.tell(keyspace, now: now, isFollowing: isFollowing, into: &effects.news)
-        if lagsByDisk { watchers.dismissSoon(now: now) }
-        watchRights.screen(&effects.news, of: &watchers, keyspace, work: limits.workPerTurn)
         settleRefusals(into: &effects)
         answerConfirmedReads(into: &effects)
         dropOvertakenSnapshot(into: &effects)
@@ -340,7 +335,7 @@ public struct Replica: ~Copyable {
     private var hasMoreToDo: Bool {
         keyspace.appliedIndex < raft.commitIndex && !isLoadingToApply && longEntry == nil && now >= restsUntil
             || !gathered.isEmpty && issued == durable && writableAt <= now
-            || hasWaste || watchers.hasMore || watchRights.holdsNews || leases.isFilling
+            || hasWaste || watchers.hasMore || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
             || !postponedReads.isEmpty || !postponedWrites.isEmpty || hasUndecodedPiece
     }

@@ -1,5 +1,6 @@
 @_spi(Sabotage) import Base
 import Keyspace
+@_spi(Sabotage) import Watch
 
 /// What one member holds at most at a time, and what it then does.
 public struct ReplicaLimits: Sendable {
@@ -33,11 +34,7 @@ public struct ReplicaLimits: Sendable {
     /// Work since the last snapshot that starts the next one, however short the log is: a restart repeats that work. It is some two
     /// seconds. A large store waits for one unit for every eight bytes of its snapshot.
     public var snapshotAfterWork = 20_000_000
-    /// What watchers are told in one turn: about a millisecond of work, and one message's worth of changes.
-    public var watchLooksPerTurn = 10_000
-    public var watchBytesPerTurn = 512 << 10
-    /// How many watchers get a message in one turn. The others get theirs in the next turns.
-    public var watchMessagesPerTurn = 2_000
+    public var watch = WatchLimits()
     /// Proposals in one turn, in bytes; the rest is proposed in the next.
     public var proposeBytesPerTurn = 4 << 20
     /// How long a transfer of leadership may take.
@@ -106,7 +103,7 @@ public struct ReplicaLimits: Sendable {
     package var featureLevel = FeatureLevel.newest
 
     /// A bug to be planted; nil outside the simulator and tests.
-    @_spi(Sabotage) public var sabotage: Sabotage?
+    @_spi(Sabotage) public var sabotage: Sabotage? { didSet { watch.sabotage = sabotage } }
 
     public init() {}
 }

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Consensus
 import Keyspace
@@ -8,7 +9,24 @@ public struct Request: Identifiable, Sendable {
     /// From here on nobody waits for the answer; `.never` when the caller named no time.
     public var deadline: Instant
     public let caller: Caller
+    public var flow = Flow.member
+    private var decoded = Decoded.none
     public var body: Body
+    /// The write becomes a `LongEntry` where it would otherwise fail at a ceiling: etcd has no such ceilings.
+    public var mayRunLong = false
+    /// An unlock or a probe. It uses the share that is reserved for these and for keep-alives.
+    public var isUrgent = false
+
+    /// A write's command, if the caller has it decoded. It spares the scheduler decoding it again.
+    public var command: Command? {
+        get { if case .command(let command) = decoded { command } else { nil } }
+        set { decoded = newValue.map(Decoded.command) ?? .none }
+    }
+
+    private enum Decoded {
+        case none
+        indirect case command(Command)
+    }
 
     public enum Body: Sendable {
         /// Something for the log: a client's command, with its session or without; a session to be opened or closed. Its
@@ -133,6 +151,7 @@ public struct Answer: Sendable {
         /// Consecutive entries; empty at the end of the log. `commitIndex` as the member knew it.
         case log([Entry], commitIndex: Index)
         case leadershipTransferred
+        case granted
         indirect case members(Configuration)
         case failed(Failure)
     }

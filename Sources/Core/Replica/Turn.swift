@@ -2,6 +2,7 @@ import Base
 import Consensus
 import Keyspace
 import Storage
+import Watch
 
 /// Everything that reached a member in one turn of its loop: the one input of `Replica.step`. The buffers are
 /// reused: `step` empties them.

@@ -1,6 +1,7 @@
 import Base
 import Keyspace
 import Replica
+import Watch
 
 /// A client that watches keys. As `Client.changes` does, it goes on with another member when it loses one: from the revision after the last
 /// that it was told whole.

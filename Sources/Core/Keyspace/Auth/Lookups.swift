@@ -1,11 +1,5 @@
 /// Counts the permissions that are looked up for one request.
 public struct Lookups {
-    /// How many one request may need, beyond one in each role for each right: a few milliseconds. The number decides what an entry
-    /// does, so another value needs another feature level.
-    private static let most = 20_000
-    /// How many it may need in all: some 20 ms. From `FeatureLevel.boundedLookups` on, this number decides what an entry does, too.
-    public static let mostWork = 100_000
-
     private var left = Self.most
     private let limit: Int
     /// In the unit of `Keyspace.work`.

@@ -2,9 +2,6 @@ import Base
 
 /// What the roles of one user allow, for the time of one request.
 struct UserRights {
-    /// Finding a lease's first key behind a permission.
-    static let workPerLeap = 10
-
     private let user: User
     private let roles: [UserRole]
     private(set) var lookups: Lookups

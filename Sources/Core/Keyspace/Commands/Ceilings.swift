@@ -9,11 +9,6 @@ struct Ceilings: Sendable {
     var isLong = false
 }
 
-extension Outcome {
-    /// The largest result of a long entry. It travels from the leader to the member that was asked in one message.
-    public static let longResultCeiling = 64 << 20
-}
-
 extension KeyspaceContents {
     /// Enough for `passes` scans of the whole store, and to return it once if that takes no more than a quarter of the quota.
     func longCeilings(passes: Int, mostBytes: Int) -> Ceilings {

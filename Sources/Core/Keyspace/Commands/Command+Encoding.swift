@@ -74,6 +74,19 @@ extension Command {
         }
     }
 
+    /// Whether an encoded command writes one key and returns no value. O(1). False does not mean that it does more.
+    public static func isPlainWrite(_ bytes: Bytes, version: UInt64) -> Bool {
+        bytes.withUnsafeBytes { bytes in
+            var start = 0
+            if version != Self.version {
+                guard version < rangingVersion, let lastOfAwaited = bytes.firstIndex(where: { $0 < 0x80 }) else { return false }
+                start = lastOfAwaited + 1
+            }
+            if start < bytes.count, bytes[start] == Form.leasing { start += 1 }
+            return start + 1 < bytes.count && bytes[start] == Form.single && Operation.isPlainWrite(code: bytes[start + 1])
+        }
+    }
+
     /// How many values the answer to an encoded command may hold, by what it asks for. O(operations).
     public static func valuesReturned(_ bytes: Bytes, version: UInt64) -> Int {
         guard let command = try? unfold(bytes, version: version).command, command.count > 1 else { return 0 }
@@ -211,6 +224,13 @@ extension Operation {
         static let range: UInt8 = rangeCode
         static let deleteRange: UInt8 = 25
         static let put: UInt8 = 26
+    }
+
+    fileprivate static func isPlainWrite(code: UInt8) -> Bool {
+        switch code {
+        case Code.set, Code.append, Code.appendItem, Code.setLeased, Code.setOwnLease: true
+        default: false
+        }
     }
 
     /// No encoding of this operation is longer.

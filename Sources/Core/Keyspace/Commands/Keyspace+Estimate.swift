@@ -1,12 +1,6 @@
 import Base
 
 extension Keyspace {
-    /// Comparing or sending so many bytes is one unit of `work`, as listing one key is. Entries are refused by this number, so
-    /// another value needs another feature level.
-    public static let bytesPerWork = 512
-    /// Copying costs more, as it takes fresh memory.
-    static let copiedBytesPerWork = 128
-
     /// How many keys a command would look at in the store as it is, counted up to `most`. An estimate, in O(log n) for each range.
     /// Each 512 bytes of a value that is read or appended to by its key count as one.
     public borrowing func keys(seenBy command: Command, most: Int) -> Int {
@@ -34,7 +28,7 @@ extension Keyspace {
 }
 
 extension KeyspaceContents {
-    fileprivate func estimate(_ transaction: Transaction, _ left: inout Int) {
+    func estimate(_ transaction: Transaction, _ left: inout Int) {
         for condition in transaction.conditions where left >= 0 { left -= size(of: condition.keys) }
         for operation in transaction.operations where left >= 0 { weigh(operation, &left) }
         for operation in transaction.otherwise where left >= 0 { weigh(operation, &left) }
@@ -97,46 +91,4 @@ extension KeyspaceContents {
         let count = keys.only == nil ? size(of: keys, limit: limit) - 1 : 1
         return count * (1 + first.key.count / Self.answerBytesPerWork + value)
     }
-
-    /// `read` refuses a range by this estimate, so all versions must compute the same. `weigh` may change.
-    func estimate(_ operation: Operation, _ left: inout Int) {
-        switch operation {
-        case .transact(let inner): estimate(inner, &left)
-        case .past(_, let inner): estimate(inner, &left)
-        case .keys(let prefix, _, let limit): left -= size(of: .prefix(prefix), limit: limit)
-        case .deleteRange(let keys, _): left -= size(of: keys)
-        case .get(let key), .append(let key, _), .appendItem(let key, _): left -= weight(ofValueOf: key)
-        case .range(let query) where query.keys.only == nil:
-            if query.content != .count { left -= size(of: query.keys, limit: query.order == nil && !query.isFiltered ? query.limit : 0) }
-            // A count in the past looks at every change since then.
-            if query.revision > 0, query.revision < revision { left -= Int(revision - query.revision) }
-        case .range(let query) where query.content == .values: left -= query.keys.only.map(weight) ?? 0
-        default: break
-        }
-    }
-
-    private func weight(ofValueOf key: Bytes) -> Int { (map.record(for: key)?.valueSize ?? 0) / Keyspace.bytesPerWork }
-
-    /// How many deleted keys the operation's scans of the past may walk over. Compacted ones count towards no budget (`KeyScan.next`).
-    func tombstones(seenBy operation: Operation) -> Int {
-        let keys: KeyRange
-        switch operation {
-        case .transact(let inner): return inner.sum(tombstones)
-        case .past(_, .keys(let prefix, _, _)): keys = .prefix(prefix)
-        case .range(let query) where query.revision > 0: keys = query.keys
-        default: return 0
-        }
-        let (start, end) = keys.bounds
-        return history.deleted.count(from: start, before: end)
-    }
-
-    private func size(of keys: KeyRange, limit: UInt64 = 0) -> Int {
-        guard case .span(let start, let end) = keys else { return 0 }
-        return 1 + min(map.count(from: start, before: end), limit == 0 ? .max : Int(clamping: limit))
-    }
-}
-
-extension FeatureLevel {
-    /// What it costs beyond one to compare a key of so many bytes. Entries of earlier levels were applied without it.
-    func surcharge(ofKey bytes: Int) -> Int { self >= .successions ? bytes / Keyspace.bytesPerWork : 0 }
 }

@@ -1,13 +1,6 @@
 import Base
 
 // Entries that read and delete ranges of keys, and puts that keep what is there.
-extension KeyRange {
-    /// The most keys that a command may delete on the event loop: about 200 ms without heartbeats. More need a `LongEntry`.
-    static let mostDeleted = 50_000
-    /// In the unit of `Keyspace.work`. Removing a key changes the map and the history.
-    static let workPerDeleted = 20
-}
-
 extension KeyspaceContents {
     func read(_ query: RangeQuery, at number: Int, _ budget: inout Int) throws(OperationFailure) -> OperationResult {
         .range(try find(query, at: number, maxBytes: ceilings.isLong ? .max : Outcome.resultCeiling, &budget))

@@ -125,9 +125,6 @@ extension KeyspaceContents {
         return Outcome(revision: revision, result: .failed(failure))
     }
 
-    /// About 0.15 s of work.
-    private static let mostTombstonesPassed = 500_000
-
     /// Counts the deleted keys that the transaction may walk over. If it would walk over very many again and again, the compacted ones go first.
     private mutating func passTombstones(seenBy transaction: Transaction) {
         let seen = tombstones(seenBy: .transact(transaction))

@@ -27,12 +27,6 @@ public struct Outcome: Hashable, Sendable {
         self.result = result
     }
 
-    /// The most that one command may give back, in bytes (values and keys, and a little for each). A command that
-    /// would give more fails instead, in every member alike; a longer answer is asked for in parts.
-    public static let resultCeiling = 16 << 20
-    /// The most keys that one `keys` operation may give back, for the same reason; `KeyScan` has no such ceiling.
-    public static let keysCeiling = 10_000
-
     /// What it counts towards `resultCeiling`.
     public var size: Int {
         switch result {
@@ -73,29 +67,6 @@ extension OperationResult {
         case .put(let before): before != nil
         }
     }
-
-    /// A key that is looked up costs about as much as ten that are listed, or as 5 KiB of an answer. A transaction's steps are
-    /// counted each for itself. An `Allowance` is charged this, so other numbers need another feature level.
-    var work: Int {
-        switch self {
-        case .keys(let keys): 10 + keys.count
-        case .value(let value, _, _, _, _), .deleted(let value): 10 + size / Keyspace.bytesPerWork + (value?.listWork ?? 0)
-        case .put(let before): 10 + size / Keyspace.bytesPerWork + (before?.value.listWork ?? 0)
-        case .pong, .set, .length, .appended: 10
-        case .transaction: 0
-        case .range(let page): 10 + page.entries.count + page.size / Keyspace.bytesPerWork + page.listWork
-        case .rangeDeleted(let page): 10 + Int(page.count) * KeyRange.workPerDeleted + page.listWork
-        }
-    }
-}
-
-extension Value {
-    /// Clients of etcd get a list as JSON, which is written on the loop.
-    var listWork: Int { if case .list(let items) = self { items.packed.count / 16 + items.count / 4 } else { 0 } }
-}
-
-extension KeyPage {
-    fileprivate var listWork: Int { entries.reduce(0) { $0 + $1.value.listWork } }
 }
 
 extension OperationFailure {

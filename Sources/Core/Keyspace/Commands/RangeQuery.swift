@@ -52,11 +52,6 @@ public struct RangeQuery: Hashable, Sendable {
         self.limit = limit
         self.content = content
     }
-
-    /// What a read without an entry may look at before a frozen keyspace has to do it, in keys and changes: a fraction of a millisecond.
-    static let mostLookedAt = 4_000
-    /// What one as of a revision counts beside.
-    static let pastCost = 500
 }
 
 /// Keys with what is known of them.

@@ -103,10 +103,4 @@ public struct Condition: Hashable, Sendable {
         self.relation = relation
         self.target = target
     }
-
-    /// What the comparisons of one command and its reads of the past may cost together, in every member alike: each key that is looked
-    /// at counts 1, and so does each 512 bytes of a value that is compared. Some 10 ms. A command that would need more fails.
-    public static let costCeiling = 100_000
-    /// What each read of the past counts beside: it looks through the changes that its key has seen since.
-    static let pastCost = 1_000
 }

@@ -5,6 +5,7 @@ import LogFormat
 import Node
 import Replica
 import Storage
+import Watch
 
 /// One member: its process while there is one, its disk, its clock, and what waits for it.
 final class SimulatedMember {

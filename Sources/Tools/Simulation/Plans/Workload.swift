@@ -3,6 +3,7 @@ import Consensus
 import Keyspace
 import Replica
 import Storage
+import Watch
 
 /// What clients do.
 public struct Workload: Sendable, Equatable {
@@ -89,7 +90,7 @@ extension HistoryLimits {
 extension ReplicaLimits {
     static func small(_ random: inout SplitMix64) -> ReplicaLimits {
         var limits = ReplicaLimits()
-        limits.watchMessagesPerTurn = 2
+        limits.watch.messagesPerTurn = 2
         limits.maxRequests = [12, 64, 1024][Int(random.next(below: 3))]
         limits.maxRequestBytes = 16 << 10
         limits.leaderWait = .milliseconds(800)
@@ -98,7 +99,7 @@ extension ReplicaLimits {
         limits.applyEntriesPerTurn = limits.applyBytesPerTurn >> 8
         limits.longApply = 2
         limits.proposeBytesPerTurn = [128, 1 << 10, 16 << 10][Int(random.next(below: 3))]
-        limits.watchBytesPerTurn = [200, 2 << 10, 32 << 10][Int(random.next(below: 3))]
+        limits.watch.bytesPerTurn = [200, 2 << 10, 32 << 10][Int(random.next(below: 3))]
         limits.transferTimeout = .milliseconds(600)
         limits.keyspace.valueSize = 512
         limits.snapshotLogBytes = [48 << 10, 160 << 10, 1 << 40][Int(random.next(below: 3))]

@@ -3,6 +3,7 @@ import Consensus
 import Keyspace
 import Node
 import Replica
+import Watch
 
 // Clients that watch keys, and what members tell them.
 extension World {

@@ -1,7 +1,7 @@
 import Base
 import Testing
 
-@testable import Replica
+@testable import Watch
 
 @Suite("The tree of watched spans")
 struct SpanTreeTests {

@@ -2,7 +2,7 @@ import Base
 import Testing
 
 @testable import Keyspace
-@testable import Replica
+@testable import Watch
 
 @Suite("Watchers")
 struct WatchersTests {
@@ -182,7 +182,7 @@ struct WatchersTests {
         hall.news = []
         try hall.set("a")
         hall.turn(.progress(of: [9_997]))
-        #expect(hall.news.flatMap(\.watchers).count == ReplicaLimits().watchMessagesPerTurn)
+        #expect(hall.news.flatMap(\.watchers).count == WatchLimits().messagesPerTurn)
         try hall.set("b")
         hall.turn(.end(9_999), .begin(9_999, Self.all, from: 2), .busy(9_998), .ready(9_998))
         hall.settle()

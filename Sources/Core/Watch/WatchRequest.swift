@@ -1,3 +1,4 @@
+public import Admission
 public import Base
 public import Keyspace
 
@@ -35,8 +36,8 @@ public struct WatchRequest: Sendable, Hashable {
 }
 
 public enum WatchInput: Sendable {
-    /// `from`: the first revision whose changes are wanted. `client`: its connection. Clients take turns at reading the past.
-    case begin(WatchID, WatchRequest, from: UInt64, by: Caller = .anonymous, client: String = "")
+    /// `from`: the first revision whose changes are wanted. Clients take turns at reading the past.
+    case begin(WatchID, WatchRequest, from: UInt64, by: Caller = .anonymous, client: Flow = .member)
     /// It cannot take more, and is told nothing until it is `ready` again.
     case busy(WatchID)
     case ready(WatchID)

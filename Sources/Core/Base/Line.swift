@@ -1,20 +1,18 @@
-import DequeModule
-
 /// A queue that anybody may leave from the middle, in amortised O(1).
 public struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
     private var present: [Element.ID: (ticket: Int, element: Element)] = [:]
     /// With those who have left: their tickets are void.
-    private var order = Deque<(ticket: Int, id: Element.ID)>()
+    private var order = ArraySlice<(ticket: Int, id: Element.ID)>()
     private var tickets = 0
 
     public init() {}
 
-    var count: Int { present.count }
+    public var count: Int { present.count }
     public var isEmpty: Bool { present.isEmpty }
     /// In order.
     public var all: [Element] { order.filter(isValid).compactMap { present[$0.id]?.element } }
 
-    func contains(_ id: Element.ID) -> Bool { present[id] != nil }
+    public func contains(_ id: Element.ID) -> Bool { present[id] != nil }
 
     public mutating func append(_ element: Element) {
         tickets += 1
@@ -22,13 +20,13 @@ public struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID:
         order.append((tickets, element.id))
     }
 
-    mutating func popFirst() -> Element? {
+    public mutating func popFirst() -> Element? {
         while let first = order.popFirst() { if isValid(first) { return remove(first.id) } }
         return nil
     }
 
     public mutating func remove(_ id: Element.ID) -> Element? {
-        if order.count > 2 * present.count + 16 { order = order.filter(isValid) }
+        if order.count > 2 * present.count + 16 { order = ArraySlice(order.lazy.filter(isValid)) }
         return present.removeValue(forKey: id)?.element
     }
 

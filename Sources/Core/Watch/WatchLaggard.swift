@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Keyspace
 
@@ -5,7 +6,7 @@ import Keyspace
 struct WatchBudget {
     private var looks: Int
     private var bytes: Int
-    init(_ limits: ReplicaLimits) { (looks, bytes) = (limits.watchLooksPerTurn, limits.watchBytesPerTurn) }
+    init(_ limits: WatchLimits) { (looks, bytes) = (limits.looksPerTurn, limits.bytesPerTurn) }
     var isLeft: Bool { looks > 0 && bytes > 0 }
     /// One change may concern very many audiences.
     var isOverdrawn: Bool { bytes < -(4 << 20) }
@@ -17,7 +18,7 @@ struct WatchBudget {
 /// A watcher that reads the history at its own pace.
 struct WatchLaggard: Sendable, Identifiable {
     let id: WatchID
-    let client: String
+    let client: Flow
     let request: WatchRequest
     var cursor: ChangeCursor
     /// It has not heard yet where it begins.
@@ -74,6 +75,6 @@ struct WatchLaggard: Sendable, Identifiable {
     }
 }
 
-extension FairLine<String, WatchLaggard> {
+extension WatchQueue<WatchLaggard> {
     mutating func append(_ laggard: Element) { append(laggard, of: laggard.client) }
 }

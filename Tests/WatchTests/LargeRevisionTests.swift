@@ -2,7 +2,7 @@ import Base
 import Testing
 
 @testable import Keyspace
-@testable import Replica
+@testable import Watch
 
 @Suite("Watchers of large revisions")
 struct LargeRevisionTests {

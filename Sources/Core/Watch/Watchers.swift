@@ -1,3 +1,4 @@
+import Admission
 @_spi(Sabotage) import Base
 import HeapModule
 import Keyspace
@@ -30,7 +31,7 @@ struct Watchers: Sendable {
         let watchers: [WatchID]
     }
 
-    private let limits: ReplicaLimits
+    private let limits: WatchLimits
     /// Up to where all audiences know the changes.
     private var cursor = ChangeCursor(after: 0)
     private var audiences = Slots<Audience>()
@@ -40,9 +41,9 @@ struct Watchers: Sendable {
     /// The audiences of prefixes and other ranges, by the one kind of change that they want; nil: both.
     private var spans: [KeyChange.Kind?: SpanTree] = [:]
     /// The audience of each watcher who is up to date, and its seat there.
-    private var places: [WatchID: (audience: UInt64, seat: Int, client: String)] = [:]
+    private var places: [WatchID: (audience: UInt64, seat: Int, client: Flow)] = [:]
     /// In the order of their turns.
-    private var laggards = FairLine<String, WatchLaggard>()
+    private var laggards = WatchQueue<WatchLaggard>()
     private var large: LargeRevisions
     private var outbox = WatchOutbox()
     /// Watchers that wait for a future revision. `wakes` also names some that have left.
@@ -69,7 +70,7 @@ struct Watchers: Sendable {
     /// A member whose disk hangs keeps its watchers for so long: their clients would come back at once.
     private static let dismissalDelay = Interval.milliseconds(250)
 
-    init(_ limits: ReplicaLimits = ReplicaLimits()) { (self.limits, large) = (limits, LargeRevisions(limits)) }
+    init(_ limits: WatchLimits = WatchLimits()) { (self.limits, large) = (limits, LargeRevisions(limits)) }
 
     var count: Int { places.count + laggards.count + busyReaders.count + early.count + busy.count }
     /// Somebody could be told more at once.
@@ -87,6 +88,7 @@ extension Watchers {
         case .begin(let id, let request, let from, _, let client):
             // No change is of revision 1, at which a store begins: from there on is from the beginning.
             let first = max(from, 2) + (limits.sabotage == .watchMissesFirst ? 1 : 0)
+            let client = limits.sabotage == .watchersNotByClient ? .member : client
             laggards.append(WatchLaggard(id: id, client: client, request: request, cursor: ChangeCursor(after: first - 1), isNew: true))
         case .busy(let id):
             guard let laggard = remove(id) else { return }
@@ -173,7 +175,7 @@ extension Watchers {
             find(keyspace, now, isFollowing, &found)
             if !found.isEmpty { outbox.add(found) }
         }
-        if !outbox.isEmpty { outbox.send(most: limits.watchMessagesPerTurn, into: &news) }
+        if !outbox.isEmpty { outbox.send(most: limits.messagesPerTurn, into: &news) }
         while outbox.isEmpty, let question = questions.popFirst() { answer(question.watchers, keyspace, &news) }
     }
 

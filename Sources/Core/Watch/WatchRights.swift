@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Keyspace
 
@@ -11,6 +12,8 @@ struct WatchRights: Sendable {
         let id: WatchID
         let keys: KeyRange
         let caller: Caller
+
+        func user(in keyspace: borrowing Keyspace) -> Flow { Flow.member.of(user: keyspace.auth.userID(of: caller)) }
     }
 
     private var watches: [WatchID: Watch] = [:]
@@ -18,15 +21,15 @@ struct WatchRights: Sendable {
     private var allowed: Set<WatchID> = []
     private var generation: UInt64 = 0
     /// Watches whose news waits for their verdict. Users take turns.
-    private var waiting = FairLine<Caller, Watch>()
+    private var waiting = WatchQueue<Watch>()
     /// The news of those watches. They are marked busy, so `Watchers` finds no more news for them meanwhile.
     private var held: [WatchID: [WatchNews]] = [:]
 
-    private let limits: ReplicaLimits
+    private let limits: WatchLimits
     /// Bytes of changes that are encoded and sent in the time of one lookup.
     private static let bytesPerWork = 64
 
-    init(_ limits: ReplicaLimits) { self.limits = limits }
+    init(_ limits: WatchLimits) { self.limits = limits }
 
     var holdsNews: Bool { !held.isEmpty }
 
@@ -70,7 +73,7 @@ struct WatchRights: Sendable {
         -> [WatchNews]
     {
         // This answer speaks for all watches of a stream. As in etcd, there is none while one of them may be behind.
-        if news.isCommon, let watch = watches[news.watchers[0]], waiting.hasElement(of: keyspace.auth.userID(of: watch.caller)) {
+        if news.isCommon, let watch = watches[news.watchers[0]], waiting.hasElement(of: watch.user(in: keyspace)) {
             return []
         }
         var endings: [WatchNews] = []
@@ -81,7 +84,7 @@ struct WatchRights: Sendable {
             } else if news.isCommon {
                 if keyspace.grants(.read(watch.keys), to: watch.caller, within: limits.simpleLookups) { allowed.insert(id) }
             } else {
-                if held[id] == nil { waiting.append(watch, of: keyspace.auth.userID(of: watch.caller)) }
+                if held[id] == nil { waiting.append(watch, of: watch.user(in: keyspace)) }
                 held[id, default: []].append(news.told(to: [id]))
                 watchers.take(.busy(id))
             }
@@ -106,7 +109,7 @@ struct WatchRights: Sendable {
 
     /// Held news is encoded for each watch. A turn's work covers as many messages as the outbox sends in a turn.
     private func workToTell(_ news: WatchNews) -> Int {
-        limits.workPerTurn / limits.watchMessagesPerTurn + news.changes.reduce(0) { $0 + $1.size } / Self.bytesPerWork
+        limits.workPerTurn / limits.messagesPerTurn + news.changes.reduce(0) { $0 + $1.size } / Self.bytesPerWork
     }
 
     private mutating func forget(_ id: WatchID) {

@@ -7,7 +7,7 @@ struct LargeRevisions: Sendable {
     private let threshold: Int
     private var recent: [FrozenRevision] = []
 
-    init(_ limits: ReplicaLimits) { threshold = limits.watchBytesPerTurn }
+    init(_ limits: WatchLimits) { threshold = limits.bytesPerTurn }
 
     /// Returns nil for a small revision.
     mutating func freeze(_ revision: UInt64, in keyspace: borrowing Keyspace) -> FrozenRevision? {
