@@ -8,7 +8,7 @@ others at once. So many times the leader is killed (SIGKILL), frozen (SIGSTOP), 
 vanishes without a word. The gap is the longest time without an acknowledged write after that. FLAGS are passed on to the members.
 
 Ends with 1 when the median or the worst gap is above its limit, or a write that was acknowledged is gone. `cut` gives each member
-a network namespace and needs root and `ip`: without them it says so and ends with 0.
+a network namespace and needs root and `ip`: without them it fails.
 """
 
 import argparse
@@ -186,8 +186,7 @@ def main():
     parser.add_argument("flags", nargs="*", help="for the members, behind --")
     chosen = parser.parse_args()
     if chosen.fault == "cut" and (os.geteuid() != 0 or not shutil.which("ip")):
-        print("skipped: to cut a member off takes root and `ip`")
-        return 0
+        sys.exit("failover: --fault cut needs root and `ip` (iproute2)")
     median, worst = LIMITS[chosen.fault]
     median, worst = chosen.median or median, chosen.worst or worst
     stubs = generate_stubs()

@@ -34,6 +34,7 @@ def arguments():
     parser.add_argument("--rate", type=float, default=40, help="operations a second of each client at most")
     parser.add_argument("--directory", type=pathlib.Path, default=None, help="where members keep their data: on a real disk")
     parser.add_argument("--keep", action="store_true", help="keep everything even when nothing is wrong")
+    parser.add_argument("--skip-unavailable", action="store_true", help="run without the disk faults that need root or strace")
     chosen = parser.parse_args()
     if chosen.minutes <= 0 or chosen.clients < 1 or chosen.rate <= 0:
         parser.error("minutes, clients and rate are positive")
@@ -65,11 +66,14 @@ def main():
     disk = SmallDisk(cluster.members[-1], directory)
     without = set()
     if disk.reason:
-        print(f"storm: no full disk: {disk.reason}", flush=True)
+        print(f"SKIP  full disks: {disk.reason}", flush=True)
         without.add(FullDisk)
     if reason := tracing_reason():
-        print(f"storm: no slow and failing syncs: {reason}", flush=True)
+        print(f"SKIP  slow and failing syncs: {reason}", flush=True)
         without |= {SlowDisk, FailingSync}
+    if without and not chosen.skip_unavailable:
+        disk.end()
+        sys.exit("storm: some faults are unavailable; run as root, or pass --skip-unavailable")
     try:
         storm(chosen, directory, endpoints, cluster, timeline, without)
     finally:

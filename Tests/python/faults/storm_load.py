@@ -1,6 +1,6 @@
 """Clients that write down what they asked for and what they were told. Imported once the stubs are there.
 
-The lines are those of Sources/Tools/Simulation/Linearizability/History.swift, so that one checker reads what the simulator's clients saw and
+The lines are those of Simulation/Linearizability/History.swift, so that one checker reads what the simulator's clients saw and
 what these saw.
 """
 

@@ -24,12 +24,12 @@ class Runner:
         return True
 
     def finish(self):
-        """Prints what failed and the count; gives the exit status."""
+        """Prints what failed and the count; gives the exit status. A run without checks fails."""
         print()
         for failure in self.failures:
             print(f"FAIL  {failure}")
         print(f"{self.passed} passed, {len(self.failures)} failed", flush=True)
-        return 1 if self.failures else 0
+        return 1 if self.failures or not self.passed else 0
 
 
 def checks_of(*modules):
