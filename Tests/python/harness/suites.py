@@ -1,0 +1,119 @@
+"""The Python suites: their arguments, and what may run beside them.
+
+A file named test_*.py needs no entry. Any other program needs one, or it is collected as a failure.
+"""
+
+import dataclasses
+import enum
+import os
+import re
+import shutil
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+FILES = sorted(path for path in (ROOT / "Tests/python").rglob("*.py") if path.name != "conftest.py")
+FOLDERS = sorted({str(path.parent) for path in FILES})
+# Seconds. The longest program takes about 130 on two cores.
+PROGRAM_TIMEOUT = 600
+
+
+class Stage(enum.Enum):
+    PAIRED = "two at a time: suites with real processes mostly wait"
+    ALONE = "one at a time: they measure how long clients wait, or must keep up with etcd"
+    LIGHT = "three at a time, beside the Swift tests that use sockets"
+    IDLE = "throughout, at idle priority: they only compute"
+
+
+@dataclasses.dataclass(frozen=True)
+class Suite:
+    # BIN stands for the directory of swiftwater and swiftwaterd.
+    arguments: str = "BIN"
+    stage: Stage = Stage.PAIRED
+    # Part of `scripts/test --quick`: short, and passes with a debug build.
+    quick: bool = False
+    # Programs from conda-forge, without which the suite is skipped.
+    needs: tuple[str, ...] = ()
+
+    def skip_reason(self) -> str | None:
+        path = f"{ROOT}/.venv/kubernetes/bin:{os.environ['PATH']}"
+        missing = ", ".join(name for name in self.needs if not shutil.which(name, path=path))
+        return f"{missing} not found; install micromamba, mamba or conda, then run scripts/setup" if missing else None
+
+
+# Within a stage, suites start in this order.
+PROGRAMS = {
+    "every_command": Suite("--start BIN", quick=True),
+    "etcd_compare": Suite("BIN --requests 10000", quick=True),
+    "etcd_json": Suite(quick=True),
+    "kubernetes": Suite(needs=("kube-apiserver", "kube-controller-manager")),
+    "bad_starts": Suite(),
+    "mishaps": Suite(),
+    "etcd_clients": Suite(),
+    "tls": Suite(),
+    "lab": Suite(quick=True),
+    "page": Suite("BIN .build/test-logs/page"),
+    "users": Suite(),
+    "page_hostile": Suite(),
+    "page_lab": Suite("BIN .build/test-logs/page"),
+    "fuzz_tls": Suite(),
+    "lab_report": Suite(),
+    "fuzz_http": Suite(),
+    "configuration": Suite(quick=True),
+    "watching": Suite(quick=True),
+    "telemetry": Suite(),
+    "storm_checks": Suite("", quick=True),
+    "storm": Suite("BIN --minutes 0.5 --skip-unavailable"),
+    "healing": Suite(),
+    "readme": Suite(),
+    "command_line": Suite(quick=True),
+    "cancelling": Suite(),
+    "hostile_requests": Suite(),
+    "http_api": Suite(quick=True),
+    "large_requests": Suite(),
+    "memory_cap": Suite(),
+    "quota_reports": Suite(),
+    "hostile_headers": Suite(),
+    "moving": Suite(stage=Stage.ALONE),
+    "full_disks": Suite(stage=Stage.ALONE),
+    "hostile": Suite(stage=Stage.ALONE),
+    "etcd_hostile": Suite(stage=Stage.ALONE),
+    "http_hostile": Suite(stage=Stage.ALONE),
+    "certificate_checks": Suite(stage=Stage.LIGHT, quick=True),
+    "probes": Suite(stage=Stage.LIGHT, quick=True),
+    "relocation": Suite(stage=Stage.LIGHT),
+    "first_steps": Suite(stage=Stage.LIGHT),
+    "migrations": Suite(stage=Stage.LIGHT),
+    "etcd_services": Suite(stage=Stage.LIGHT),
+    "etcd_streams": Suite(stage=Stage.LIGHT),
+    "leases": Suite(stage=Stage.LIGHT),
+    "monitoring": Suite(stage=Stage.LIGHT),
+    "http_endings": Suite(stage=Stage.LIGHT),
+    "packages": Suite(stage=Stage.LIGHT),
+}
+
+# Programs that are not suites, and the command that runs each. Nothing in benchmarks/ is a suite either.
+RUN_ELSEWHERE = {
+    "etcdctl_compare": "scripts/python etcdctl_compare, with etcd 3.6",
+    "patroni_failover": "scripts/patroni",
+    "upgrade": "scripts/upgrade-test",
+    "wire_cross_check": "scripts/test WireTests",
+}
+
+
+def discover() -> dict[Path, Suite]:
+    """Every suite by its file, in running order. That includes unlisted programs, and modules that nothing imports."""
+    paths = {path.stem: path for path in FILES}
+    if twins := [str(path) for path in FILES if paths[path.stem] != path]:
+        raise ValueError(f"file names in Tests/python must be unique; rename {', '.join(twins)}")
+    if gone := sorted({*PROGRAMS, *RUN_ELSEWHERE} - set(paths)):
+        raise ValueError(f"{__file__} lists programs that do not exist: {', '.join(gone)}")
+    found = {paths[name]: suite for name, suite in PROGRAMS.items()}
+    texts = {path: path.read_text() for path in FILES}
+    sources = "\n".join([*texts.values(), (ROOT / "Tests/python/conftest.py").read_text()])
+    imported = set(re.findall(r"^ *(?:from|import) (\w+)", sources, re.M))
+    for path, text in texts.items():
+        is_program = "__main__" in text or path.stem not in imported
+        is_apart = path.parent.name in ("benchmarks", "harness") or path.stem in RUN_ELSEWHERE
+        if path.stem.startswith("test_") or is_program and not is_apart:
+            found.setdefault(path, Suite(quick=path.parent.name not in ("overload", "harness")))
+    return found
