@@ -36,8 +36,8 @@ func system(_ name: String, pkgConfig: String, apt: String) -> Target {
     .systemLibrary(name: name, path: "Sources/C/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
 
-/// A module is named after its folder.
-func moduleName(_ folder: String) -> String { String(folder.split(separator: "/").last!) }
+/// A module is named after its folder: Core/Node is `Node`, and API/Etcd is `EtcdAPI`.
+func moduleName(_ folder: String) -> String { String(folder.split(separator: "/").last!) + (folder.hasPrefix("API/") ? "API" : "") }
 
 func room(_ folder: String, _ dependencies: [Target.Dependency], exclude: [String] = []) -> Target {
     .target(name: moduleName(folder), dependencies: dependencies, path: "Sources/\(folder)", exclude: exclude, swiftSettings: settings)
@@ -114,26 +114,28 @@ let package = Package(
         busyRoom("IO/TLS", ["Base", "EventLoop", "COpenSSL", "CCrypt"]),
         busyRoom("IO/GRPC", ["Base", "Admission", "EventLoop", "TLS", "CNGHTTP2", deque]),
         busyRoom("IO/Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
+        busyRoom("IO/Disk", ["Base", "LogFormat", "Storage", "EventLoop"]),
         busyRoom(
             "Server",
             [
-                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "EventLoop", "TLS", "GRPC", "Wire", deque,
-                logging,
+                "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "EventLoop", "TLS",
+                "GRPC", "Wire", "Disk", deque, logging,
             ]),
+        busyRoom("API/Native", ["Base", "Keyspace", "Watch", "GRPC", "Wire", "Server"]),
+        busyRoom("API/Etcd", ["Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "GRPC", "Wire", "Server", deque]),
         .target(
             name: "Gateway",
             dependencies: [
                 "Base", "Consensus", "Keyspace", "Replica", "EventLoop", "TLS", "GRPC", "Wire", "Server",
                 hummingbird, nioCore, nioPosix, nioHTTP1, nioHTTPTypes, httpTypes, logging,
             ],
-            path: "Sources/API", resources: [.embedInCode("Dashboard/page")], swiftSettings: settings),
+            path: "Sources/API", exclude: ["Native", "Etcd"], resources: [.embedInCode("Dashboard/page")], swiftSettings: settings),
         room("Tools/Client", ["Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
         room(
             "Tools",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
-                "Wire",
-                "Server", "Client", "CEdit", histogram, argumentParser,
+                "Wire", "Disk", "Server", "Client", "CEdit", histogram, argumentParser,
             ], exclude: ["Client", "Simulation"]),
         .executableTarget(
             name: "swiftwaterd",
@@ -160,7 +162,7 @@ let package = Package(
         .target(
             name: "VirtualDisk", dependencies: ["Storage", "LogFormat", "Base"], path: "Tests/VirtualDisk",
             swiftSettings: settings),
-        tests("StorageTests", ["VirtualDisk", "Storage", "LogFormat", "Consensus", "Server", "Base", deque]),
+        tests("StorageTests", ["VirtualDisk", "Storage", "LogFormat", "Consensus", "Disk", "Base", deque]),
         tests(
             "ReplicaTests",
             [containers, "VirtualDisk", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
@@ -175,7 +177,8 @@ let package = Package(
         tests(
             "ToolsTests",
             [
-                "Tools", "Client", "FakeMember", "Server", "Storage", "LogFormat", "Replica", "Consensus", "Simulation", "EventLoop",
+                "Tools", "Client", "FakeMember", "Disk", "Server", "Storage", "LogFormat", "Replica", "Consensus", "Simulation",
+                "EventLoop",
                 "GRPC", "Wire", "Keyspace", "Base",
             ]),
         tests("GatewayTests", ["Gateway", "Keyspace", "Replica"]),

@@ -2,7 +2,7 @@ import Base
 import Consensus
 import Glibc
 import LogFormat
-import Server
+import Disk
 import Storage
 import Testing
 import VirtualDisk

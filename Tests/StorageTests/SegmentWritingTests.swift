@@ -1,7 +1,7 @@
 import Base
 import Glibc
 import LogFormat
-import Server
+import Disk
 import Storage
 import Testing
 

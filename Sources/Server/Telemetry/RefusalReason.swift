@@ -13,6 +13,14 @@ enum RefusalReason: String, CaseIterable {
     /// The member stops, was removed, or waits for an upgrade of others.
     case unavailable
 
+    init?(_ result: Answer.Result) {
+        switch result {
+        case .failed(let failure): self.init(failure)
+        case .outcome(let outcome) where outcome.isOutOfSpace: self = .noSpace
+        default: return nil
+        }
+    }
+
     /// Nil for a request that was wrong, or whose outcome is unknown.
     init?(_ failure: Failure) {
         switch failure {

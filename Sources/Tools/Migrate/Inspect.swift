@@ -1,3 +1,4 @@
+import Disk
 import Node
 import ArgumentParser
 import Base

@@ -1,3 +1,4 @@
+import Disk
 import Base
 import Consensus
 import Glibc

@@ -1,0 +1,101 @@
+import Base
+import Consensus
+import GRPC
+import Keyspace
+import Server
+import Wire
+
+extension EtcdStatus {
+    static let notLeader = Status(.failedPrecondition, "etcdserver: not leader")
+    static let badTransferee = Status(.failedPrecondition, "etcdserver: bad leader transferee")
+    static let transferTooLong = Status(.unknown, "etcdserver: request timed out, leader transfer took too long")
+    static let wrongDowngradeFormat = Status(.invalidArgument, "etcdserver: wrong downgrade target version format")
+    static let invalidDowngrade = Status(.invalidArgument, "etcdserver: invalid downgrade target version")
+    static let noDowngrade = Status(.failedPrecondition, "etcdserver: no inflight downgrade job")
+}
+
+// etcd's Maintenance service (proto/etcd/rpc.proto), of the member that is asked.
+extension EtcdServices {
+    func registerMaintenance() {
+        unary("/etcdserverpb.Maintenance/Status") { call, _ in
+            call.reply(call.codec.encode(status(of: call.store), call.header))
+        }
+        unary("/etcdserverpb.Maintenance/Alarm") { call, message throws(Wire.DecodeFailure) in
+            let (action, type) = try call.codec.decodeEtcdAlarm(message)
+            tellAlarms(call, action, type)
+        }
+        // There is nothing to be tidied up.
+        unary("/etcdserverpb.Maintenance/Defragment") { call, _ in call.reply(Bytes()) }
+        unary("/etcdserverpb.Maintenance/Hash") { call, _ in
+            call.reply(scanning: .inspect, hashFreshness(call)) { keyspace, header in
+                Wire.Codec().encodeEtcdHash(UInt32(truncatingIfNeeded: keyspace.digest(at: keyspace.revision)), header)
+            }
+        }
+        unary("/etcdserverpb.Maintenance/HashKV") { call, message throws(Wire.DecodeFailure) in
+            tellHash(call, at: try call.codec.decodeEtcdHashKV(message))
+        }
+        unary("/etcdserverpb.Maintenance/Snapshot", isStream: true) { call, _ in
+            call.store.backups.sendSnapshot(call) { call.codec.encodeEtcdSnapshot($0.data, left: $1) }
+        }
+        unary("/etcdserverpb.Maintenance/MoveLeader") { call, message throws(Wire.DecodeFailure) in
+            moveLeader(call, to: try call.codec.decodeEtcdMoveLeader(message))
+        }
+        unary("/etcdserverpb.Maintenance/Downgrade") { call, message throws(Wire.DecodeFailure) in
+            let (action, version) = try call.codec.decodeEtcdDowngrade(message)
+            // No earlier etcd reads what is here.
+            let numbers = version.prefix(64).split(separator: ".", omittingEmptySubsequences: false)
+            let isVersion = (2...3).contains(numbers.count) && numbers.allSatisfy { UInt64($0) != nil }
+            call.fail(
+                action == .cancel ? EtcdStatus.noDowngrade : isVersion ? EtcdStatus.invalidDowngrade : EtcdStatus.wrongDowngradeFormat)
+        }
+    }
+
+    private func status(of store: Store) -> Wire.Etcd.Status {
+        let (cluster, own, space) = (store.cluster, store.cluster.status(), store.space)
+        var errors: [String] = []
+        if cluster.leader == nil { errors.append(EtcdStatus.noLeader.message) }
+        if cluster.hasSpaceAlarm { errors.append("memberID:\(cluster.memberID.rawValue) alarm:NOSPACE ") }
+        // An empty etcd has a size too, and clients divide by it.
+        let bytes = max(space.usedBytes + space.historyBytes, 1)
+        return Wire.Etcd.Status(
+            bytes: bytes, quotaBytes: space.quotaBytes, leader: cluster.leader ?? 0, commitIndex: own.commitIndex,
+            appliedIndex: own.appliedIndex, isLearner: cluster.configuration[cluster.memberID]?.isVoter == false, errors: errors)
+    }
+
+    private func tellAlarms(_ call: Call, _ action: Wire.Etcd.AlarmAction, _ type: Wire.Etcd.AlarmType?) {
+        if action != .get, let refusal = call.store.gate.refusal(of: .administer, to: call) {
+            return call.fail(Status(etcd: refusal.failure))
+        }
+        guard action != .activate || type == .unspecified else {
+            return call.fail(Status(.failedPrecondition, "alarms cannot be raised by hand: NOSPACE follows the quota and the disk"))
+        }
+        let isListed = action == .get && call.store.cluster.hasSpaceAlarm && (type == .unspecified || type == .noSpace)
+        call.reply(call.codec.encodeEtcdAlarms(full: isListed ? [call.store.cluster.memberID] : [], call.header))
+    }
+
+    /// Hashes work without a leader, as in etcd: operators compare the survivors of a lost quorum.
+    private func hashFreshness(_ call: Call) -> Freshness { call.store.cluster.isReady ? .linearizable : .local }
+
+    private func tellHash(_ call: Call, at revision: Int64) {
+        call.reply(scanning: .inspect, hashFreshness(call)) { keyspace, header throws(Status) in
+            let revision = revision <= 0 ? keyspace.revision : UInt64(revision)
+            guard revision <= keyspace.revision else { throw EtcdStatus.futureRevision }
+            guard revision >= keyspace.compactedRevision else { throw EtcdStatus.compacted }
+            let hash = UInt32(truncatingIfNeeded: keyspace.digest(at: revision))
+            return Wire.Codec().encodeEtcdHashKV(hash, at: revision, compacted: keyspace.compactedRevision, header)
+        }
+    }
+
+    private func moveLeader(_ call: Call, to target: MemberID) {
+        let cluster = call.store.cluster
+        guard cluster.isLeader else { return call.fail(EtcdStatus.notLeader) }
+        guard let member = cluster.configuration[target], member.isVoter else { return call.fail(EtcdStatus.badTransferee) }
+        cluster.transferLeadership(call, Wire.ChangeRequest(name: member.name, address: "")) { response in
+            guard response.status == .ok else {
+                return call.fail(response.status == .timeout ? EtcdStatus.transferTooLong : EtcdStatus.noLeader)
+            }
+            // As etcd, it answers when the other one leads: a read waits for that.
+            call.store.presentRevision(call) { _ in call.reply(Bytes()) }
+        }
+    }
+}

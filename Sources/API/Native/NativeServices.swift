@@ -1,0 +1,101 @@
+import Base
+import GRPC
+import Keyspace
+import Server
+import Wire
+
+/// Swiftwater's own gRPC services (proto/swiftwater/v1).
+public enum NativeServices {
+    /// One revision of an etcd whose `--max-request-bytes` was raised may be as large as a log segment.
+    private static let maxMirrorBytes = 16 << 20
+
+    public static func register(on methods: Methods) {
+        KVService.register(on: methods)
+        registerLeases(on: methods)
+        registerCluster(on: methods)
+        registerAuth(on: methods)
+        methods.unary(Wire.Path.mirrorFollow, maxMessageBytes: maxMirrorBytes) { call, message throws(Wire.DecodeFailure) in
+            call.store.mirror(call, try call.codec.decodeMirrorBatch(message)) { call.reply(call.codec.encodeFollowResponse(revision: $0)) }
+        }
+    }
+
+    private static func registerLeases(on methods: Methods) {
+        methods.unary(Wire.Path.leaseGrant) { call, message throws(Wire.DecodeFailure) in
+            let lease = try call.codec.decodeGrant(message)
+            call.store.leases.grant(call, id: lease.id, ttlMs: lease.ttlMs) { lease, _ in call.reply(call.codec.encodeGrantResponse(lease))
+            }
+        }
+        methods.unary(Wire.Path.leaseRevoke) { call, message throws(Wire.DecodeFailure) in
+            let id = try call.codec.decodeRevoke(message)
+            call.store.leases.revoke(call, id) { call.reply(call.codec.encodeRevokeResponse(revision: $0)) }
+        }
+        methods.unary(Wire.Path.leaseTimeToLive) { call, message throws(Wire.DecodeFailure) in
+            call.store.leases.report(call, try call.codec.decodeLeaseQuery(message)) { call.reply(call.codec.encode($0)) }
+        }
+        methods.unary(Wire.Path.leaseList) { call, message throws(Wire.DecodeFailure) in
+            call.store.leases.list(call, try call.codec.decodeLeaseList(message)) { call.reply(call.codec.encodeLeases($0, hasMore: $1)) }
+        }
+        methods.stream(Wire.Path.leaseKeepAlive, maxMessageBytes: Leases.keepAliveRequestBytes) { call in
+            let codec = call.codec
+            call.store.leases.serveKeepAlives(call, decode: codec.decodeKeepAlive) { lease, _ in codec.encodeKeepAliveResponse(lease) }
+        }
+    }
+
+    private static func registerCluster(on methods: Methods) {
+        methods.unary(Wire.Path.clusterStatus) { call, message throws(Wire.DecodeFailure) in
+            try call.codec.decodeStatusRequest(message)
+            call.reply(call.codec.encode(call.store.cluster.status()))
+        }
+        methods.unary(Wire.Path.clusterRequestLog) { call, message throws(Wire.DecodeFailure) in
+            LogStream(call, try call.codec.decodeRequestLog(message)).begin()
+        }
+        methods.unary(Wire.Path.clusterOpenSession) { call, message throws(Wire.DecodeFailure) in
+            try call.codec.decodeOpenSessionRequest(message)
+            call.store.openSession(call) { call.reply(call.codec.encodeOpenSessionResponse(sessionID: $0)) }
+        }
+        methods.unary(Wire.Path.clusterBackup) { call, message throws(Wire.DecodeFailure) in
+            try call.codec.decodeBackupRequest(message)
+            call.store.backups.send(call) { piece, _ in call.codec.encode(piece) }
+        }
+        methods.unary(Wire.Path.clusterFinalizeUpgrade) { call, message throws(Wire.DecodeFailure) in
+            try call.codec.decodeFinalizeUpgradeRequest(message)
+            call.store.finalizeUpgrade(call) { call.reply(Bytes()) }
+        }
+        methods.unary(Wire.Path.clusterSetHistory) { call, message throws(Wire.DecodeFailure) in
+            let change = try call.codec.decodeHistoryChange(message)
+            call.store.setHistory(call, change) { call.reply(call.codec.encodeCompacted(revision: $0, compacted: $1)) }
+        }
+        methods.unary(Wire.Path.clusterTransferLeadership) { call, message throws(Wire.DecodeFailure) in
+            call.store.cluster.transferLeadership(call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
+        }
+        methods.unary(Wire.Path.clusterAddServer) { call, message throws(Wire.DecodeFailure) in
+            call.store.cluster.add(call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
+        }
+        methods.unary(Wire.Path.clusterRemoveServer) { call, message throws(Wire.DecodeFailure) in
+            call.store.cluster.remove(call, try call.codec.decodeRemoval(message)) { call.reply(call.codec.encode($0)) }
+        }
+    }
+
+    private static func registerAuth(on methods: Methods) {
+        func unary(_ path: String, _ handle: @escaping Methods.Unary) {
+            methods.unary(path, maxMessageBytes: Accounts.maxMessageBytes, handle)
+        }
+        unary(Wire.Path.authSignIn) { call, message throws(Wire.DecodeFailure) in
+            call.store.accounts.signIn(call, try call.codec.decodeSignIn(message)) { call.reply(call.codec.encodeToken($0)) }
+        }
+        unary(Wire.Path.authSignOut) { call, _ in call.store.accounts.signOut(call) { call.reply(Bytes()) } }
+        unary(Wire.Path.authChange) { call, message throws(Wire.DecodeFailure) in
+            call.store.accounts.change(call, try call.codec.decodeAuthRequest(message)) { call.reply(Bytes()) }
+        }
+        unary(Wire.Path.authDescribe) { call, message throws(Wire.DecodeFailure) in
+            guard try call.codec.decodeDescribeAuth(message) else {
+                return call.reply(call.codec.encode(call.store.accounts.describeCaller(of: call)))
+            }
+            call.store.scan(call, .root) {
+                Wire.Codec().encode(Wire.AuthReport(isOn: $0.auth.isOn, users: $0.auth.users, roles: $0.auth.roles))
+            } then: {
+                call.reply($0)
+            }
+        }
+    }
+}

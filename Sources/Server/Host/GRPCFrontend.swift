@@ -1,0 +1,92 @@
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import Logging
+import Node
+import Replica
+import TLS
+import Wire
+
+/// Takes gRPC's calls through the gate to their handlers, and answers gRPC's health checks.
+final class GRPCFrontend {
+    /// An election takes a few hundred ms, and no other member serves meanwhile: that is no reason to turn clients away.
+    private static let electionPatience = Interval.seconds(1)
+
+    let server: GRPCServer
+    private let health: HealthService
+    private let store: Store
+    private let tracer: Tracer?
+    private let log: Logger
+    private var isServing: Bool?
+    private var lastReady: Instant?
+
+    init(_ server: GRPCServer, _ health: HealthService, _ store: Store, _ tracer: Tracer?, log: Logger) {
+        (self.server, self.health, self.store, self.tracer, self.log) = (server, health, store, tracer, log)
+    }
+
+    func serve(_ methods: Methods) {
+        server.gate = { [unowned self] in admits($0, to: methods) }
+        server.onCallEnd = { [gate = store.gate] call, status in
+            if let visit = call.visit { gate.end(visit, outcome: status.countedCode.name, bytes: call.movedBytes) }
+        }
+        server.onCallMeasured = tracer?.trace
+        for (path, method) in methods.all { register(MethodPath(path), method) }
+        server.unknownMethod = .noSuchMethod
+        updateHealth()
+    }
+
+    private func register(_ path: MethodPath, _ method: Methods.Method) {
+        let dialect = method.dialect
+        switch method.handler {
+        case .unary(let handle):
+            server.register(path, maxMessageBytes: method.maxMessageBytes) { [self] stream, message in
+                let call = call(on: stream, dialect)
+                do throws(Wire.DecodeFailure) { try handle(call, message) } catch { call.fail(error) }
+            }
+        case .stream(let handle):
+            server.register(stream: path, maxMessageBytes: method.maxMessageBytes) { [self] in handle(call(on: $0, dialect)) }
+        }
+    }
+
+    private func call(on stream: ServerCall, _ dialect: Dialect) -> Call {
+        let deadline = stream.deadline ?? .never
+        let call = Call(store, stream, caller: stream.caller, visit: stream.visit, flow: stream.flow, deadline: deadline, dialect: dialect)
+        if let tracer { call.traceparent = tracer.context(of: stream)?.traceparent }
+        return call
+    }
+
+    /// False: the call was refused, or waits.
+    private func admits(_ call: ServerCall, to methods: Methods) -> Bool {
+        if call.isMember, let name = call.certificate?.name,
+            store.cluster.configuration[name: name] != nil || call.method == MethodPath(Wire.Path.clusterAddServer)
+        {
+            call.caller = .member
+        }
+        if store.gate.isOpen(to: call.caller, call.clearance) { return true }
+        let visit = Visit(call)
+        call.context = visit
+        store.gate.judge(visit) { dismissal in
+            if let dismissal {
+                let dialect = methods.all[call.method.description]?.dialect ?? .native
+                return call.fail(dialect.status(of: dismissal.failure, hasToken: visit.hasToken), trailers: dismissal.trailers)
+            }
+            if visit.clearance.right != nil { call.vouchForConnection() }
+            call.admit()
+        }
+        return visit.isAdmitted
+    }
+
+    /// Runs on a timer, because a member that is cut off hears of nothing that could prompt it to look.
+    func updateHealth() {
+        let now = store.loop.now
+        if store.cluster.isReady { lastReady = now }
+        let serves = !store.isStopping && lastReady.map { now - $0 < Self.electionPatience } ?? false
+        guard serves != isServing else { return }
+        isServing = serves
+        if !serves, store.engine.node.replica.lagsByHungDisk { log.warning("\(Cluster.hungDisk): check the device") }
+        for service in ["", "swiftwater.v1.KV", "swiftwater.v1.Lease", "swiftwater.v1.Cluster"] {
+            health.set(service, serves ? .serving : .notServing)
+        }
+    }
+}

@@ -1,0 +1,26 @@
+import Base
+import EventLoop
+import GRPC
+
+/// What a running member offers to its APIs.
+public struct Services {
+    public let store: Store
+    public let methods: Methods
+    public let telemetry: Telemetry
+    /// Only with `--enable-faults`.
+    public let faults: Faults?
+}
+
+/// Serves HTTP for a member. Every call is made on the member's loop.
+public protocol HTTPFrontend: AnyObject, Sendable {
+    /// Starts to take the server's HTTP clients, and to listen at `options.http`. Returns that listener's port.
+    /// Probes are answered from here on.
+    func attach(to server: GRPCServer, options: MemberOptions) throws(NetworkError) -> UInt16?
+    /// The start has begun to repair the data directory. This may come before `attach`.
+    func noteRepair()
+    func serve(_ services: Services)
+    /// Whether a client has given up a request since the last turn.
+    func takeAbandoned() -> Bool
+    /// Answers what is in flight, fails the rest after `grace`, and closes.
+    func shutdown(grace: Interval, completion: @escaping () -> Void)
+}

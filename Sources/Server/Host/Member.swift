@@ -1,0 +1,175 @@
+import Base
+import Consensus
+import Disk
+import EventLoop
+import GRPC
+import Keyspace
+import Logging
+import Node
+import Replica
+import Storage
+
+/// One running member. It starts its parts, steps the node once in each turn of the loop, hands the effects to the parts, and stops.
+///
+/// It is an actor whose executor is that loop. Callbacks of sockets and timers run on the loop's thread, so nothing on a request's way
+/// hops or suspends.
+public actor Member {
+    public nonisolated let loop: Loop
+    public nonisolated var unownedExecutor: UnownedSerialExecutor { loop.asUnownedSerialExecutor() }
+
+    private let log: Logger
+    private let engine: Engine
+    private let store: Store
+    private let peers: Peers
+    private let telemetry: Telemetry
+    private let threads: Threads
+    private let grpc: GRPCFrontend
+    private let http: (any HTTPFrontend)?
+    private let credentialWatch: CredentialWatch?
+
+    private var effects = NodeEffects()
+    private var turns: TurnEnd?
+    private var timer: EventLoop.Timer!
+    private var armedFor = Instant.never
+    private var chores: [EventLoop.Timer] = []
+    private var onFailure: (@Sendable (ReplicaFailure) -> Void)?
+
+    /// Called on the loop's thread.
+    init(_ started: consuming StartedMember, options: MemberOptions, log: Logger) {
+        let (loop, server, audit, faults) = (started.loop, started.server, started.audit, started.faults)
+        let (directory, health, wasDamaged) = (started.directory, started.health, started.wasDamaged)
+        (self.loop, self.log, http) = (loop, log, started.http)
+        engine = Engine(started.node)
+        store = Store(engine, on: loop, options: options, ledger: server.ledger, audit: audit, log: log)
+        threads = Threads(loop, engine, directory)
+        let tracer = Tracer(store, log: log)
+        peers = Peers(store, on: server, faults: faults, tracer: tracer, log: log)
+        telemetry = Telemetry(store, peers, server, threads.disk, tracer, wasDamaged: wasDamaged, log: log)
+        grpc = GRPCFrontend(server, health, store, tracer, log: log)
+        credentialWatch = options.credentials.map { CredentialWatch(loop, $0, log: log) }
+    }
+
+    /// HOST:PORT as others reach this member.
+    public var servedAddress: String { engine.node.address }
+    /// Where it listens.
+    public var listenAddress: HostPort { store.options.listen }
+
+    /// Begins to serve. `onFailure` is called once when the member cannot go on: the process must then end at once,
+    /// without syncing anything again.
+    func run(apis: @Sendable (Methods, Store) -> Void, onFailure: @escaping @Sendable (ReplicaFailure) -> Void) {
+        self.onFailure = onFailure
+        let methods = Methods()
+        apis(methods, store)
+        grpc.serve(methods)
+        http?.serve(Services(store: store, methods: methods, telemetry: telemetry, faults: peers.faults))
+        timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
+        turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
+        every(.milliseconds(250)) { [grpc, store] in
+            grpc.updateHealth()
+            store.pinned.review(written: store.engine.node.replica.bytesWritten)
+        }
+        every(.seconds(1)) { [peers, telemetry] in
+            peers.measureRoundTrips()
+            telemetry.tracer?.exporter.flush()
+        }
+        every(.seconds(60)) { [store] in
+            store.gate.sweep()
+            store.accounts.passwords.sweep()
+        }
+        arm()
+    }
+
+    private func every(_ period: Interval, _ chore: @escaping () -> Void) {
+        chores.append(EventLoop.Timer(loop, chore))
+        chores.last?.start(after: .zero, repeating: period)
+    }
+
+    // MARK: The turn
+
+    /// Once in each turn of the loop, before the answers of the turn are written to their sockets.
+    private func takeTurn() {
+        defer { arm() }
+        let now = loop.now
+        guard !engine.input.isEmpty || now >= engine.node.deadline else { return }
+        if http?.takeAbandoned() == true || grpc.server.hasAbandonedCalls { store.requests.dropAbandonedWrites() }
+        engine.input.turn.now = now
+        engine.input.turn.wallMs = wallMilliseconds()
+        telemetry.willStep()
+        engine.node.step(&engine.input, into: &effects)
+        telemetry.didStep(since: now)
+        defer { effects.removeAll() }
+        if let failure = effects.failure { return fail(failure) }
+        peers.obey(effects)
+        for operation in effects.operations { threads.disk.run(operation) }
+        store.deliver(effects)
+        threads.takeWork(from: &effects.groups[0])
+        telemetry.note(effects, since: now)
+    }
+
+    private func fail(_ failure: ReplicaFailure) {
+        var failure = failure
+        if case .diverged = failure {
+            do { try threads.disk.directory.removeSnapshots() } catch { failure = .storage(.disk(error)) }
+        }
+        onFailure.take()?(failure)
+    }
+
+    /// One timer for all of the node's times. Its deadline mostly moves away: the timer is left as it is then, and finds nothing to do
+    /// when it fires. Input that arrived while effects ran gets a turn at once.
+    private func arm() {
+        let deadline = engine.input.isEmpty ? engine.node.deadline : loop.now
+        guard deadline < armedFor else { return }
+        armedFor = deadline
+        timer.start(at: deadline)
+    }
+
+    // MARK: Graceful shutdown
+
+    /// Hands leadership over, answers what is in flight, closes. At most about four seconds.
+    public func stop() async {
+        guard !store.isStopping else { return }
+        store.isStopping = true
+        log.info("shutting down")
+        telemetry.tap.close()
+        for chore in chores { chore.close() }
+        credentialWatch?.close()
+        grpc.updateHealth()
+        // First, because a follower's requests over HTTP need the leader's connection to the gRPC server.
+        var isHTTPOpen = http != nil
+        let deadline = loop.now + .milliseconds(1_700)
+        http?.shutdown(grace: deadline - loop.now) { isHTTPOpen = false }
+        await handOver(until: deadline)
+        store.endStreams(.stopping)
+        await wait(until: deadline) { isHTTPOpen }
+        // A write that enters the log later may get no answer.
+        OneShot(loop).start(after: .seconds(1)) { [engine] in engine.input.closesQueues = true }
+        await withCheckedContinuation { continuation in grpc.server.shutdown(grace: .seconds(2)) { continuation.resume() } }
+        await wait(until: deadline + .milliseconds(500)) { isHTTPOpen }
+        peers.close()
+        // The threads deliver their last outcomes as they stop. A turn on those would hand them new work.
+        turns?.cancel()
+        timer.close()
+        threads.stop()
+        store.gate.audit.flush()
+        await wait(until: loop.now + .milliseconds(300)) {
+            telemetry.tracer?.exporter.flush()
+            return telemetry.tracer?.exporter.isIdle == false
+        }
+        log.info("stopped")
+    }
+
+    /// Gives leadership to whoever is best, so that writers wait milliseconds and not an election timeout.
+    private func handOver(until deadline: Instant) async {
+        guard engine.node.replica.heir != nil else { return }
+        store.requests.submitAsMember(.transferLeadership(to: nil), then: { _ in })
+        await wait(until: loop.now + .seconds(1)) { store.cluster.isLeader }
+        // What was passed on to the new leader comes back first.
+        await wait(until: deadline) { store.requests.count > 0 }
+    }
+
+    private func wait(until deadline: Instant, while isWaiting: () -> Bool) async {
+        while isWaiting(), loop.now < deadline {
+            await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(5)) { continuation.resume() } }
+        }
+    }
+}

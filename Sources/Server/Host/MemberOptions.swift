@@ -1,0 +1,128 @@
+public import Base
+import Consensus
+public import Replica
+import Storage
+public import TLS
+
+/// How one member is started. What its disk already says comes first: a member is who its data directory says it is.
+public struct MemberOptions: Sendable {
+    /// Nil: the name in the data directory, or "n1".
+    public var name: String?
+    public var dataDirectory = "swiftwater-data"
+    /// Where it serves clients and peers alike.
+    public var listen = HostPort(host: "127.0.0.1", port: 7401)
+    /// Further addresses that serve the same. Others find it at `listen`, unless `advertise` says otherwise.
+    public var alsoListen: [HostPort] = []
+    /// How others reach it; nil: as it listens.
+    public var advertise: HostPort?
+    /// The members that a new cluster starts with, by name. Empty: this one alone.
+    public var initialCluster: [NamedAddress] = []
+    /// Some member of the cluster that a new member joins. Nil: it begins one.
+    public var join: HostPort?
+    /// One that joins is to stay a learner.
+    public var isLearner = false
+    /// The largest value that this member accepts when it leads, in bytes. Nil: `maxRequestSize`, or 1.5 MiB.
+    public var maxValueSize: Int?
+    /// These two hold on every API. Nil: each API has its own default.
+    public var maxRequestSize: Int?
+    public var maxTransactionOperations: Int?
+    public var memory = MemoryBudget.detected()
+    /// Nil: it derives from `memory`.
+    public var quota: Int?
+    /// Where HTTP alone is spoken, beside `listen`.
+    public var http: HostPort?
+    public var heartbeatInterval = Interval.milliseconds(50)
+    /// The shortest time without a leader after which a member campaigns; the longest is twice that.
+    public var electionTimeout = Interval.milliseconds(500)
+    /// How often an idle etcd watch that asked for progress notifications gets one.
+    public var watchProgressInterval = Interval.seconds(600)
+    public var replicaLimits = ReplicaLimits()
+    /// Who this member is to others, and whom it believes. Nil: there is no TLS.
+    public var credentials: CredentialStore?
+    /// Without TLS: serves whoever reaches it, also from other machines. With it: serves those without TLS as well, and speaks so to members
+    /// that have none yet, while a cluster changes over.
+    public var isInsecure = false
+    /// A file, or "syslog". Nil: changes of users and members go to the ordinary log.
+    public var auditLog: String?
+    /// Every read and write gets a line there.
+    public var auditsData = false
+    /// Nil: no traces.
+    public var traceEndpoint: TraceEndpoint?
+    /// The share of requests without a traceparent that are traced.
+    public var traceSample = 0.0
+    /// Serves the Fault service: for experiments and tests, never where anything depends on this member.
+    public var enableFaults = false
+
+    public init() {}
+
+    /// Raft's parameters from the flags.
+    var parameters: Parameters {
+        var parameters = Parameters()
+        parameters.heartbeatInterval = heartbeatInterval
+        parameters.electionTimeout =
+            electionTimeout...Interval(nanoseconds: 2 * electionTimeout.nanoseconds)
+        return parameters
+    }
+
+    /// Flags that contradict each other or could never work: exit code 64.
+    public func validate() throws(StartFailure) {
+        if let name, !Self.isName(name) {
+            throw .usage("--name '\(name)' is no name: use 1 to 64 letters, digits, '-', '_' or '.'")
+        }
+        guard !dataDirectory.isEmpty else { throw .usage("--data-dir is empty") }
+        guard parameters.areSensible else {
+            throw .usage("--election-timeout must be at least twice --heartbeat")
+        }
+        try validateLimits()
+        guard join == nil || initialCluster.isEmpty else {
+            throw .usage("--join is for a cluster that exists, --initial-cluster for one that begins: not both")
+        }
+        guard join == nil || advertise != nil || !listen.isUnspecified else {
+            throw .usage("the others cannot reach a member at --listen \(listen): say --advertise HOST:PORT too")
+        }
+        if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is no address at which others find anybody") }
+        guard !isLearner || join != nil else { throw .usage("--learner goes with --join") }
+        guard auditLog != nil || !auditsData else { throw .usage("--audit-data goes with --audit-log") }
+        guard (0...1).contains(traceSample) else { throw .usage("--trace-sample must be between 0 and 1") }
+        guard traceEndpoint != nil || traceSample == 0 else { throw .usage("--trace-sample goes with --trace-endpoint") }
+        try validateCluster()
+        try checkExposure()
+        if let name { try checkCertificate(of: name) }
+    }
+
+    private func validateCluster() throws(StartFailure) {
+        guard !initialCluster.isEmpty else { return }
+        var names: Set<String> = []
+        var addresses: Set<String> = []
+        for member in initialCluster {
+            guard Self.isName(member.name) else { throw .usage("'\(member.name)' in --initial-cluster is no name") }
+            guard !member.address.isUnspecified else {
+                throw .usage("the others cannot reach '\(member.name)' at \(member.address): --initial-cluster needs its own address")
+            }
+            guard names.insert(member.name).inserted else {
+                throw .usage("'\(member.name)' occurs twice in --initial-cluster")
+            }
+            guard addresses.insert(member.address.description).inserted else {
+                throw .usage("\(member.address) occurs twice in --initial-cluster")
+            }
+        }
+        let own = name ?? "n1"
+        guard names.contains(own) else { throw .usage("--initial-cluster does not name this member, '\(own)'") }
+    }
+
+    /// For a member that has no cluster yet. Later it may move, and keep its old `--initial-cluster`.
+    func checkFirstAddress(of own: String) throws(StartFailure) {
+        guard let advertise, let listed = initialCluster.first(where: { $0.name == own }), advertise != listed.address else { return }
+        throw .usage("--advertise says \(advertise), but --initial-cluster has '\(own)' at \(listed.address)")
+    }
+
+    static func isName(_ name: String) -> Bool {
+        (1...64).contains(name.utf8.count)
+            && name.utf8.allSatisfy { byte in
+                (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte)
+                    || (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(byte)
+                    || (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
+                    || byte == UInt8(ascii: "-") || byte == UInt8(ascii: "_") || byte == UInt8(ascii: ".")
+            }
+    }
+}

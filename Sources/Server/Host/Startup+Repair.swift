@@ -1,0 +1,107 @@
+import Disk
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import LogFormat
+import Logging
+import Node
+import Storage
+import TLS
+import Wire
+
+// A start that finds damage: `Repair` decides, and this carries its calls.
+extension Startup {
+    /// Throws `failure`, or a graver one, when no other member can help.
+    func beginRepair(after failure: StartFailure, in directory: RealDirectory) throws(StartFailure) -> Identity {
+        guard case .recovery(let damage) = failure else { throw failure }
+        let repair: Repair
+        do { repair = try Repair(damage, in: directory, now: loop.now) } catch { throw .recovery(error) }
+        try checkName(of: repair.identity)
+        self.repair = repair
+        http?.noteRepair()
+        log.error(
+            "the data directory is damaged: this member repairs it, and neither votes nor serves until then. Look after the disk",
+            metadata: ["found": "\(damage.summary)"])
+        return repair.identity
+    }
+
+    func finishRepair(on server: GRPCServer) async throws(StartFailure) {
+        serveRemains(on: server)
+        var told: String?
+        while repair?.result == nil {
+            let obstacle = repair?.obstacle
+            if let obstacle, obstacle != told { log.warning("the repair cannot go on yet: \(obstacle)") }
+            told = obstacle
+            server.unknownMethod = Status(.unavailable, "this member repairs its damaged disk\(obstacle.map { ": " + $0 } ?? "")")
+            askForRepair()
+            await pause()
+        }
+        server.withdraw(.fetch)
+        server.withdraw(.hello)
+        guard let result = repair.take()?.result else { return }
+        let report: Repair.Report
+        do { report = try result.get() } catch { throw .recovery(error) }
+        log.notice(
+            "the data directory is repaired",
+            metadata: [
+                "fetched_entries": "\(report.fetchedEntries)", "fetched_snapshot_bytes": "\(report.fetchedSnapshotBytes)",
+                "last_index": "\(report.lastIndex)",
+            ])
+    }
+
+    private func askForRepair() {
+        guard let identity = repair?.identity else { return }
+        for question in repair?.questions(now: loop.now) ?? [] {
+            let header = Header(cluster: identity.cluster, from: identity.member, to: question.peer.id)
+            OneCall.fetch(question.fetch, header, on: loop, at: question.peer.address, named: question.peer.name, by: options) {
+                answer in
+                self.assumeIsolated { startup in
+                    startup.repair?.heard(answer, to: question.call, now: startup.loop.now)
+                    startup.askForRepair()
+                }
+            }
+        }
+    }
+
+    private func serveRemains(on server: GRPCServer) {
+        server.register(reading: Wire.Path.raftHello) { [self, unowned server] call, span throws(Wire.DecodeFailure) in
+            let hello = try Wire.Codec().decodeHello(span)
+            if hello.cluster == repair?.identity.cluster, let configuration = hello.configuration { repair?.learn(configuration) }
+            call.fail(server.unknownMethod)
+        }
+        server.register(reading: Wire.Path.raftFetch) { [self] call, span throws(Wire.DecodeFailure) in
+            let (header, fetch) = try Wire.Codec().decodeFetch(span)
+            guard header.cluster == repair?.identity.cluster, header.to == repair?.identity.member else {
+                return call.fail(Status(.failedPrecondition, "this is another member"))
+            }
+            if call.hasRoom { answer(fetch, to: call) } else { call.whenRoom { [self] in answer(fetch, to: call) } }
+        }
+    }
+
+    private func answer(_ fetch: Fetch, to call: ServerCall) {
+        guard fetch.isAllowed(to: call, in: repair?.configuration) else { return call.fail(.noMember) }
+        do {
+            guard let answer = try repair?.answer(fetch) else { return call.fail(Status(.unavailable, "this member is starting")) }
+            call.reply(Wire.Codec().encode(answer))
+        } catch {
+            call.fail(Status(.unavailable, error.description))
+        }
+    }
+
+    /// Two processes with one identity could vote twice. This one answers no Hello yet, so any answer is the other's.
+    func refuseCopy(_ own: Hello) async throws(StartFailure) {
+        guard let known = own.configuration?.configuration[own.from]?.address, known != options.listen.description else { return }
+        let other: Hello? = await withCheckedContinuation { continuation in
+            OneCall.make(on: loop, to: known, by: options, .hello, Wire.Codec().encode(own), timeout: PeerConnection.helloTimeout) {
+                continuation.resume(returning: try? $0.hello.get())
+            }
+        }
+        guard other?.from == own.from else { return }
+        throw .identity(
+            """
+            \(own.name) runs already, at \(known), and \(options.dataDirectory) is a copy of its directory. To move the member, stop it \
+            first and copy its directory then. To add a member, start one with an empty data directory and --join
+            """)
+    }
+}

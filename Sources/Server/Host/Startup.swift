@@ -1,0 +1,286 @@
+import Disk
+import TLS
+import Admission
+import Base
+import Consensus
+public import EventLoop
+import GRPC
+import Keyspace
+import LogFormat
+public import Logging
+import Node
+import Replica
+import Storage
+import Wire
+
+/// From flags to a running member: finds out who the disk says it is, listens, meets the others when the cluster is new,
+/// and hands everything to a `Member`.
+public actor Startup {
+    public nonisolated let loop: Loop
+    public nonisolated var unownedExecutor: UnownedSerialExecutor { loop.asUnownedSerialExecutor() }
+
+    /// `listen` has the port that the system chose, once it is bound.
+    private(set) var options: MemberOptions
+    let log: Logger
+    let http: (any HTTPFrontend)?
+    private let apis: @Sendable (Methods, Store) -> Void
+    /// While the member looks for its cluster.
+    var bootstrap: Bootstrap?
+    /// While it repairs its directory.
+    var repair: Repair?
+    private var wasDamaged = false
+
+    /// `apis` registers the services for clients. Without `http`, clients that speak HTTP/1.1 are turned away.
+    public init(
+        loop: Loop, options: MemberOptions, log: Logger, http: (any HTTPFrontend)?, apis: @escaping @Sendable (Methods, Store) -> Void
+    ) {
+        (self.http, self.apis) = (http, apis)
+        self.loop = loop
+        self.options = options
+        self.log = log
+    }
+
+    /// Starts the member. `onFailure` is called at most once, on the loop's thread, when it cannot go on: the process
+    /// must then end at once.
+    public func start(onFailure: @escaping @Sendable (ReplicaFailure) -> Void) async throws(StartFailure) -> Member {
+        try options.validate()
+        let audit = try AuditTrail(options, log: log)
+        let directory = try open(options.dataDirectory)
+        var recovered: Recovered?
+        let identity: Identity
+        do {
+            let found = try leaveEmptyCluster(try recover(directory), in: directory)
+            (recovered, identity) = (found, found.identity)
+        } catch {
+            identity = try beginRepair(after: error, in: directory)
+        }
+        try options.checkCertificate(of: identity.name)
+        for problem in options.certificateProblems { log.warning("\(problem)") }
+        if identity.configuration.isEmpty { try options.checkFirstAddress(of: identity.name) }
+        let server = GRPCServer(loop: loop, options: serverOptions())
+        server.unknownMethod = Status(.unavailable, "this member is starting")
+        server.whileNotReady { path in
+            let isEtcdData = ["KV", "Lease"].contains { path.hasPrefix("/etcdserverpb.\($0)/") }
+            return isEtcdData ? EtcdStatus.noConnection : nil
+        }
+        let health = HealthService(on: server)
+        registerReflection(on: server)
+        let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
+        TLSLedger.revoke(options.credentials?.revoked ?? [], on: loop)
+        let address = try listen(server, identity)
+        try attachHTTP(to: server)
+        if let blank = recovered, blank.bootstrap == nil {
+            let found = try await findCluster(of: identity, at: address, server, faults)
+            recovered = try change(blank, in: directory) { $0.write(token: 1, identity: found) }
+        }
+        var node = try await makeNode(recovered, repairingOn: server, directory, at: address)
+        node.look(forPeersAt: options.initialCluster)
+        try await refuseCopy(node.hello(to: 0))
+        let started = StartedMember(
+            loop: loop, directory: directory, server: server, http: http, health: health, faults: faults, audit: audit,
+            wasDamaged: wasDamaged, node: node)
+        let member = Member(started, options: options, log: log)
+        await member.run(apis: apis, onFailure: onFailure)
+        return member
+    }
+
+    // MARK: Who the disk says it is
+
+    private func open(_ path: String) throws(StartFailure) -> RealDirectory {
+        do {
+            return try RealDirectory(path: path)
+        } catch {
+            throw .directory(error)
+        }
+    }
+
+    func recover(_ directory: RealDirectory) throws(StartFailure) -> Recovered {
+        let salt = UInt32.random(in: 1 ... .max)
+        let found: Recovery
+        do { found = try Storage.recover(from: directory, salt: salt) } catch { throw .recovery(error) }
+        switch found {
+        case .member(let recovered):
+            try checkName(of: recovered.identity)
+            if let cut = recovered.cut {
+                log.notice("the end of the log was never acknowledged and is cut", metadata: ["at": "\(cut.file.name):\(cut.offset)"])
+            }
+            for damage in recovered.harmless {
+                wasDamaged = true
+                log.warning(
+                    "the disk has damaged data that this member does not need: it starts. Look after the disk",
+                    metadata: ["at": "\(damage.file.name):\(damage.offset)", "found": "\(damage.reason)"])
+            }
+            log.info(
+                "found \(recovered.identity.name) in \(options.dataDirectory)",
+                metadata: ["last_index": "\(recovered.lastIndex)", "term": "\(recovered.hardState.term)"])
+            return recovered
+        case .blank:
+            try checkIsEmpty(directory)
+            let identity = Identity(member: MemberID(UInt64.random(in: 1 ... .max)), name: options.name ?? "n1")
+            // Before the directory gets a name that may be the mistake.
+            try options.checkFirstAddress(of: identity.name)
+            let recovered: Recovered
+            do { recovered = try Storage.make(identity, in: directory, salt: salt) } catch { throw .recovery(error) }
+            log.info("new member \(identity.name) in \(options.dataDirectory)", metadata: ["id": "\(identity.member)"])
+            return recovered
+        }
+    }
+
+    func checkName(of identity: Identity) throws(StartFailure) {
+        if let name = options.name, name != identity.name {
+            throw .usage(
+                """
+                the data directory \(options.dataDirectory) belongs to '\(identity.name)', not to '\(name)': \
+                a member keeps its name
+                """)
+        }
+    }
+
+    /// A mistyped path, or another program's directory, must not become a member's.
+    private func checkIsEmpty(_ directory: RealDirectory) throws(StartFailure) {
+        let names: [String]
+        do { names = try directory.foreignNames() } catch { throw .disk(error) }
+        guard let name = names.first else { return }
+        throw .identity(
+            """
+            \(options.dataDirectory) holds no member, but other files, such as '\(name)'. A new member needs a directory of its own: \
+            name an empty or a new one with --data-dir
+            """)
+    }
+
+    /// While it waits for other members. A wrong certificate may be why, and the operator may replace it meanwhile.
+    func pause() async {
+        if case .failure(let failure) = options.credentials?.refresh() { log.error("\(CredentialWatch.complaint): \(failure)") }
+        TLSLedger.revoke(options.credentials?.revoked ?? [], on: loop)
+        await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(10)) { continuation.resume() } }
+    }
+
+    /// Lets `change` write to the member's storage. Gives what the disk holds once all of it is durable.
+    func change(
+        _ recovered: Recovered, in directory: RealDirectory, _ change: (inout Storage) -> Void
+    ) throws(StartFailure) -> Recovered {
+        do { return try Storage.rewrite(recovered, in: directory, change) } catch { throw .recovery(error) }
+    }
+
+    // MARK: The others
+
+    private func listen(_ server: GRPCServer, _ identity: Identity) throws(StartFailure) -> HostPort {
+        do {
+            options.listen.port = try server.listen(host: options.listen.host, port: options.listen.port)
+            for address in options.alsoListen { try server.listen(host: address.host, port: address.port) }
+        } catch {
+            throw .cannotListen(error)
+        }
+        let listed = options.initialCluster.first { $0.name == identity.name }?.address
+        return options.advertise ?? (identity.configuration.isEmpty ? listed : nil) ?? options.listen
+    }
+
+    /// How others reach a member: as the cluster knows it, unless --advertise says otherwise.
+    private func reachedAt(_ address: HostPort, _ known: Configuration.Member?) -> String {
+        guard let known, known.address != address.description, options.advertise == nil else { return address.description }
+        if HostPort(known.address)?.port != address.port {
+            log.warning("it listens at \(address), but others look for it at \(known.address): --advertise tells them")
+        }
+        return known.address
+    }
+
+    private func attachHTTP(to server: GRPCServer) throws(StartFailure) {
+        do {
+            if let port = try http?.attach(to: server, options: options) { options.http?.port = port }
+        } catch {
+            throw .cannotListen(error)
+        }
+    }
+
+    /// Where others find the gateway: where HTTP alone is spoken, if there is such a place. One that listens on every interface goes by the
+    /// member's own host name.
+    private func httpAddress(advertised: HostPort, _ reached: String) -> String? {
+        guard self.http != nil, let http = options.http else { return self.http == nil ? nil : reached }
+        return (http.isUnspecified ? HostPort(host: advertised.host, port: http.port) : http).description
+    }
+
+    private func serverOptions() -> ServerOptions {
+        var server = ServerOptions()
+        server.maxMessageBytes = options.maxMessageBytes
+        server.ledger = Ledger(memory: options.memory.bytes, descriptors: openFileLimit(), maxMessageBytes: options.maxMessageBytes)
+        server.refusalTrailers = .notApplied
+        server.security = options.security
+        server.policy = { Clearance(method: $0.description).policy }
+        server.onEvent = { [log] in log.note($0) }
+        return server
+    }
+
+    private func registerReflection(on server: GRPCServer) {
+        do {
+            let hidden: Set<Bytes> = options.enableFaults ? [] : [Wire.faultFile]
+            _ = try ReflectionService(on: server, files: Wire.fileDescriptorSet, except: hidden)
+        } catch {
+            preconditionFailure("the descriptors that were built in cannot be read: \(error)")
+        }
+    }
+
+    private func enableFaults(on server: GRPCServer, _ identity: Identity, _ first: Configuration?) -> Faults {
+        log.warning(
+            """
+            FAULTS ARE ENABLED (--enable-faults): whoever reaches this address can cut this member off from its cluster. \
+            Never start a member like this where anything depends on it
+            """)
+        let own = identity.name
+        let names = Set(options.initialCluster.map(\.name) + (first?.members.map(\.name) ?? []))
+        let faults = Faults(loop: loop, log: log) { $0 != own && names.contains($0) }
+        faults.register(on: server)
+        return faults
+    }
+
+    // MARK: The member
+
+    /// `recovered` is nil when a repair has begun already. Damage in a snapshot's content shows only here, as it is loaded.
+    private func makeNode(
+        _ recovered: Recovered?, repairingOn server: GRPCServer, _ directory: RealDirectory, at address: HostPort
+    ) async throws(StartFailure) -> Node {
+        if let recovered {
+            do { return try makeNode(recovered, directory, at: address) } catch { _ = try beginRepair(after: error, in: directory) }
+        }
+        wasDamaged = true
+        try await finishRepair(on: server)
+        return try makeNode(try recover(directory), directory, at: address)
+    }
+
+    private func makeNode(_ recovered: Recovered, _ directory: RealDirectory, at address: HostPort) throws(StartFailure) -> Node {
+        let writeAheadLog = WriteAheadLog(recovered, now: loop.now)
+        let replica = try makeReplica(recovered, on: writeAheadLog, directory)
+        compareFlags(of: recovered.identity.member, with: replica.configuration)
+        let reached = reachedAt(address, replica.configuration[recovered.identity.member])
+        return Node(
+            replica, on: writeAheadLog, identity: recovered.identity, address: reached,
+            httpAddress: httpAddress(advertised: address, reached),
+            version: softwareVersion, join: options.join?.description, isLearner: options.isLearner, now: loop.now)
+    }
+
+    private func makeReplica(
+        _ recovered: Recovered, on log: borrowing WriteAheadLog, _ directory: RealDirectory
+    ) throws(StartFailure) -> Replica {
+        var parameters = options.parameters
+        parameters.nonce = .random(in: 1..<1 << 40)
+        do {
+            return try Replica(
+                recovered, on: log, from: directory, first: recovered.bootstrap ?? Configuration(members: []),
+                seed: .random(in: .min ... .max), parameters: parameters, limits: options.fittedReplicaLimits, now: loop.now)
+        } catch {
+            throw .recovery(error)
+        }
+    }
+}
+
+/// What `Startup` hands to `Member`, which lives on the same loop.
+struct StartedMember: ~Copyable, @unchecked Sendable {
+    let loop: Loop
+    let directory: RealDirectory
+    let server: GRPCServer
+    let http: (any HTTPFrontend)?
+    let health: HealthService
+    let faults: Faults?
+    let audit: AuditTrail
+    let wasDamaged: Bool
+    var node: Node
+}

@@ -1,0 +1,59 @@
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import Node
+import Wire
+
+/// A call to an address that may never be called again: over a connection that is made for it, and closed with its answer.
+enum OneCall {
+    static func make(
+        on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil, _ path: MethodPath,
+        _ message: Bytes, timeout: Interval, completion: @escaping (UnaryResult) -> Void
+    ) {
+        var options = ChannelOptions()
+        options.connectTimeout = min(.seconds(1), timeout)
+        options.maxMessageBytes = Peers.maxMessageBytes
+        options.userAgent = "swiftwaterd"
+        options.token = token
+        options.secure(by: member, to: name)
+        // Else a member that speaks no TLS yet fails the call before it is tried without.
+        options.waitForReady = options.allowsPlain
+        let target = HostPort(address) ?? HostPort(host: address, port: 0)
+        let channel = Channel(loop: loop, host: target.host, port: target.port, options: options)
+        channel.unary(path, message: message, timeout: timeout) { result in
+            channel.close()
+            completion(result)
+        }
+    }
+
+    /// The answer is nil when the call fails.
+    static func fetch(
+        _ fetch: Fetch, _ header: Header, on loop: Loop, at address: String, named name: String?, by member: MemberOptions,
+        completion: @escaping (Fetched?) -> Void
+    ) {
+        let codec = Wire.Codec()
+        let timeout = Interval.seconds(fetch.isForData ? 30 : 2)
+        make(on: loop, to: address, named: name, by: member, .fetch, codec.encode(fetch, header), timeout: timeout) { result in
+            completion(try? result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeAnswer(to: fetch, span) }.get())
+        }
+    }
+}
+
+extension UnaryResult {
+    /// Another member's answer, or why there is none.
+    func decoded<Answer>(_ decode: (RawSpan) throws(Wire.DecodeFailure) -> Answer) -> Result<Answer, CallFailure> {
+        guard status.isOK else {
+            return .failure(CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1"))
+        }
+        do throws(Wire.DecodeFailure) {
+            return .success(try message.withSpan { span throws(Wire.DecodeFailure) in try decode(span) })
+        } catch {
+            return .failure(CallFailure("it answers unreadably: \(error.message)", isUndone: false))
+        }
+    }
+
+    var hello: Result<Hello, CallFailure> {
+        decoded { (span) throws(Wire.DecodeFailure) in try Wire.Codec().decodeHello(span) }
+    }
+}

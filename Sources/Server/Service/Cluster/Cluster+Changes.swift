@@ -1,0 +1,129 @@
+import Admission
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import Keyspace
+import LogFormat
+import Node
+import Replica
+import Wire
+
+// Changes of members and of leadership (dissertation 4.1 and 3.10). Only a leader makes them; another member names the leader.
+extension Cluster {
+    public typealias Changed = (Wire.ChangeResponse) -> Void
+
+    public func add(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        guard isLeader else { return then(response(.notLeader, to: call)) }
+        guard MemberOptions.isName(request.name) else {
+            return call.fail(Failure(.invalidArgument, "'\(request.name)' is no name of a member"))
+        }
+        guard let address = HostPort(request.address) else {
+            return call.fail(Failure(.invalidArgument, "'\(request.address)' is no HOST:PORT"))
+        }
+        call.visit?.note("add member \(request.name) at \(address)")
+        if let own = call.visit?.memberName, own != request.name, configuration[name: own] == nil {
+            return call.fail(Status(.permissionDenied, "\(own) is no member yet, and may only ask for itself"))
+        }
+        // The gate judged the call's headers, which may have come long before its message.
+        if let refusal = call.store.gate.refusal(of: .administer, to: call) { return call.fail(refusal.failure) }
+        engine.input.newcomers.append(
+            Newcomer(
+                id: call.store.requests.expect(waiter(call, then)), deadline: deadline(of: call), name: request.name,
+                address: address.description, isLearner: request.isLearner))
+    }
+
+    public func remove(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        guard isLeader else { return then(response(.notLeader, to: call)) }
+        call.visit?.note("remove member \(request.name.prefix(64))")
+        if let failure = wrongAddress(in: request) { return call.fail(failure) }
+        let change = MemberChange.remove(name: request.name, isForced: request.isForced)
+        call.store.requests.submit(.changeMembers(change), for: call, waiter(call, then)) { $0.deadline = deadline(of: call) }
+    }
+
+    /// Without a name, to whichever member is best.
+    public func transferLeadership(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        guard isLeader else { return then(response(.notLeader, to: call)) }
+        let target = configuration[name: request.name]?.id
+        guard target != nil || request.name.isEmpty else {
+            return call.fail(Failure(.invalidArgument, "'\(request.name)' is no member of this cluster"))
+        }
+        if let failure = wrongAddress(in: request) { return call.fail(failure) }
+        guard target != memberID else { return then(response(.ok, to: call)) }
+        if target != nil { call.visit?.note("hand leadership to \(request.name)") }
+        call.store.requests.submit(.transferLeadership(to: target), for: call, waiter(call, then))
+    }
+
+    /// Has the leader add or remove a member, for a client that may ask any member.
+    public func askLeader(_ call: Call, _ request: Wire.ChangeRequest, removes: Bool, then: @escaping Changed) {
+        // The leader will see this member's certificate, not the client's: so the client is judged here, by the present roles.
+        call.store.freeze(call, .linearizable, for: .administer) { [self] _, _ in
+            if isLeader { return removes ? remove(call, request, then: then) : add(call, request, then: then) }
+            guard let leader = leader.flatMap({ configuration[$0] }) else { return call.fail(.noLeader) }
+            let path = MethodPath(removes ? Wire.Path.clusterRemoveServer : Wire.Path.clusterAddServer)
+            let message = removes ? call.codec.encode(removal: request) : call.codec.encode(request)
+            let token = call.visit?.token ?? call.exchange.metadata("token") ?? call.exchange.metadata("authorization")
+            let patience = call.deadline == .never ? .seconds(60) : call.deadline - loop.now
+            callOut(for: call, to: leader.address, token: token, path, message, within: patience) { result in
+                guard result.status.isOK else { return call.fail(result.status) }
+                let response = result.decoded { (span) throws(Wire.DecodeFailure) in try call.codec.decodeChangeResponse(span) }
+                call.value(of: response.mapError { _ in .noLeader }).map(then)
+            }
+        }
+    }
+
+    /// Asks the server at `address` for its name.
+    public func name(ofServerAt address: String, for call: Call, then: @escaping (String) -> Void) {
+        let hello = call.codec.encode(engine.node.hello(to: 0))
+        callOut(for: call, to: address, .hello, hello, within: PeerConnection.helloTimeout) { [self] result in
+            let advice = "swiftwaterd --name NAME --data-dir EMPTY-DIR --listen \(address) --join \(engine.node.address)"
+            let name = result.hello.map(\.name).mapError {
+                Failure(.failedPrecondition, "no member answers at \(address) (\($0.reason)). A new member adds itself: \(advice)")
+            }
+            call.value(of: name).map(then)
+        }
+    }
+
+    /// Each such call opens a connection. Many would take the descriptors that the disk needs.
+    private func callOut(
+        for call: Call, to address: String, token: String? = nil, _ path: MethodPath, _ request: Bytes, within patience: Interval,
+        then: @escaping (UnaryResult) -> Void
+    ) {
+        guard call.store.ledger.take(.callsOut, for: call.flow) else { return call.fail(.tooManyWaiting) }
+        OneCall.make(on: loop, to: address, by: call.store.options, token: token, path, request, timeout: patience) { result in
+            call.store.ledger.release(.callsOut, for: call.flow)
+            then(result)
+        }
+    }
+
+    private func wrongAddress(in request: Wire.ChangeRequest) -> Failure? {
+        guard let known = configuration[name: request.name], !request.address.isEmpty, request.address != known.address else { return nil }
+        return Failure(.invalidArgument, "'\(known.name)' is at \(known.address), not at \(request.address)")
+    }
+
+    /// A little before the caller gives up, so that it hears what held the change back.
+    private func deadline(of call: Call) -> Instant {
+        guard call.deadline != .never else { return .never }
+        let left = call.deadline > loop.now ? (call.deadline - loop.now).nanoseconds : 0
+        return loop.now + Interval(nanoseconds: left - min(left / 10, 250_000_000))
+    }
+
+    private func waiter(_ call: Call, _ then: @escaping Changed) -> Requests.Waiter {
+        .answer(call) { [self] answer in
+            switch answer.result {
+            case .failed(.notLeader): then(response(.notLeader, to: call))
+            case .failed(let failure) where failure.code == .deadlineExceeded: then(response(.timeout, failure.message, to: call))
+            case .failed(let failure): call.fail(failure)
+            default: then(response(.ok, to: call))
+            }
+        }
+    }
+
+    private func response(_ status: Wire.ChangeStatus, _ message: String = "", to call: Call) -> Wire.ChangeResponse {
+        // To gRPC all of these are OK.
+        if status != .ok { call.visit?.outcome = status == .notLeader ? "NOT_LEADER" : "DEADLINE_EXCEEDED" }
+        let placed = PlacedConfiguration(index: engine.node.replica.configurationIndex, configuration: configuration)
+        return Wire.ChangeResponse(
+            status: status, leaderHint: leader.flatMap { configuration[$0]?.address } ?? "", configuration: placed, message: message)
+    }
+}

@@ -1,0 +1,120 @@
+import Base
+import Consensus
+import EventLoop
+import Keyspace
+import LogFormat
+import Node
+import Replica
+import TLS
+import Wire
+
+/// This member's view of its cluster, and of its own fitness to serve.
+public final class Cluster {
+    let loop: Loop
+    let engine: Engine
+    private let options: MemberOptions
+    private let startedAt: Instant
+    public let id: ClusterID
+    public let memberID: MemberID
+    /// These three are as of the last turn.
+    public private(set) var leader: MemberID?
+    public private(set) var term: Term
+    public private(set) var isRemoved: Bool
+    public private(set) var leaderChanges: UInt64 = 0
+    private var leaderlessSince: Instant?
+
+    init(_ loop: Loop, _ engine: Engine, options: MemberOptions) {
+        (self.loop, self.engine, self.options, startedAt) = (loop, engine, options, loop.now)
+        (id, memberID) = (engine.node.identity.cluster, engine.node.identity.member)
+        (term, isRemoved) = (engine.node.replica.term, engine.node.replica.isRemoved)
+    }
+
+    /// After each turn.
+    func noteLeader() {
+        let present = engine.node.replica.leader
+        if present != nil, present != leader { leaderChanges += 1 }
+        (leader, term, isRemoved) = (present, engine.node.replica.term, engine.node.replica.isRemoved)
+        leaderlessSince = leader == nil ? leaderlessSince ?? loop.now : nil
+    }
+
+    public var configuration: Configuration { engine.node.replica.configuration }
+    public var isLeader: Bool { engine.node.replica.role == .leader }
+    /// This member lags because its disk hangs or is full.
+    public var lagsByDisk: Bool { engine.node.replica.lagsByDisk }
+    /// etcd's NOSPACE alarm. It ends by itself when there is room again.
+    public var hasSpaceAlarm: Bool { engine.node.replica.isDiskFull || engine.node.replica.space.isFull }
+
+    /// Whether this member has had no leader for longer than an election takes.
+    public var hasLostLeader: Bool {
+        guard let leaderlessSince else { return false }
+        let patience = max(.seconds(2), Interval(nanoseconds: 4 * options.electionTimeout.nanoseconds))
+        // A learner has already waited that long when it gives its leader up.
+        if !engine.node.replica.isVoter, let silence = engine.node.replica.leaderHeard(before: loop.now) {
+            return silence >= patience
+        }
+        return loop.now - leaderlessSince >= patience
+    }
+
+    /// Whether clients should be sent here: not to a member that knows no leader, cannot connect to it, or lacks entries.
+    public var isReady: Bool { whyNotReady == nil }
+
+    public var whyNotReady: String? {
+        if engine.node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and waits for them" }
+        if engine.node.replica.isLeftBehind { return "this member's disk is full, and the others have gone on" }
+        if engine.node.replica.lagsByHungDisk { return Self.hungDisk }
+        if engine.input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
+        if engine.node.replica.leader == nil { return "no leader is known" }
+        if engine.node.replica.isWarmingUp { return "this member has not caught up since it started" }
+        // A leader stays ready. Otherwise all members could be unready at once.
+        if engine.node.replica.hasBacklog, engine.node.replica.role != .leader {
+            return "this member is over a second behind in applying its log"
+        }
+        return engine.node.replica.isStalled ? "this member is behind its leader, and waits for entries or a snapshot" : nil
+    }
+
+    static let hungDisk = "this member's disk finishes no write, and the others have gone on"
+
+    public func status() -> Wire.Status {
+        let view = engine.node.replica.view
+        let leader = view.leader.flatMap { view.configuration[$0] }
+        var status = Wire.Status()
+        status.role =
+            switch view.role {
+            case .follower: view.configuration[view.id]?.isVoter == true ? .follower : .learner
+            case .preCandidate: .preCandidate
+            case .candidate: .candidate
+            case .leader: .leader
+            }
+        status.term = view.term
+        status.leader = leader?.name ?? ""
+        status.leaderAddress = leader?.address ?? ""
+        status.firstLogIndex = view.lastIndex == 0 ? 0 : engine.node.replica.firstIndex
+        status.lastLogIndex = view.lastIndex
+        status.commitIndex = view.commitIndex
+        status.appliedIndex = engine.node.replica.appliedIndex
+        status.revision = engine.node.replica.revision
+        status.history = engine.node.replica.historyStatus
+        status.featureLevel = UInt64(engine.node.replica.featureLevel.rawValue)
+        status.supportedFeatureLevel = UInt64(engine.node.replica.highestFeatureLevel.rawValue)
+        (status.storeBytes, status.quotaBytes) = (UInt64(engine.node.replica.space.usedBytes), UInt64(engine.node.replica.space.quotaBytes))
+        status.members = view.configuration.members
+        status.version = softwareVersion
+        status.uptimeMs = (loop.now - startedAt).nanoseconds / 1_000_000
+        status.name = engine.node.identity.name
+        status.memberID = engine.node.identity.member
+        status.clusterID = engine.node.identity.cluster
+        status.address = engine.node.address
+        status.certificateSecondsLeft = options.credentials?.current.own?.secondsLeft
+        status.isRemoved = engine.node.replica.isRemoved
+        if engine.node.replica.hasLostEntries {
+            status.lostEntries.append(Wire.LostEntries(name: status.name, through: engine.node.replica.lostThrough, isRestored: false))
+        }
+        for peer in view.peers {
+            guard let through = peer.lostThrough else { continue }
+            status.lostEntries.append(
+                Wire.LostEntries(name: engine.name(of: peer.id), through: through, isRestored: peer.hasRegained))
+        }
+        status.objections = engine.node.objections.map(Wire.Objection.init)
+        return status
+    }
+}

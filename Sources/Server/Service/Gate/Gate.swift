@@ -1,0 +1,170 @@
+import Admission
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import Keyspace
+import LogFormat
+import Node
+import Replica
+
+/// Every call passes here: it must name a user who has the method's clearance and is within its quota.
+public final class Gate {
+    private let loop: Loop
+    private let engine: Engine
+    private let requests: Requests
+    let catchUp: CatchUp
+    private(set) var audit: AuditTrail
+    /// Calls that were refused because of their callers.
+    private(set) var counters: (unauthenticated: UInt64, denied: UInt64, overQuota: UInt64) = (0, 0, 0)
+    /// By user.
+    private var limiters: [Bytes: (requests: RateLimiter, bytes: RateLimiter)] = [:]
+    /// Tokens that are in use, and due for renewal.
+    private var usedTokens: Set<Caller> = []
+    /// The callers of long-lived calls.
+    private var streams = Slots<Caller>()
+
+    init(_ loop: Loop, _ engine: Engine, _ requests: Requests, audit: AuditTrail, hasTLS: Bool) {
+        (self.loop, self.engine, self.requests, self.audit) = (loop, engine, requests, audit)
+        // Without TLS, roles keep no attacker out anyway.
+        catchUp = CatchUp(engine, requests, isSettled: !hasTLS)
+    }
+
+    /// Whether there is nothing to judge or audit, so that a call needs no `Visit`.
+    public func isOpen(to caller: Caller, _ clearance: Clearance) -> Bool {
+        !engine.node.replica.isAuthOn && !caller.isStranger && !audit.hasData && !clearance.isAlwaysAudited && catchUp.isSettled
+    }
+
+    /// For streams that go on for long.
+    public func stillAdmits(_ visit: Visit) -> Bool {
+        noteUse(by: visit.caller)
+        return refusal(of: visit) == nil
+    }
+
+    /// `decide` gets nil for a visit that may go on. It runs at once, unless this member must catch up first.
+    public func judge(_ visit: Visit, _ decide: @escaping (Dismissal?) -> Void) {
+        visit.isAudited = visit.clearance.isAlwaysAudited || audit.hasData && visit.clearance == .data
+        let showsKeys = [.data, .backup, .polledLog].contains(visit.clearance)
+        let refusal = refusal(of: visit)
+        if refusal == nil, catchUp.isSettled || !showsKeys { return decide(enter(visit)) }
+        if let refusal, visit.caller == Caller.anonymous.asStranger { return decide(Dismissal(failure: refusal.failure)) }
+        // The token or the role may be newer than what this member has applied.
+        catchUp.wait { [self] isCurrent in
+            guard catchUp.isSettled else { return decide(Dismissal(failure: .unjudged)) }
+            guard let refusal = self.refusal(of: visit) else { return decide(enter(visit)) }
+            if let user = engine.node.replica.auth[visit.caller] { visit.name = user.name }
+            decide(Dismissal(failure: isCurrent || refusal == .anonymous ? refusal.failure : .unjudged))
+        }
+    }
+
+    private func refusal(of visit: Visit) -> AuthRefusal? {
+        let needsUser = visit.caller.isStranger && (visit.clearance == .client || visit.clearance == .page && !engine.node.replica.isAuthOn)
+        return (needsUser ? .signedIn : visit.clearance.right).flatMap { engine.node.replica.refusal(of: $0, to: visit.caller) }
+    }
+
+    /// Lets a visit in, unless its user is over its quota.
+    private func enter(_ visit: Visit) -> Dismissal? {
+        if engine.node.replica.isAuthOn, let user = engine.node.replica.auth[visit.caller] {
+            visit.name = user.name
+            visit.tenant = Flow.member.of(user: engine.node.replica.auth.userID(of: visit.caller)).tenant
+            noteUse(by: visit.caller)
+            // Root can always lift its own limit.
+            if user.quota != Quota(), ![.root, .page, .signIn].contains(visit.clearance) {
+                if let dismissal = countRequest(of: user.name, user.quota) { return dismissal }
+                (visit.quota, visit.since) = (user.quota, loop.now)
+            }
+        }
+        visit.isAdmitted = true
+        return nil
+    }
+
+    /// Nil while the user is within its quota.
+    func countRequest(of user: Bytes, _ quota: Quota) -> Dismissal? {
+        guard quota != Quota() else { return nil }
+        var left = limiters[user] ?? (RateLimiter(), RateLimiter())
+        if let wait = [left.requests, left.bytes].compactMap({ $0.wait(at: loop.now, burst: .seconds(1)) }).max() {
+            counters.overQuota += 1
+            return Dismissal(failure: .overQuota, retryAfter: wait.nanoseconds / 1_000_000_000 + 1)
+        }
+        left.requests.use(1, of: quota.requests, at: loop.now)
+        limiters[user] = left
+        return nil
+    }
+
+    /// The same for a request on a stream.
+    public func countRequest(on call: Call) -> Dismissal? {
+        engine.node.replica.isAuthOn ? engine.node.replica.auth[call.caller].flatMap { countRequest(of: $0.name, $0.quota) } : nil
+    }
+
+    /// `outcome`: the name of a status code of gRPC's. `bytes`: of the request and the answer.
+    func end(_ visit: Visit, outcome: String, bytes: UInt64) {
+        // A long stream has paid with its time.
+        let seconds = (loop.now - visit.since).nanoseconds / 1_000_000_000
+        if visit.quota.bytes > 0, bytes / visit.quota.bytes >= seconds {
+            let bytes = bytes - seconds * visit.quota.bytes
+            limiters[visit.name, default: (RateLimiter(), RateLimiter())].bytes.use(bytes, of: visit.quota.bytes, at: loop.now)
+        }
+        if outcome == "UNAUTHENTICATED" { counters.unauthenticated += 1 }
+        if outcome == "PERMISSION_DENIED" { counters.denied += 1 }
+        audit.record(visit, at: engine.node.identity.name, outcome: visit.outcome ?? outcome, now: loop.now)
+        visit.forgetRequest()
+    }
+
+    // MARK: Rights of a call that is already in
+
+    public func refusal(of right: Right, to call: Call) -> AuthRefusal? { engine.node.replica.refusal(of: right, to: call.caller) }
+
+    /// Judges one watch of a stream. The stream may go on for days, so each watch has a line of its own in the audit trail.
+    public func refusal(ofWatching keys: KeyRange, on call: Call) -> AuthRefusal? {
+        let refusal = refusal(of: .read(keys), to: call)
+        if let visit = call.visit?.part("watch \(keys.brief)") {
+            end(visit, outcome: refusal.map { Status($0.failure).code.name } ?? "OK", bytes: 0)
+        }
+        return refusal
+    }
+
+    /// A right that the caller seems to lack may be newer than what this member has applied, or take many lookups to find.
+    func check(_ right: Right, of call: Call, then: @escaping () -> Void) {
+        guard !engine.node.replica.plainlyGrants(right, to: call.caller) else { return then() }
+        catchUp.wait { _ in
+            call.postpone { [self] in
+                guard !call.isClosed else { return }
+                if let refusal = refusal(of: right, to: call) { call.fail(refusal.failure) } else { then() }
+            }
+        }
+    }
+
+    /// The caller as a user, whatever becomes of its token.
+    public func user(of call: Call) -> Caller {
+        let user = engine.node.replica.auth.userID(of: call.caller)
+        return call.caller.isStranger ? user.asStranger : user
+    }
+
+    // MARK: Tokens
+
+    func noteUse(by caller: Caller) { if engine.node.replica.needsRenewal(caller) { usedTokens.insert(caller.credential) } }
+
+    /// A watch is a use, however quiet it is.
+    func keepToken(of call: Call) {
+        guard call.caller != .anonymous else { return }
+        let number = streams.add(call.caller)
+        call.whenEnded { [self] in _ = streams.take(number) }
+    }
+
+    /// Once a minute.
+    func sweep() {
+        audit.sweep()
+        limiters = limiters.filter { !$0.value.requests.isRested(at: loop.now) || !$0.value.bytes.isRested(at: loop.now) }
+        guard engine.node.replica.isAuthOn else { return }
+        streams.reduce(()) { noteUse(by: $1) }
+        if !usedTokens.isEmpty { requests.submitAsMember(.change(.renew(Array(usedTokens))), then: { _ in }) }
+        usedTokens = []
+    }
+}
+
+extension Failure {
+    // The gate does not know whether a request repeats one that was applied.
+    public static let overQuota = Failure(.resourceExhausted, "this user asks more than its quota allows: slow down", notApplied: false)
+    static let unjudged = Failure(.unavailable, "this member cannot find out who you are without a leader: ask another")
+    public static let tooManyAttempts = Failure(.resourceExhausted, "too many attempts to sign in: wait a second")
+}

@@ -1,0 +1,82 @@
+public import Base
+import Consensus
+import GRPC
+import Keyspace
+import Replica
+import TLS
+
+/// One call over gRPC, or one request over HTTP, from the gate to its end: who asks for what, from where.
+///
+/// Confined to the member's loop.
+public final class Visit {
+    public let caller: Caller
+    public let clearance: Clearance
+    /// HOST:PORT.
+    let peer: String
+    let method: Bytes
+    /// The user's name; before that is known, the certificate's.
+    var name: Bytes
+    var quota = Quota()
+    var isAdmitted = false
+    /// When it was let in.
+    var since = Instant.zero
+    /// Whether it gets a line in the audit trail, however it ends.
+    var isAudited = false
+    /// Where the status of its answer does not tell.
+    var outcome: String?
+    /// Of a request over HTTP, as its header gave it: for a call that goes on to the leader.
+    public var token: String? { didSet { hasToken = token != nil } }
+    private(set) var hasToken = false
+    /// The name in the client's certificate, if that is a member's.
+    private(set) var memberName: String?
+    /// The user's, once one is known: see `Flow`.
+    var tenant: UInt64?
+    /// Of a request over HTTP that is traced.
+    var trace: TraceContext?
+    private var notes: [String] = []
+    /// The first request that it made of the store: looked at only if there is a line to write.
+    private var request: Request.Body?
+
+    public init(by caller: Caller, named name: Bytes, from peer: String, to method: Bytes, _ clearance: Clearance) {
+        (self.caller, self.name, self.peer, self.method, self.clearance) = (caller, name, peer, method, clearance)
+    }
+
+    convenience init(_ call: ServerCall) {
+        self.init(by: call.caller, named: call.certificate?.user ?? Bytes(), from: call.peerAddress, to: call.method.bytes, call.clearance)
+        (hasToken, memberName) = (call.hasToken, call.isMember ? call.certificate?.name : nil)
+    }
+
+    public var host: Substring { peer.withoutPort }
+
+    public func note(_ subject: String) { if !notes.contains(subject) { notes.append(subject) } }
+
+    func note(_ body: Request.Body) { if request == nil, clearance == .data { request = body } }
+
+    /// What was asked for: keys and names, never a value. Of very many the first, writes before reads.
+    func subjects(most: Int) -> [String] {
+        var (writes, others, seen) = ([Right](), [Right](), Set([Right.signedIn]))
+        _ = request?.allRights { right in
+            guard seen.insert(right).inserted else { return true }
+            if case .write = right { writes.append(right) } else { others.append(right) }
+            return writes.count <= most
+        }
+        let all = writes + others
+        return notes + all.prefix(most).map(\.description) + (all.count > most ? ["and more"] : [])
+    }
+
+    /// One request of a stream.
+    func part(_ subject: String) -> Visit {
+        let part = Visit(by: caller, named: name, from: peer, to: method, clearance)
+        (part.isAdmitted, part.isAudited, part.notes) = (isAdmitted, isAudited, [subject])
+        return part
+    }
+
+    /// Calls are kept for later ones, and must not keep a value.
+    func forgetRequest() { request = nil }
+}
+
+extension ServerCall {
+    var clearance: Clearance { Clearance(rawValue: policy.label) ?? .root }
+    /// Nil where nothing has to be judged, counted or written down.
+    var visit: Visit? { context.map { unsafeDowncast($0, to: Visit.self) } }
+}

@@ -1,0 +1,90 @@
+import Base
+import GRPC
+import Keyspace
+import Node
+import Replica
+import Wire
+
+/// Leases for every API, and the streams that keep them alive.
+public final class Leases {
+    /// The lease, and the store's revision.
+    public typealias Handler = (Lease, _ revision: UInt64) -> Void
+
+    /// A keep-alive names one lease. Messages of streams are decoded as they arrive, so they must be short.
+    public static let keepAliveRequestBytes = 1 << 10
+    /// Leases or keys of one page, and bytes of these: gRPC libraries take 4 MiB.
+    public static let mostListed = 10_000
+    private static let pageBytes = 1 << 20
+
+    private var streams: [ObjectIdentifier: Call] = [:]
+    /// Streams with keep-alives in flight.
+    var busyStreams = 0
+
+    /// `id` 0: any free one.
+    public func grant(_ call: Call, id: UInt64, ttlMs: UInt64, then: @escaping Handler) { ask(call, .grantLease(id, ttlMs: ttlMs), then) }
+
+    public func keepAlive(_ call: Call, _ id: UInt64, then: @escaping Handler) { ask(call, .lease(.keepAlive(id)), then) }
+
+    /// A lease that does not exist has no time left.
+    public func timeToLive(_ call: Call, _ id: UInt64, then: @escaping Handler) { ask(call, .lease(.timeToLive(id)), then) }
+
+    /// Below `FeatureLevel.quotas` the keys of a large lease go in several entries. `awaitsKeys`: answers after the last of them.
+    public func revoke(_ call: Call, _ id: UInt64, awaitsKeys: Bool = false, then: @escaping (_ revision: UInt64) -> Void) {
+        let store = call.store
+        func awaitKeys(revokedAt: UInt64?) {
+            store.presentRevision(call) {
+                if store.engine.node.replica.isEnding(lease: id) { awaitKeys(revokedAt: nil) } else { then(revokedAt ?? $0) }
+            }
+        }
+        let waits = awaitsKeys && store.featureLevel < .quotas
+        store.ask(call, .revokeLease(id)) { if waits { awaitKeys(revokedAt: $0.revision) } else { then($0.revision) } }
+    }
+
+    /// The time that a lease has left, and a page of its keys if they are wanted.
+    public func report(_ call: Call, _ query: Wire.LeaseQuery, then: @escaping (Wire.LeaseReport) -> Void) {
+        timeToLive(call, query.id) { lease, _ in
+            guard query.wantsKeys, lease.ttlMs > 0 else { return then(Wire.LeaseReport(lease)) }
+            call.store.scan(call, .readLease(lease.id)) { keyspace in
+                let keys = keyspace.keys(ofLease: lease.id, after: query.after, most: Self.mostListed, maxBytes: Self.pageBytes)
+                let hasMore = keys.last.map { !keyspace.keys(ofLease: lease.id, after: $0, most: 1, maxBytes: .max).isEmpty } ?? false
+                return Wire.LeaseReport(lease, keys: keys, hasMore: hasMore)
+            } then: {
+                then($0)
+            }
+        }
+    }
+
+    public func list(_ call: Call, _ request: Wire.LeaseListRequest, then: @escaping ([Lease], _ hasMore: Bool) -> Void) {
+        let most = request.limit == 0 ? Self.mostListed : Int(min(request.limit, UInt64(Self.mostListed)))
+        call.store.scan(call, .signedIn) {
+            $0.leases(after: request.after, most: most + 1)
+        } then: {
+            then(Array($0.prefix(most)), $0.count > most)
+        }
+    }
+
+    /// Serves a stream of keep-alives. Its responses are in the order of its requests.
+    public func serveKeepAlives(
+        _ call: Call, decode: @escaping (RawSpan) throws(Wire.DecodeFailure) -> UInt64, encode: @escaping (Lease, UInt64) -> Bytes
+    ) {
+        let (stream, id) = (KeepAliveStream(call, encode), ObjectIdentifier(call))
+        streams[id] = call
+        call.whenEnded { [self] in streams[id] = nil }
+        call.countAsLongLived()
+        call.exchange.onWritable = stream.advance
+        call.exchange.onHalfClose = stream.halfClose
+        call.exchange.onMessage = { span in
+            if let dismissal = call.store.gate.countRequest(on: call) { return call.fail(dismissal) }
+            do throws(Wire.DecodeFailure) { stream.take(try decode(span)) } catch { call.fail(error) }
+        }
+    }
+
+    func endStreams(_ failure: Failure) { for call in streams.values { call.fail(failure) } }
+
+    private func ask(_ call: Call, _ body: Request.Body, _ then: @escaping Handler) {
+        call.store.ask(call, body) { outcome in
+            if case .lease(let lease) = outcome.result { return then(lease, outcome.revision) }
+            call.fail(Failure(.unknown, "the leader gave the answer to another question: is it of another version?"))
+        }
+    }
+}

@@ -1,0 +1,53 @@
+import Base
+import Keyspace
+import Wire
+
+/// A page of a store, and how long its keys are in an answer. One thread at a time has it: a class, so that the loop never copies the page.
+public final class FoundRange: @unchecked Sendable {
+    public let page: KeyPage
+    /// The store's when the page was read.
+    public let revision: UInt64
+    public let size: Int
+    /// Memory that the page holds beside the store's.
+    public let heldBytes: Int
+    /// How many of its entries were handed out.
+    private var taken = 0
+
+    init(page: KeyPage, revision: UInt64, copiedBytes: Int = 0) {
+        (self.page, self.revision) = (page, revision)
+        heldBytes = page.entries.capacity * MemoryLayout<KeyEntry>.stride + copiedBytes
+        size = Wire.Codec().sizeInEtcdRange(page.entries)
+    }
+
+    /// To let go of the entries takes as long as it took to find them: not on the loop.
+    deinit {
+        if !page.entries.isEmpty { Task.detached(priority: .background) { [page] in withExtendedLifetime(page) {} } }
+    }
+
+    static func search(_ keyspace: FrozenKeyspace, _ query: RangeQuery) -> Result<FoundRange, OperationFailure> {
+        do throws(OperationFailure) {
+            let page = try keyspace.find(query)
+            let found = FoundRange(page: page, revision: keyspace.revision, copiedBytes: keyspace.copiedBytes(of: page, for: query))
+            // gRPC counts a message's bytes in 32 bits.
+            guard found.size < Int(UInt32.max) - 1_000 else { throw OperationFailure(operation: 0, reason: .resultTooLarge) }
+            return .success(found)
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    public var isTaken: Bool { taken == page.entries.count }
+
+    /// The next entries, of about so many bytes.
+    public func takeNext(_ bytes: Int) -> ArraySlice<KeyEntry> {
+        let first = taken
+        page.entries.withUnsafeBufferPointer { entries in
+            var size = 0
+            while size < bytes, taken < entries.count {
+                size += entries[taken].key.count + entries[taken].value.size + 32
+                taken += 1
+            }
+        }
+        return page.entries[first..<taken]
+    }
+}

@@ -1,0 +1,110 @@
+import Admission
+import Base
+import Consensus
+import Keyspace
+import Node
+import Replica
+
+/// The requests that the node has yet to answer, and who waits for each.
+final class Requests {
+    enum Waiter {
+        /// A failure goes to the call, and only a success to the handler.
+        case outcome(Call, inTransaction: Bool, (Outcome) -> Void)
+        /// Runs for every answer, also when the call has ended.
+        case answer(Call?, (Answer) -> Void)
+
+        var call: Call? {
+            switch self {
+            case .outcome(let call, _, _): call
+            case .answer(let call, _): call
+            }
+        }
+    }
+
+    private let engine: Engine
+    private var pending = Slots<(waiter: Waiter, isTimed: Bool)>()
+    /// Pending requests that count toward the clients' waiting time.
+    private(set) var timed = 0
+    private(set) var counts: (reads: UInt64, writes: UInt64, answered: UInt64) = (0, 0, 0)
+    private(set) var refusals: [RefusalReason: UInt64] = [:]
+    /// Of traced requests, which the node may forward to the leader.
+    private(set) var traceparents: [RequestID: String] = [:]
+
+    init(_ engine: Engine) { self.engine = engine }
+
+    var count: Int { pending.count }
+
+    /// Hands a client's request to the next turn.
+    @inline(__always)
+    func submit(_ body: Request.Body, for call: Call, _ waiter: Waiter, adjust: (inout Request) -> Void = { _ in }) {
+        call.visit?.note(body)
+        var isTimed = true
+        switch body {
+        case .propose: counts.writes += 1
+        case .read, .freeze: counts.reads += 1
+        case .lease: break
+        default: isTimed = false
+        }
+        var request = Request(id: expect(waiter, isTimed: isTimed), deadline: call.deadline, caller: call.caller, body: body)
+        request.flow = call.flow
+        adjust(&request)
+        if let traceparent = call.traceparent { traceparents[request.id] = traceparent }
+        engine.input.turn.requests.append(request)
+    }
+
+    /// Submits a request with the member's own rights. One that is made for a client takes that client's turns.
+    func submitAsMember(
+        _ body: Request.Body, for call: Call? = nil, adjust: (inout Request) -> Void = { _ in }, then: @escaping (Answer) -> Void
+    ) {
+        var request = Request(id: expect(.answer(call, then)), deadline: call?.deadline ?? .never, caller: .member, body: body)
+        request.flow = call?.flow ?? .member
+        adjust(&request)
+        engine.input.turn.requests.append(request)
+    }
+
+    /// The id under which the node is to answer.
+    func expect(_ waiter: Waiter, isTimed: Bool = false) -> RequestID {
+        if isTimed { timed += 1 }
+        return RequestID(pending.add((waiter, isTimed)))
+    }
+
+    func cancel(_ id: RequestID) { engine.input.cancelled.append(id) }
+
+    func noteQueued(_ id: RequestID) { pending[id.rawValue]?.waiter.call?.noteQueued(id) }
+
+    /// Each request is answered exactly once, so an unknown id is a defect.
+    func give(_ answer: Answer) {
+        guard let (waiter, isTimed) = pending.take(answer.id.rawValue) else { preconditionFailure("an answer to no request") }
+        if isTimed { (timed, counts.answered) = (timed - 1, counts.answered &+ 1) }
+        if !traceparents.isEmpty { traceparents[answer.id] = nil }
+        if let reason = RefusalReason(answer.result) { refusals[reason, default: 0] += 1 }
+        switch waiter {
+        case .answer(let call, let then):
+            call?.noteAnswered(answer.id)
+            then(answer)
+        case .outcome(let call, let inTransaction, let then):
+            call.noteAnswered(answer.id)
+            guard case .outcome(let outcome) = answer.result else { return _ = call.value(of: answer.result.outcome) }
+            if case .failed(let failed) = outcome.result { return call.fail(failed, inTransaction: inTransaction) }
+            if !call.isClosed { then(outcome) }
+        }
+    }
+
+    /// After a cut network heals, a write may arrive together with its reset. It would overwrite what its client has written since.
+    func dropAbandonedWrites() {
+        let abandoned = engine.input.turn.requests.filter(isAbandonedWrite)
+        guard !abandoned.isEmpty else { return }
+        engine.input.turn.requests.removeAll(where: isAbandonedWrite)
+        for write in abandoned { give(Answer(id: write.id, result: .failed(.callEnded))) }
+    }
+
+    private func isAbandonedWrite(_ request: Request) -> Bool {
+        guard case .propose(let proposal, _) = request.body, proposal.kind != .lease else { return false }
+        return pending[request.id.rawValue]?.waiter.call?.isClosed == true
+    }
+}
+
+extension Request.Body {
+    /// Answered once this member has applied every write that was acknowledged before.
+    static let presentRevision = Request.Body.read(.single(.ping), .linearizable)
+}

@@ -1,0 +1,141 @@
+import Admission
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import Keyspace
+import Node
+import Replica
+import Wire
+
+extension Store {
+    /// Runs a command that only reads. Only a local read tells its age.
+    ///
+    /// A result for which the client's connection has no room is not kept, but looked up again later.
+    /// `mayBeLong`: the handler also gets the failed outcome of a read that is too large for a turn, and goes on with `find` or `scan`.
+    public func read(
+        _ call: Call, _ command: Command, _ freshness: Freshness, mayBeLong: Bool = false, then: @escaping (Outcome, LocalAge?) -> Void
+    ) {
+        if case .transaction(let transaction) = command { call.exchange.noteDecodedRequest(bytes: transaction.stepBytes) }
+        call.exchange.countRequest()
+        let waiter = Requests.Waiter.answer(call) { answer in
+            guard case .outcome(let outcome) = answer.result else { return _ = call.value(of: answer.result.outcome) }
+            if case .failed(let failed) = outcome.result, !(mayBeLong && failed.isTooMuch) {
+                return call.fail(failed, inTransaction: command.isTransaction)
+            }
+            guard !call.isClosed else { return }
+            if call.exchange.hasRoom(forBytes: outcome.size) { return then(outcome, freshness == .local ? answer.age : nil) }
+            call.exchange.whenRoom { call.store.read(call, command, freshness, mayBeLong: mayBeLong, then: then) }
+        }
+        requests.submit(.read(command, freshness), for: call, waiter)
+    }
+
+    /// Waits until this member has applied every write that was acknowledged before.
+    public func presentRevision(_ call: Call, then: @escaping (UInt64) -> Void) { ask(call, .presentRevision) { then($0.revision) } }
+
+    /// The same, but it never fails: without a leader it gives this member's own revision.
+    public func latestRevision(_ call: Call, then: @escaping (UInt64) -> Void) {
+        guard !cluster.hasLostLeader else { return then(revision) }
+        requests.submitAsMember(.presentRevision, for: call) { [self] in then((try? $0.result.outcome.get().revision) ?? revision) }
+    }
+
+    /// Gives the handler one version of the store in slices, as fast as the client reads. Ending the call ends the listing.
+    public func list(
+        _ call: Call, _ scan: KeyScan, _ content: Listing.Content, _ freshness: Freshness, each: @escaping (Listing.Slice) -> Void
+    ) {
+        freeze(call, freshness, for: .read(scan.keys)) { [loop] keyspace, age in
+            guard let refusal = keyspace.refusal(at: scan.revision) else {
+                return Listing(call, keyspace, scan, content, age: age, each: each).begin()
+            }
+            loop.letGo(of: keyspace)
+            call.fail(refusal)
+        }
+    }
+
+    /// Finds a range of any size and order, off the loop.
+    public func find(_ call: Call, _ query: RangeQuery, _ freshness: Freshness, then: @escaping (FoundRange) -> Void) {
+        scan(call, .read(query.keys), freshness) {
+            FoundRange.search($0, query)
+        } then: { [self] result in
+            switch result {
+            case .failure(let failure): call.fail(failure)
+            case .success(let found):
+                pinned.add(range: found, for: call, written: engine.node.replica.bytesWritten)
+                then(found)
+            }
+        }
+    }
+
+    /// Runs a read-only transaction that `read` found too large, and `encode` with it, off the loop. That attempt checked the caller's
+    /// rights, so the handler gets nil, and must start over, if rights have changed since.
+    public func readLong<Made: Sendable>(
+        _ call: Call, _ command: Command, encode: @escaping @Sendable (Outcome) throws(Status) -> Made, then: @escaping (Made?) -> Void
+    ) {
+        let generation = engine.node.replica.auth.generation
+        scan(call, .signedIn, .local) { keyspace throws(Status) in
+            keyspace.auth.generation == generation ? try encode(keyspace.readLong(command)) : nil
+        } then: {
+            then($0)
+        }
+    }
+
+    /// Lends one version of the store to `work`, off the loop. No slot is held while the call waits for a leader.
+    public func scan<Found: Sendable>(
+        _ call: Call, _ right: Right, _ freshness: Freshness = .linearizable,
+        _ work: @escaping @Sendable (FrozenKeyspace) throws(Status) -> Found, then: @escaping (Found) -> Void
+    ) {
+        call.exchange.countRequest()
+        guard freshness == .local else {
+            return requests.submitAsMember(.read(.single(.ping), freshness), for: call) { [self] in
+                if call.value(of: $0.result.outcome) != nil, !call.isClosed { scan(call, right, .local, work, then: then) }
+            }
+        }
+        workers.take(.scan, for: call) { [self] slot in
+            freeze(call, .local, for: right) { keyspace, _ in
+                let loan = Loan(keyspace)
+                slot.run {
+                    Result { () throws(Status) in try work(loan.take()) }
+                } then: { result in
+                    switch result {
+                    case .success(let found): if !call.isClosed { then(found) }
+                    case .failure(let status): call.fail(status)
+                    }
+                }
+            }
+        }
+    }
+
+    /// Reads about `maxBytes` of this member's own log from its disk.
+    public func readLog(_ call: Call, from: Index, maxBytes: Int, then: @escaping ([Entry], _ commitIndex: Index) -> Void) {
+        gate.noteUse(by: call.caller)
+        let waiter = Requests.Waiter.answer(call) { if let log = call.value(of: $0.result.log) { then(log.entries, log.commitIndex) } }
+        requests.submit(.log(from: from, maxBytes: maxBytes), for: call, waiter)
+    }
+
+    func freeze(_ call: Call, _ freshness: Freshness, for right: Right, then: @escaping (FrozenKeyspace, LocalAge?) -> Void) {
+        let waiter = Requests.Waiter.answer(call) { [loop] answer in
+            guard let keyspace = call.value(of: answer.result.frozen) else { return }
+            if call.isClosed { loop.letGo(of: keyspace) } else { then(keyspace, answer.age) }
+        }
+        requests.submit(.freeze(freshness, for: right), for: call, waiter)
+    }
+}
+
+extension LocalAge {
+    public var header: Wire.ResponseHeader {
+        Wire.ResponseHeader(
+            appliedIndex: appliedIndex, leaderHeardMs: leaderHeard.map { $0.nanoseconds / 1_000_000 })
+    }
+}
+
+/// Carries a version of the store to another thread, which is then the one to free it.
+private final class Loan: @unchecked Sendable {
+    private var keyspace: FrozenKeyspace?
+
+    init(_ keyspace: FrozenKeyspace) { self.keyspace = keyspace }
+
+    func take() -> FrozenKeyspace {
+        guard let keyspace = keyspace.take() else { preconditionFailure("a loan is taken once") }
+        return keyspace
+    }
+}

@@ -1,0 +1,77 @@
+import Admission
+import Base
+import Consensus
+import EventLoop
+import Keyspace
+import Logging
+import Node
+import Replica
+import Watch
+import Wire
+
+/// Everything that clients can ask of a member. An API decodes a request, calls the store, and encodes what its handler is given.
+///
+/// A function that takes a `Call` runs its handler on success only. It fails the call itself otherwise, in the call's dialect.
+/// Confined to the member's loop.
+public final class Store {
+    public let loop: Loop
+    public let options: MemberOptions
+    public let codec: Wire.Codec
+    public let ledger: Ledger
+    public let gate: Gate
+    public let accounts: Accounts
+    public let cluster: Cluster
+    public let watches: Watches
+    public let leases = Leases()
+    public let locks = Locks()
+    public let backups: Backups
+    public internal(set) var isStopping = false
+    let engine: Engine
+    let requests: Requests
+    let workers: Workers
+    let pinned: PinnedVersions
+
+    init(_ engine: Engine, on loop: Loop, options: MemberOptions, ledger: Ledger, audit: AuditTrail, log: Logger) {
+        (self.engine, self.loop, self.options, self.ledger) = (engine, loop, options, ledger)
+        codec = Wire.Codec(etcdLimits: options.etcdLimits)
+        requests = Requests(engine)
+        workers = Workers(loop, engine, requests)
+        gate = Gate(loop, engine, requests, audit: audit, hasTLS: options.credentials != nil)
+        accounts = Accounts(engine, gate, Passwords(loop, workers))
+        cluster = Cluster(loop, engine, options: options)
+        watches = Watches(engine, ledger)
+        backups = Backups(log: log)
+        pinned = PinnedVersions(maxBytesKept: ledger.limit(.outbound))
+    }
+
+    public var revision: UInt64 { engine.node.replica.revision }
+    public var compactedRevision: UInt64 { engine.node.replica.compactedRevision }
+    /// The earliest revision that can be watched.
+    public var earliestChange: UInt64 { engine.node.replica.earliestChange }
+    public var historyStatus: HistoryStatus { engine.node.replica.historyStatus }
+    public var featureLevel: FeatureLevel { engine.node.replica.featureLevel }
+    public var space: StoreSpace { engine.node.replica.space }
+    public var logBounds: (first: Index, durable: Index, committed: Index) {
+        (engine.node.replica.firstIndex, engine.node.replica.view.durableIndex, engine.node.replica.logEnds.committed)
+    }
+
+    /// Gives the clients what a turn has for them.
+    func deliver(_ effects: borrowing NodeEffects) {
+        for id in effects.queued { requests.noteQueued(id) }
+        cluster.noteLeader()
+        if cluster.leader == nil, cluster.isRemoved { endStreams(.removed) }
+        for answer in effects.groups[0].answers { requests.give(answer) }
+        watches.deliver(effects.groups[0].news)
+    }
+
+    /// A member that stops, or was removed, says so at once: its clients go on with another.
+    func endStreams(_ failure: Failure) {
+        leases.endStreams(failure)
+        watches.endAll(failure)
+    }
+
+    /// Submits a request that is answered with an outcome.
+    func ask(_ call: Call, _ body: Request.Body, then: @escaping (Outcome) -> Void) {
+        requests.submit(body, for: call, .outcome(call, inTransaction: false, then))
+    }
+}

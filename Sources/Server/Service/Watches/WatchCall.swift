@@ -1,0 +1,63 @@
+import Base
+import GRPC
+import Keyspace
+import Node
+import Replica
+import Watch
+
+extension Store {
+    /// Serves a call that carries one watch, until the call ends. Nothing is kept for a slow client: it reads on from the history.
+    ///
+    /// `from`: the first revision whose changes are wanted; 0: those from now on. `began` runs once the caller's right is checked.
+    public func watch(
+        _ call: Call, _ request: WatchRequest, from: UInt64, began: @escaping () -> Void = {}, send: @escaping (SharedNews) -> Void
+    ) {
+        guard !isStopping else { return call.fail(.stopping) }
+        call.visit?.note("watch \(request.keys.brief)")
+        let listener = WatchCall(call, send)
+        do { listener.id = try watches.add(listener, to: request.keys, for: call.flow) } catch { return call.fail(error) }
+        call.exchange.countAsIdle()
+        call.countAsLongLived()
+        call.exchange.onWritable = { [watches, id = listener.id] in watches.tell(.ready(id)) }
+        call.whenEnded { [watches, id = listener.id] in watches.remove(id) }
+
+        func begin(from revision: UInt64) {
+            // Before it reads the history: the time of that would tell how much has changed.
+            gate.check(.read(request.keys), of: call) { [watches] in
+                watches.begin(listener.id, request, from: revision, as: call.caller)
+                if !call.isClosed { began() }
+            }
+        }
+        if from == 0 { presentRevision(call) { begin(from: $0 + 1) } } else { begin(from: from) }
+    }
+}
+
+private final class WatchCall: WatchListener {
+    private let call: Call
+    private let send: (SharedNews) -> Void
+    var id = WatchID(0)
+
+    init(_ call: Call, _ send: @escaping (SharedNews) -> Void) { (self.call, self.send) = (call, send) }
+
+    func hear(_ shared: SharedNews) {
+        if case .forbidden(let refusal) = shared.news.ending { return end(refusal.failure) }
+        send(shared)
+        switch shared.news.ending {
+        case .compacted(let earliest):
+            end(Failure(.outOfRange, "revision \(shared.news.revision + 1) is compacted: read the keys, and watch from \(earliest + 1) on"))
+        case .leaderless:
+            end(Failure(.unavailable, "this member has heard from no leader for a while, or its disk lags: go on with another"))
+        case .forbidden, nil: waitForRoom()
+        }
+    }
+
+    func end(_ failure: Failure) { call.finish(Status(failure), trailers: .notApplied) }
+
+    private func waitForRoom() {
+        let isWritable = call.exchange.isWritable
+        guard !isWritable || !call.exchange.hasRoom else { return }
+        call.store.watches.tell(.busy(id))
+        // Other responses have filled its connection.
+        if isWritable { call.exchange.whenRoom { [self] in call.store.watches.tell(.ready(id)) } }
+    }
+}

@@ -1,0 +1,106 @@
+import Admission
+import Base
+import Keyspace
+import Node
+import Replica
+import Watch
+
+/// Receives the news of one watch.
+public protocol WatchListener: AnyObject {
+    func hear(_ news: SharedNews)
+    /// The watch cannot go on at this member.
+    func end(_ failure: Failure)
+}
+
+/// News that is encoded once for each format, however many watchers hear it.
+public final class SharedNews {
+    public enum Format { case native, etcd, json }
+
+    public let news: WatchNews
+    private var encodings: [(format: Format, parts: [Bytes])] = []
+
+    init(_ news: WatchNews) { self.news = news }
+
+    public func encoded(as format: Format, by encode: (WatchNews) -> [Bytes]) -> [Bytes] {
+        if let known = encodings.first(where: { $0.format == format }) { return known.parts }
+        let parts = encode(news)
+        encodings.append((format, parts))
+        return parts
+    }
+}
+
+/// Carries the replica's news to the watchers of every API, and keeps their places in the ledger.
+public final class Watches {
+    private struct Watch {
+        let listener: any WatchListener
+        let flow: Flow
+        let keyBytes: Int
+    }
+
+    /// Shorter keys are not counted, so long ones cannot keep them out.
+    private static let longKeys = 512
+
+    private let engine: Engine
+    private let ledger: Ledger
+    private var watches = Slots<Watch>()
+    /// Bytes that listeners have copied for single watchers in this turn.
+    public var bytesCopied = 0
+    /// Runs before all watches are ended, for an API whose streams carry many.
+    public var onEndAll: () -> Void = {}
+
+    init(_ engine: Engine, _ ledger: Ledger) { (self.engine, self.ledger) = (engine, ledger) }
+
+    /// Takes a place, which `remove` gives back. The listener hears nothing until `begin`.
+    public func add(_ listener: any WatchListener, to keys: KeyRange, for flow: Flow) throws(Failure) -> WatchID {
+        let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
+        guard ledger.take(.watchers, for: flow) else { throw ledger.refusal(.watchers) }
+        guard size < Self.longKeys || ledger.take(.watchedBytes, size, for: flow) else {
+            ledger.release(.watchers, for: flow)
+            throw ledger.refusal(.watchedBytes)
+        }
+        return WatchID(watches.add(Watch(listener: listener, flow: flow, keyBytes: size < Self.longKeys ? 0 : size)))
+    }
+
+    public func begin(_ id: WatchID, _ request: WatchRequest, from revision: UInt64, as user: Caller) {
+        guard let watch = watches[id.rawValue] else { return }
+        guard engine.node.replica.featureLevel >= .history else { return watch.listener.end(.pastUnknown) }
+        tell(.begin(id, request, from: revision, by: user, client: watch.flow))
+    }
+
+    public func remove(_ id: WatchID) {
+        guard let watch = watches.take(id.rawValue) else { return }
+        ledger.release(.watchers, for: watch.flow)
+        if watch.keyBytes > 0 { ledger.release(.watchedBytes, watch.keyBytes, for: watch.flow) }
+        tell(.end(id))
+    }
+
+    /// Pauses a watch, or asks for progress.
+    public func tell(_ input: WatchInput) { engine.input.turn.watches.append(input) }
+
+    /// The revision through which the watcher has all its changes, if it is up to date.
+    public func progress(of id: WatchID) -> UInt64? { engine.node.replica.progress(of: id) }
+
+    public func hasOutgrown(_ reader: RevisionReader) -> Bool { engine.node.replica.hasOutgrown(reader) }
+
+    func deliver(_ news: [WatchNews]) {
+        bytesCopied = 0
+        for news in news {
+            let shared = SharedNews(news)
+            for id in news.watchers { watches[id.rawValue]?.listener.hear(shared) }
+        }
+    }
+
+    func endAll(_ failure: Failure) {
+        onEndAll()
+        for id in watches.numbers(where: { _ in true }).map({ WatchID($0) }) {
+            // Clients resume from the last revision that they were told, so it should be recent.
+            if let revision = progress(of: id) { deliver([WatchNews(progress: revision, of: id)]) }
+            watches[id.rawValue]?.listener.end(failure)
+        }
+    }
+}
+
+extension Failure {
+    public static let pastUnknown = Failure(
+        .unavailable, "some member runs an older version, which cannot tell changes: upgrade all members. Or this one is still catching up")
+}

@@ -1,0 +1,186 @@
+import Base
+import Consensus
+import EventLoop
+import LogFormat
+import Logging
+import Node
+import Replica
+
+/// Writes the events that an operator wants to read about. Those that happen for every message are for the dashboard and the simulator.
+final class EventLog {
+    private let store: Store
+    private let engine: Engine
+    private let log: Logger
+    /// Asked once: several events come with each write.
+    let logsEveryEvent: Bool
+    /// The configuration that the log spoke of last.
+    private var loggedConfiguration: Index?
+    private var leaderlessLog = LeaderlessLog()
+
+    init(_ store: Store, log: Logger) {
+        (self.store, engine, self.log, logsEveryEvent) = (store, store.engine, log, log.logLevel <= .trace)
+    }
+
+    func note(_ event: Event) {
+        switch event {
+        case .electionTimedOut:
+            log.info("no leader was heard within the election timeout")
+        case .leaderHungUp(let leader):
+            log.info("\(name(of: leader)), the leader, has closed its connection")
+        case .preCampaign(let term):
+            noteCampaign(term)
+        case .campaign(let term, let transfer):
+            log.info("campaigning", metadata: ["term": "\(term)", "transfer": "\(transfer)"])
+        case .becameLeader(let term):
+            leaderlessLog.foundLeader()
+            log.notice("became leader", metadata: ["term": "\(term)"])
+        case .becameFollower(let term, let leader) where leader != nil || !leaderlessLog.isRepetition:
+            if leader != nil { leaderlessLog.foundLeader() }
+            log.info("following \(leader.map(name(of:)) ?? "nobody yet")", metadata: ["term": "\(term)"])
+        case .steppedDown(let term, let reason):
+            log.notice("stepped down: \(reason.rawValue)", metadata: ["term": "\(term)"])
+        case .truncated(let from):
+            log.info("truncated uncommitted entries", metadata: ["from": "\(from)"])
+        case .transferStarted(let to):
+            log.info("handing leadership to \(name(of: to))")
+        case .configurationAdopted where engine.node.replica.configurationIndex != loggedConfiguration:
+            loggedConfiguration = engine.node.replica.configurationIndex
+            log.info("the members are \(engine.node.replica.configuration.summary)")
+        case .promoting(let peer):
+            log.notice("\(name(of: peer)) has caught up and becomes a voter")
+        case .removed(let index):
+            log.warning(
+                """
+                this member was removed from its cluster: it campaigns no more and serves only what it has. Stop it; to let it in \
+                again, start it with an empty data directory and --join ADDRESS-OF-A-MEMBER
+                """, metadata: ["index": "\(index)"])
+        case .lostEntries(let peer, let through):
+            log.error(
+                """
+                \(name(of: peer)) lost entries that it had acknowledged, and is sent them again. Its disk is not to be trusted, or \
+                an older copy of its directory was put back
+                """, metadata: ["through": "\(through)"])
+        case .regainedEntries(let peer, let through):
+            log.notice("\(name(of: peer)) has the entries again that it had lost", metadata: ["through": "\(through)"])
+        case .tookLeave(let peer):
+            log.info("\(name(of: peer)) was removed and is spoken to no more")
+        case .sendingSnapshot(let peer, let index):
+            log.info("\(name(of: peer)) needs a snapshot", metadata: ["index": "\(index)"])
+        case .installed(let index, let term):
+            log.notice("a snapshot from the leader is installed", metadata: ["index": "\(index)", "term": "\(term)"])
+        case .compacted(let through):
+            log.info("the log is cut behind a snapshot", metadata: ["through": "\(through)"])
+        case .entryRefused(let index, let from, let objection):
+            log.error(
+                "this member cannot follow the log any further: entry \(index) from \(name(of: from)) is refused: \(objection)",
+                metadata: ["last_index": "\(engine.node.replica.view.lastIndex)"])
+        case .featureLevelRaised(let level):
+            log.notice("all members can follow feature level \(level): what is new in it is used from now on")
+        case .ignored(let from, let kind, let reason) where reason.isWorthALine:
+            log.warning("a \(kind.rawValue) from \(name(of: from)) was ignored: \(reason.rawValue)")
+        default:
+            noteDisk(event)
+        }
+    }
+
+    private func noteDisk(_ event: Event) {
+        switch event {
+        case .diskFull:
+            log.error(
+                "the disk is full: this member takes no writes and falls behind until there is space again, and then goes on by itself")
+        case .spaceReturned:
+            log.notice("the disk has space again")
+        case .snapshotLacksSpace(let index):
+            log.warning(
+                "the disk has no space for a snapshot, so the log keeps growing. Make room on the disk: the member will try again",
+                metadata: ["index": "\(index)"])
+        case .diskHangs:
+            log.error(
+                "the disk has finished no write for \(store.options.parameters.diskPatience.nanoseconds / 1_000_000) ms, and another member's has"
+            )
+        case .damageFound(let place):
+            log.error(
+                "the data directory is damaged: this member replaces the data from its memory. Look after the disk",
+                metadata: ["found": "\(place)"])
+        case .damageMended:
+            log.notice("the damaged data is replaced")
+        case .awaitsHolder(let through):
+            guard leaderlessLog.campaigns(at: store.loop.now) != nil else { return }
+            log.error(
+                """
+                this member lost entries that it had acknowledged, and votes only for a member that has them. If no leader is elected, \
+                start the members that are down; if they are gone for good, see docs/RECOVERY.md
+                """, metadata: ["through": "\(through)"])
+        case .toldOfLoss(let through):
+            log.error(
+                """
+                this member lost entries that it had acknowledged: its disk forgot, or an older copy of its directory was put back. It \
+                gets them again from the leader, and helps elect no member that lacks them
+                """, metadata: ["through": "\(through)"])
+        default:
+            if logsEveryEvent { log.trace("\(event)") }
+        }
+    }
+
+    private func noteCampaign(_ term: Term) {
+        switch leaderlessLog.campaigns(at: store.loop.now) {
+        case nil: break
+        case .first: log.info("asking whether an election could be won", metadata: ["term": "\(term)"])
+        case .still(let vacancy):
+            let others = engine.node.replica.configuration.members.filter { $0.isVoter && $0.id != engine.node.identity.member }
+            let missing = others.filter { !engine.node.reaches($0.id) }.map(\.name)
+            log.warning(
+                "no leader for \(vacancy.milliseconds / 1000) s: a majority of the members must reach each other",
+                metadata: ["term": "\(term)", "not_connected": "\(missing.joined(separator: ","))"])
+        }
+    }
+
+    func note(_ note: PeerNote) {
+        switch note {
+        case .connected(let peer): log.info("connected to \(name(of: peer))", metadata: ["address": "\(address(of: peer))"])
+        case .disconnected(let peer):
+            if !store.isStopping { log.info("lost the connection to \(name(of: peer))", metadata: ["address": "\(address(of: peer))"]) }
+        case .refused(let peer, let reason): log.warning("\(name(of: peer)) at \(address(of: peer)) \(reason)")
+        case .snapshotArrived(let peer, let index, let bytes, let time):
+            log.info(
+                "\(name(of: peer)) has installed a snapshot",
+                metadata: ["index": "\(index)", "bytes": "\(bytes)", "ms": "\(time.milliseconds)"])
+        case .snapshotFailed(let peer, let index, let bytes, let reason):
+            log.warning(
+                "a snapshot for \(name(of: peer)) did not arrive: \(reason)", metadata: ["index": "\(index)", "bytes": "\(bytes)"])
+        case .differs(let peer, let index):
+            log.error(
+                "the stores of this member and \(name(of: peer)) differ: the one that a majority contradicts fetches theirs",
+                metadata: ["index": "\(index)"])
+        case .found(let peer, let address): log.notice("found \(name(of: peer)) at another address", metadata: ["address": "\(address)"])
+        case .enrolled: log.notice("this member belongs to the cluster", metadata: ["address": "\(engine.node.address)"])
+        case .notEnrolled(let reason): log.warning("not in the cluster yet: \(reason)")
+        }
+    }
+
+    private func name(of id: MemberID) -> String { engine.name(of: id) }
+    private func address(of id: MemberID) -> String { engine.node.peer(id)?.address ?? "" }
+}
+
+extension IgnoreReason {
+    /// Old messages are everyday; these tell of a mistake in the set-up, or worse.
+    fileprivate var isWorthALine: Bool {
+        switch self {
+        case .wrongCluster, .wrongGroup, .notForMe, .fromMyself, .malformed, .secondLeader, .contradictsCommitted: true
+        case .staleTerm, .notAMember, .notExpected, .hasLeader: false
+        }
+    }
+}
+
+extension Configuration {
+    /// "n1, n2, n3 (joining)": for the log.
+    var summary: String {
+        members.sorted { $0.name < $1.name }.map { member in
+            switch member.standing {
+            case .voter: member.name
+            case .joining: "\(member.name) (joining)"
+            case .learner: "\(member.name) (learner)"
+            }
+        }.joined(separator: ", ")
+    }
+}

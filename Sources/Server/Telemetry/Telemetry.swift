@@ -1,0 +1,148 @@
+import Admission
+import Base
+import Consensus
+import Disk
+import EventLoop
+import GRPC
+import Keyspace
+import LogFormat
+import Logging
+import Node
+import Replica
+import Storage
+import TLS
+import Wire
+
+/// Observes a member: its log lines, histograms, spans and the dashboard's feed. Its loop, disk and connections keep their own figures.
+public final class Telemetry {
+    public let tap: EventTap
+    let tracer: Tracer?
+    private let engine: Engine
+    private let loop: Loop
+    private let store: Store
+    private let peers: Peers
+    private let server: GRPCServer
+    private let disk: DiskRunner
+    private let events: EventLog
+    private var commits = CommitTimer()
+    private var applies = Durations()
+    private var applied: Index
+    private var routes: [String: CallDurations] = [:]
+    private var waiting = WaitingTime()
+    private var damages: Int
+
+    init(_ store: Store, _ peers: Peers, _ server: GRPCServer, _ disk: DiskRunner, _ tracer: Tracer?, wasDamaged: Bool, log: Logger) {
+        (self.store, self.peers, self.server, self.disk, self.tracer) = (store, peers, server, disk, tracer)
+        (engine, loop, damages) = (store.engine, store.loop, wasDamaged ? 1 : 0)
+        (tap, events, applied) = (EventTap(loop), EventLog(store, log: log), engine.node.replica.appliedIndex)
+        // Events are built for the log, or for those who watch.
+        tap.onChange = { [engine, events] isWatched in
+            engine.node.replica.isWatched = isWatched || log.logLevel <= .error
+            engine.node.replica.isRoutineWatched = isWatched || events.logsEveryEvent
+        }
+        tap.onChange(false)
+        if engine.node.replica.isRemoved { events.note(.removed(at: engine.node.replica.configurationIndex)) }
+    }
+
+    // MARK: Turns
+
+    func willStep() { if tap.isWatched { engine.input.turn.messages.forEach(tap.received) } }
+
+    /// The node reads no clock itself, so applying is timed with the whole step.
+    func didStep(since start: Instant) {
+        commits.turn(leading: engine.node.replica.role == .leader ? engine.node.replica.term : nil, engine.node.replica.logEnds, at: start)
+        guard engine.node.replica.appliedIndex != applied else { return }
+        applied = engine.node.replica.appliedIndex
+        applies.note(loop.now - start)
+    }
+
+    /// The effects of the turn that began at `start` are obeyed.
+    func note(_ effects: borrowing NodeEffects, since start: Instant) {
+        waiting.turn(store.requests.timed, start)
+        if tap.isWatched { effects.groups[0].send.forEach(tap.sent) }
+        for note in effects.notes { events.note(note) }
+        for event in effects.groups[0].events {
+            if case .toldOfLoss = event { damages += 1 }
+            if tap.isWatched { tap.note(event) }
+            events.note(event)
+        }
+    }
+
+    // MARK: Requests over HTTP
+
+    /// Before the gate. `end` must follow, whatever the gate decides.
+    public func begin(_ visit: Visit, traceparent: @autoclosure () -> String?) { visit.trace = tracer?.context(under: traceparent()) }
+
+    /// `answered` is nil for a request that is not measured.
+    public func end(_ visit: Visit, outcome: String, bytes: UInt64, _ answered: AnsweredRoute?) {
+        store.gate.end(visit, outcome: outcome, bytes: bytes)
+        guard let answered else { return }
+        routes[answered.route, default: CallDurations()].note(answered.code, answered.time.upperBound - answered.time.lowerBound)
+        tracer?.trace(visit, answered)
+    }
+
+    // MARK: Reports
+
+    public func measurements() -> Measurements {
+        let counters = store.gate.counters
+        let ofCallers = [("unauthenticated", counters.unauthenticated), ("denied", counters.denied), ("quota", counters.overQuota)]
+        return Measurements(
+            requests: server.clientDurations.merging(routes) { call, _ in call },
+            refusals: ofCallers + RefusalReason.allCases.map { ($0.rawValue, store.requests.refusals[$0] ?? 0) },
+            turns: loop.turnTimes, turnWork: loop.turnWork.durations, syncs: disk.syncs,
+            pendingSync: disk.syncingSince.map { loop.now - $0 } ?? .zero,
+            commits: commits.durations, applies: applies,
+            roundTrips: engine.node.replica.configuration.members.compactMap { peer in
+                peers.connections[peer.id].map { (peer.name, $0.roundTrips) }
+            },
+            diskQueues: disk.queues, connections: server.connectionCount, unsentBytes: server.outboundBytes,
+            store: engine.node.replica.storeCounts, sessions: engine.node.replica.sessionCount, memoryBudget: store.options.memory.bytes,
+            admission: engine.node.admission, spans: tracer?.exporter.counts)
+    }
+
+    /// How this member sees itself and the others, at one moment.
+    public func report() -> MemberReport {
+        let now = loop.now
+        var report = MemberReport(status: store.cluster.status(), counters: .init(damages: damages))
+        (report.counters.reads, report.counters.writes, report.counters.answered) = store.requests.counts
+        (report.counters.unauthenticated, report.counters.denied, report.counters.overQuota) = store.gate.counters
+        report.counters.leaderChanges = store.cluster.leaderChanges
+        report.tlsFailures = TLSLedger.shared(on: loop).failures
+        let view = engine.node.replica.view
+        report.durableIndex = view.durableIndex
+        report.hasQuorum = view.leader != nil
+        report.isDiskFull = engine.node.replica.isDiskFull
+        let health = engine.node.replica.diskHealth
+        report.isRepairing = health.isDamaged || engine.node.replica.hasLostEntries
+        report.counters.damages += health.damages
+        (report.scrubs, report.scrubbedBytes) = (health.scrubs, health.scrubbedBytes)
+        report.requestsInFlight = store.requests.count
+        report.watchers = engine.node.replica.watcherCount
+        report.counters.waitedNanoseconds = waiting.total(now)
+        report.snapshotBytes = engine.node.replica.snapshotBytes
+        report.electionTimeout = store.options.parameters.electionTimeout
+        report.heartbeatInterval = store.options.parameters.heartbeatInterval
+        report.deadlineIn = engine.node.replica.deadline - now
+        report.peers = view.configuration.members.filter { $0.id != view.id }.map { member in
+            var peer = MemberReport.Peer(id: member.id, name: member.name, address: member.address)
+            if let connection = engine.node.peer(member.id) {
+                peer.isConnected = connection.isGreeted
+                peer.httpAddress = connection.httpAddress
+            }
+            if let progress = view.peers.first(where: { $0.id == member.id }) {
+                peer.progress = progress
+                peer.lastContact = now - progress.lastContact
+                peer.roundTrip = tap.roundTrips[member.id]
+            }
+            return peer
+        }
+        report.httpAddress = engine.node.httpAddress
+        return report
+    }
+
+    /// The function asks the file system, and may block: it is not for the member's loop.
+    public var diskUsage: @Sendable () -> (dataBytes: Int?, space: (free: Int, size: Int)?) {
+        // When a file is renamed during the listing, this scrape goes without the figure.
+        { [directory = disk.directory] in (try? directory.list().reduce(0) { $0 + $1.size }, directory.executor.space) }
+    }
+}
