@@ -14,7 +14,7 @@ extension Store {
     ) {
         guard !isStopping else { return call.fail(.stopping) }
         call.visit?.note("watch \(request.keys.brief)")
-        let listener = WatchCall(call, send)
+        let listener = WatchCall(call, request, send)
         do { listener.id = try watches.add(listener, to: request.keys, for: call.flow) } catch { return call.fail(error) }
         call.exchange.countAsIdle()
         call.countAsLongLived()
@@ -34,13 +34,27 @@ extension Store {
 
 private final class WatchCall: WatchListener {
     private let call: Call
+    private let request: WatchRequest
     private let send: (SharedNews) -> Void
     var id = WatchID(0)
+    /// The client has only a part of a revision. The history cannot resume there.
+    private var isWithinRevision = false
+    private var isPaused = false
 
-    init(_ call: Call, _ send: @escaping (SharedNews) -> Void) { (self.call, self.send) = (call, send) }
+    init(_ call: Call, _ request: WatchRequest, _ send: @escaping (SharedNews) -> Void) {
+        (self.call, self.request, self.send) = (call, request, send)
+    }
 
     func hear(_ shared: SharedNews) {
+        guard !isPaused else { return }
         if case .forbidden(let refusal) = shared.news.ending { return end(refusal.failure) }
+        let changes = shared.news.changes
+        if let last = changes.last {
+            guard isWithinRevision || call.exchange.hasRoom(forBytes: changes.reduce(0) { $0 + $1.size }) else {
+                return pause(at: changes[0].revision)
+            }
+            isWithinRevision = last.revision > shared.news.revision
+        }
         send(shared)
         switch shared.news.ending {
         case .compacted(let earliest):
@@ -52,6 +66,15 @@ private final class WatchCall: WatchListener {
     }
 
     func end(_ failure: Failure) { call.finish(Status(failure), trailers: .notApplied) }
+
+    private func pause(at revision: UInt64) {
+        isPaused = true
+        call.store.watches.tell(.end(id))
+        call.exchange.whenRoom { [self] in
+            isPaused = false
+            call.store.watches.begin(id, request, from: revision, as: call.caller)
+        }
+    }
 
     private func waitForRoom() {
         let isWritable = call.exchange.isWritable
