@@ -11,12 +11,9 @@ let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collect
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let histogram = Target.Dependency.product(name: "Histogram", package: "hdrhistogram-swift")
-let hummingbird = Target.Dependency.product(name: "HummingbirdCore", package: "hummingbird")
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
-let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
+let nioEmbedded = Target.Dependency.product(name: "NIOEmbedded", package: "swift-nio")
 let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
-let nioHTTPTypes = Target.Dependency.product(name: "NIOHTTPTypes", package: "swift-nio-extras")
-let httpTypes = Target.Dependency.product(name: "HTTPTypes", package: "swift-http-types")
 
 let settings: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
@@ -73,11 +70,8 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
-        // The gateway's.
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
-        .package(url: "https://github.com/apple/swift-nio", from: "2.0.0"),
-        .package(url: "https://github.com/apple/swift-nio-extras", from: "1.0.0"),
-        .package(url: "https://github.com/apple/swift-http-types", from: "1.0.0"),
+        // For its HTTP/1.1 parser (docs/decisions/http.md).
+        .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
     ],
     targets: [
         // System libraries: a module map and a shim header each.
@@ -113,6 +107,7 @@ let package = Package(
         busyRoom("IO/EventLoop", ["Base", "Admission", "CUV", deque]),
         busyRoom("IO/TLS", ["Base", "EventLoop", "COpenSSL", "CCrypt"]),
         busyRoom("IO/GRPC", ["Base", "Admission", "EventLoop", "TLS", "CNGHTTP2", deque]),
+        busyRoom("IO/HTTP", ["Base", "Admission", "EventLoop", "TLS", "GRPC", nioCore, nioEmbedded, nioHTTP1, deque]),
         busyRoom("IO/Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
         busyRoom("IO/Disk", ["Base", "LogFormat", "Storage", "EventLoop"]),
         busyRoom(
@@ -126,8 +121,7 @@ let package = Package(
         .target(
             name: "Gateway",
             dependencies: [
-                "Base", "Consensus", "Keyspace", "Replica", "EventLoop", "TLS", "GRPC", "Wire", "Server",
-                hummingbird, nioCore, nioPosix, nioHTTP1, nioHTTPTypes, httpTypes, logging,
+                "Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Server", deque, logging,
             ],
             path: "Sources/API", exclude: ["Native", "Etcd"], resources: [.embedInCode("Dashboard/page")], swiftSettings: settings),
         room("Tools/Client", ["Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
@@ -140,9 +134,8 @@ let package = Package(
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [
-                "CArguments", "CJemalloc", "CMemory", "CYAML", "Server", "Gateway", "Replica", "Base", "EventLoop", "TLS", logging,
-                argumentParser,
-                configuration,
+                "CArguments", "CJemalloc", "CMemory", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base", "EventLoop",
+                "TLS", logging, argumentParser, configuration,
             ],
             swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(
@@ -181,7 +174,8 @@ let package = Package(
                 "EventLoop",
                 "GRPC", "Wire", "Keyspace", "Base",
             ]),
-        tests("GatewayTests", ["Gateway", "Keyspace", "Replica"]),
+        tests("HTTPTests", ["HTTP", "GRPC", "EventLoop", "Admission", "Base"]),
+        tests("GatewayTests", ["Gateway", "Server", "Wire", "Keyspace", "Replica", "Admission", "Base"]),
         tests("ClusterTests", ["Consensus", "Simulation", "Client", "EventLoop", "GRPC", "Wire", "Keyspace", "Base"]),
         tests("HouseTests", []),
     ],

@@ -1,9 +1,11 @@
 import Replica
 import Base
+import EtcdAPI
 import EventLoop
 import Gateway
 import Glibc
 import Logging
+import NativeAPI
 import Server
 
 /// The life of the process: one loop on a thread of its own, signals, and the exit code that says how it ended.
@@ -16,7 +18,7 @@ enum Process {
         returnFreedMemory()
         let thread = LoopThread(name: "member")
         thread.start()
-        let life = Life(thread: thread, options: options, gateway: Gateway(gateway, for: options, log: log), log: log, lines: lines)
+        let life = Life(thread: thread, options: options, gateway: Gateway(gateway, log: log), log: log, lines: lines)
         Task { await life.begin() }
         // The main thread has nothing else to do: whoever ends the process calls exit.
         withExtendedLifetime((thread, life)) { while true { pause() } }
@@ -49,9 +51,6 @@ actor Life {
 
     init(thread: LoopThread, options: MemberOptions, gateway: Gateway, log: Logger, lines: MemberLog) {
         loop = thread.loop
-        var options = options
-        options.onHTTP = { gateway.take($0) }
-        options.onRepair = { gateway.noteRepair() }
         self.options = options
         self.gateway = gateway
         self.log = log
@@ -65,7 +64,10 @@ actor Life {
         let (log, lines) = (log, lines)
         EventLoop.Timer(loop) { lines.tellRepeats(at: Loop.now) }.start(after: .zero, repeating: .milliseconds(250))
         do throws(StartFailure) {
-            let startup = Startup(loop: loop, options: options, log: log)
+            let startup = Startup(loop: loop, options: options, log: log, http: gateway) { methods, store in
+                NativeServices.register(on: methods)
+                EtcdServices.register(on: methods, for: store)
+            }
             let member = try await startup.start { failure in
                 // An fsync that failed must not be tried again, by anybody: the process ends here and now.
                 log.critical("\(failure)")
@@ -75,7 +77,6 @@ actor Life {
                 _exit(failure.exitCode)
             }
             self.member = member
-            gateway.serve(member)
             let (listens, advertised) = await (member.listenAddress, member.servedAddress)
             log.notice("serving", metadata: ["address": "\(listens)", "advertised": "\(advertised)"])
             if isStopping { await stop(member) }
@@ -100,16 +101,8 @@ actor Life {
     }
 
     private func stop(_ member: Member) async {
-        // Side by side: what the gateway still answers, the member answers it.
-        async let closed: Void = stopHTTP(of: member)
         await member.stop()
-        await closed
         end(0)
-    }
-
-    private func stopHTTP(of member: Member) async {
-        await gateway.stop()
-        await member.finishSendingHTTP()
     }
 
     private nonisolated func end(_ code: Int32) -> Never {

@@ -1,52 +1,56 @@
+import Admission
 import Base
 import Consensus
-import FoundationEssentials
 import Keyspace
-import Replica
 import Server
 import Wire
 
 /// `/v1/events`: server-sent events (HTML standard, section 9.2) of what this member does.
-enum EventsAPI {
+final class EventsAPI {
     /// The state goes out with every so many handfuls, five times a second; and at once when another leads.
     private static let stateEvery = 4
 
-    static let head = Reply(200, contentType: "text/event-stream", headers: [("Cache-Control", "no-store")])
+    private let telemetry: Telemetry
+    private var listeners: [(call: Call, hasState: Bool)] = []
+    private var subscription: UInt64?
+    private var handfuls = 0
 
-    static func open(_ member: Member) async throws(Failure) -> Reply {
-        guard let watcher = await member.watch() else { throw Failure.stopping }
-        let visit = Visit.current
-        var reply = head
-        reply.stream = ReplyStream(release: { await member.leave(watcher) }, run: { try await run(watcher, visit, member, $0) })
-        return reply
+    init(_ telemetry: Telemetry) { self.telemetry = telemetry }
+
+    func open(_ call: Call) {
+        guard call.hold(.dashboards) else { return call.fail(Failure(.resourceExhausted, call.store.ledger.explainRefusal(.dashboards))) }
+        listeners.append((call, false))
+        if subscription == nil { subscription = telemetry.tap.join(tell) }
+        call.whenEnded { [self] in
+            listeners.removeAll { $0.call === call }
+            if listeners.isEmpty, let id = subscription.take() { telemetry.tap.leave(id) }
+        }
+        call.exchange.countAsIdle()
+        call.web.beginEvents()
     }
 
-    private static func run(
-        _ watcher: Watcher, _ visit: Visit?, _ member: Member, _ write: (Data) async throws -> Void
-    ) async throws {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.withoutEscapingSlashes]
-        var names: [MemberID: String] = [:]
-        var handfuls = 0
-        // A browser whose stream ended asks again after so many milliseconds.
-        try await write(Data("retry: 500\n\n".utf8))
-        for await notices in watcher.feed {
-            var chunk = Data()
-            if handfuls % stateEvery == 0 || notices.contains(where: \.changesRoles) {
-                if let visit, await !member.stillAdmits(visit) { return }
-                let report = await member.report()
-                for member in report.status.members { names[member.id] = member.name }
-                chunk.append(contentsOf: "event: state\ndata: ".utf8)
-                chunk.append(try encoder.encode(JSONStatus(report: report)))
-                chunk.append(contentsOf: "\n\n".utf8)
-            }
-            handfuls += 1
-            for notice in notices {
-                chunk.append(contentsOf: "data: ".utf8)
-                chunk.append(try encoder.encode(JSONNotice(notice: notice, names: names)))
-                chunk.append(contentsOf: "\n\n".utf8)
-            }
-            if !chunk.isEmpty { try await write(chunk) }
+    /// Each handful is encoded once. A slow listener misses some, and sees the gap in their numbers.
+    private func tell(_ notices: [Notice]?) {
+        guard let notices else {
+            for listener in listeners { listener.call.finish() }
+            return
+        }
+        handfuls += 1
+        let report = telemetry.report()
+        let names = Dictionary(report.status.members.map { ($0.id, $0.name) }) { first, _ in first }
+        var text = ByteWriter()
+        func add(_ value: some JSONWritable, as prefix: String) {
+            var event = JSONStream(value.json, prefix: prefix, suffix: "\n\n")
+            text.write(event.next(upTo: .max))
+        }
+        if handfuls % Self.stateEvery == 0 || notices.contains(where: \.changesRoles) || listeners.contains(where: { !$0.hasState }) {
+            add(report.fields, as: "event: state\ndata: ")
+            listeners = listeners.map { ($0.call, true) }
+        }
+        for notice in notices { add(JSONNotice(notice: notice, names: names), as: "data: ") }
+        let events = text.withUnsafeBytes { Bytes(copying: $0) }
+        for (call, _) in listeners where !events.isEmpty && call.exchange.isWritable {
+            if call.visit.map(call.store.gate.stillAdmits) == false { call.finish() } else { call.web.send(text: events) }
         }
     }
 }

@@ -1,113 +1,67 @@
 import Base
-import FoundationEssentials
 import Server
 import Wire
 
 /// `/v1/fault/…`: faults on purpose (proto/swiftwater/v1/fault.proto), for who may enter the laboratory.
 enum FaultAPI {
-    static func list(_ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        try await ask(Wire.Path.faultListFaults, Wire.Codec().encodeListFaults(), member, limits)
+    enum Order: String, CaseIterable {
+        case list, heal
+        case setLinks = "set-links"
+        case dropNext = "drop-next"
+        case expireElectionTimer = "expire-election-timer"
     }
 
-    static func setLinks(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let links = try await decode(JSONLinks.self, from: body).links.map(\.link)
-        return try await ask(Wire.Path.faultSetLinks, Wire.Codec().encodeSetLinks(links), member, limits)
-    }
-
-    static func dropNext(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let drop = try await decode(JSONDrop.self, from: body).drop
-        return try await ask(Wire.Path.faultDropNext, Wire.Codec().encodeDropNext(drop), member, limits)
-    }
-
-    static func heal(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        let peers = try await decode(JSONPeers.self, from: body).peers
-        return try await ask(Wire.Path.faultHeal, Wire.Codec().encodeHeal(peers), member, limits)
-    }
-
-    static func expireElectionTimer(_ body: Data, _ member: Member, _ limits: GatewayLimits) async throws -> Reply {
-        _ = try await decode(JSONNothing.self, from: body)
-        let request = Wire.Codec().encodeExpireElectionTimer()
-        _ = try await OwnService.call(Wire.Path.faultExpireElectionTimer, request, member, limits)
-        return .json(200, [String: String]())
-    }
-
-    private static func ask(
-        _ path: String, _ message: Bytes, _ member: Member, _ limits: GatewayLimits
-    ) async throws -> Reply {
-        let answer = try await OwnService.call(path, message, member, limits)
-        let codec = Wire.Codec()
-        return .json(200, JSONFaults(state: try OwnService.read(answer, codec.decodeFaultState)))
+    static func obey(_ order: Order, _ call: Call, _ body: Bytes, _ faults: Faults?) throws {
+        guard let faults else { throw Reply.unimplemented("this member was started without --enable-faults") }
+        guard order != .list else { return call.respond(faults.state.fields) }
+        call.decode(body) {
+            $0
+        } then: { json in
+            switch order {
+            case .list: break
+            case .heal: try faults.healLinks(Fields(json, ["peers"]).find("peers") ?? [])
+            case .dropNext: try faults.dropNext(Wire.Drop(json: json))
+            case .setLinks:
+                let fields = try Fields(json, ["links"])
+                let links: [Wire.Link] = try fields.get("links")
+                guard !links.isEmpty else { throw fields.fail("links", "at least one") }
+                try faults.setLinks(links)
+            case .expireElectionTimer:
+                _ = try Fields(json)
+                try faults.expireTimer()
+                return call.respond([:])
+            }
+            call.respond(faults.state.fields)
+        }
     }
 }
 
-private struct JSONLinks: Decodable {
-    var links: [JSONLink]
-
-    init(from decoder: any Decoder) throws {
-        let fields = try Fields(decoder, ["links"])
-        links = try fields.get("links")
-        guard !links.isEmpty else { throw fields.fail("links", "at least one") }
-    }
-}
-
-private struct JSONLink: Codable {
-    var link: Wire.Link
-
-    init(_ link: Wire.Link) { self.link = link }
-
-    init(from decoder: any Decoder) throws {
-        let fields = try Fields(decoder, ["peer", "drop_to", "drop_from", "delay_ms"])
-        link = Wire.Link(
+extension Wire.Link: JSONReadable, JSONWritable {
+    init(json: JSONText) throws {
+        let fields = try Fields(json, ["peer", "drop_to", "drop_from", "delay_ms"])
+        self.init(
             peer: try fields.get("peer"), dropsTo: try fields.find("drop_to") ?? false,
             dropsFrom: try fields.find("drop_from") ?? false, delayMs: try fields.find("delay_ms") ?? 0)
-        guard link.delayMs <= Wire.Link.maxDelayMs else { throw fields.fail("delay_ms", "at most \(Wire.Link.maxDelayMs)") }
+        guard delayMs <= Self.maxDelayMs else { throw fields.fail("delay_ms", "at most \(Self.maxDelayMs)") }
     }
 
-    func encode(to encoder: any Encoder) throws {
-        var container = encoder.container(keyedBy: Field.self)
-        try container.encode(link.peer, forKey: "peer")
-        try container.encode(link.dropsTo, forKey: "drop_to")
-        try container.encode(link.dropsFrom, forKey: "drop_from")
-        try container.encode(link.delayMs, forKey: "delay_ms")
-    }
+    var json: JSONOutput { .object(["peer": peer, "drop_to": dropsTo, "drop_from": dropsFrom, "delay_ms": delayMs]) }
 }
 
-private struct JSONDrop: Codable {
-    var drop: Wire.Drop
-
-    init(_ drop: Wire.Drop) { self.drop = drop }
-
-    init(from decoder: any Decoder) throws {
-        let fields = try Fields(decoder, ["message", "peer", "count"])
+extension Wire.Drop: JSONReadable, JSONWritable {
+    init(json: JSONText) throws {
+        let fields = try Fields(json, ["message", "peer", "count"])
         let name = try fields.get("message", as: String.self)
         guard let kind = Wire.MessageKind.allCases.first(where: { $0.name == name }) else {
             throw fields.fail("message", "there is no message '\(name)'")
         }
-        drop = Wire.Drop(kind: kind, peer: try fields.find("peer") ?? "", count: try fields.find("count") ?? 1)
-        guard drop.count > 0 else { throw fields.fail("count", "at least 1") }
+        self.init(kind: kind, peer: try fields.find("peer") ?? "", count: try fields.find("count") ?? 1)
+        guard count > 0 else { throw fields.fail("count", "at least 1") }
     }
 
-    func encode(to encoder: any Encoder) throws {
-        var container = encoder.container(keyedBy: Field.self)
-        try container.encode(drop.kind.name, forKey: "message")
-        try container.encode(drop.peer, forKey: "peer")
-        try container.encode(drop.count, forKey: "count")
-    }
+    var json: JSONOutput { .object(["message": kind.name, "peer": peer, "count": count]) }
 }
 
-private struct JSONPeers: Decodable {
-    var peers: [String]
-    init(from decoder: any Decoder) throws { peers = try Fields(decoder, ["peers"]).find("peers") ?? [] }
-}
-
-private struct JSONFaults: Encodable {
-    var state: Wire.FaultState
-
-    func encode(to encoder: any Encoder) throws {
-        var container = encoder.container(keyedBy: Field.self)
-        try container.encode(state.links.map(JSONLink.init), forKey: "links")
-        try container.encode(state.drops.map(JSONDrop.init), forKey: "drops")
-        try container.encode(state.dropped, forKey: "dropped")
-        try container.encode(state.delayed, forKey: "delayed")
-    }
+extension Wire.FaultState {
+    fileprivate var fields: JSONObject { ["links": links, "drops": drops, "dropped": dropped, "delayed": delayed] }
 }

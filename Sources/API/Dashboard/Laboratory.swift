@@ -1,6 +1,8 @@
 import Base
 import FoundationEssentials
+import Keyspace
 import Logging
+import Server
 
 /// Whether the page may disturb the cluster on purpose: cut links, stop processes. Only members that `swiftwater up
 /// --enable-faults` started let it, and only for who has the token that `up` printed with the page's address: a store without
@@ -34,11 +36,11 @@ struct Laboratory: Sendable {
     /// The directory, for a request that may give orders there. `address` is the HTTP address that this member announces.
     func enter(_ asked: Asked, at address: String?) throws -> String {
         guard let directory else {
-            throw OwnService.Unimplemented(
-                message: "this member takes no such orders over HTTP: only members that `swiftwater up --enable-faults` started do")
+            throw Reply.unimplemented(
+                "this member takes no such orders over HTTP: only members that `swiftwater up --enable-faults` started do")
         }
         let accepted = [token, address.map(ticket)].compactMap(\.self)
-        guard let given = asked.token, accepted.contains(where: { Self.isEqual(given, $0) }) else { throw Locked() }
+        guard let given = asked.token, accepted.contains(where: { Self.isEqual(given, $0) }) else { throw Self.locked }
         return directory
     }
 
@@ -46,8 +48,8 @@ struct Laboratory: Sendable {
     /// stopped member gains nothing.
     private func ticket(for address: String) -> String {
         var digest = SHA256()
-        digest.add(Bytes(utf8: "\(address)\n\(JSONStatus.runID)\n\(token)"))
-        return Data(digest.finish().array).base64EncodedString()
+        digest.add(Bytes(utf8: "\(address)\n\(MemberReport.runID)\n\(token)"))
+        return base64(digest.finish())
     }
 
     /// Takes as long wherever they differ.
@@ -57,5 +59,5 @@ struct Laboratory: Sendable {
     }
 
     /// The token is missing, or another one.
-    struct Locked: Error {}
+    private static let locked = Failure(.unauthenticated, "this needs the token that `swiftwater up` printed with the dashboard's address")
 }

@@ -1,16 +1,16 @@
-import FoundationEssentials
+import Base
 
 /// A file that is built into the program: the OpenAPI document, and the page.
 struct PageFile: Sendable {
     var path: String
     var contentType: String
     /// Shared by all answers.
-    private let content: Data
+    private let content: Bytes
 
     private init(path: String, contentType: String, bytes: [UInt8]) {
         self.path = path
         self.contentType = contentType
-        content = Data(bytes)
+        content = Bytes(bytes)
     }
 
     static let all = [
@@ -53,7 +53,7 @@ struct PageFile: Sendable {
     var reply: Reply {
         Reply(
             200, contentType: contentType, body: content,
-            headers: [
+            fields: [
                 ("Cache-Control", "no-cache"),
                 ("Content-Security-Policy", "default-src 'self'; connect-src 'self' http: https:; frame-ancestors 'none'"),
             ])

@@ -1,45 +1,36 @@
 import Base
-import FoundationEssentials
+import HTTP
 
 /// A request as the routes see it.
 struct Asked: Sendable {
-    /// `GET` for HEAD, which differs in nothing but that the body is not sent (RFC 9110, section 9.3.2).
-    var method: String
-    var isHead: Bool
+    let head: HTTPHead
     /// As it came: nothing decoded, without the query.
-    var path: Substring
+    let path: String
     /// What stands behind the question mark, undecoded.
-    var query: Substring
-    /// What a browser has heard of a stream of events that was interrupted.
-    var lastEventID: String?
-    /// Who asks, as the header says it.
-    var authorization: String?
-    var traceparent: String?
-    /// An etcd client wants no answer from a member without a leader.
-    var needsLeader = false
-    var client = WorkThreads.Client()
-    /// The token in the page's cookie.
-    var cookie: String?
-    /// Whether it came over TLS, and from a page of another site.
-    var isSecure = false
-    var isCrossSite = false
-    var body = Data()
-    /// Has something done when the client goes away before it is answered.
-    var whenGone: @Sendable (_ leave: @escaping @Sendable () -> Void) -> Void = { _ in }
+    let query: Substring
+
+    init(_ head: HTTPHead) {
+        self.head = head
+        let mark = head.target.utf8.firstIndex(of: UInt8(ascii: "?"))
+        path = mark.map { String(head.target[..<$0]) } ?? head.target
+        query = mark.map { head.target[$0...].dropFirst() } ?? ""
+    }
+
+    /// `GET` for HEAD, which differs in nothing but that the body is not sent (RFC 9110, section 9.3.2).
+    var method: String { head.method == "HEAD" ? "GET" : head.method }
 
     /// Of the laboratory: `Authorization: Bearer TOKEN` (RFC 6750).
     var token: String? {
         let scheme = "Bearer "
-        return authorization.flatMap { $0.hasPrefix(scheme) ? String($0.dropFirst(scheme.count)) : nil }
+        return head["authorization"].flatMap { $0.hasPrefix(scheme) ? String($0.dropFirst(scheme.count)) : nil }
     }
 
-    init(method: String, target: String, body: Data = Data()) {
-        isHead = method == "HEAD"
-        self.method = isHead ? "GET" : method
-        let mark = target.utf8.firstIndex(of: UInt8(ascii: "?"))
-        path = target[..<(mark ?? target.endIndex)]
-        query = mark.map { target[target.index(after: $0)...] } ?? ""
-        self.body = body
+    func cookie(_ name: String) -> String? {
+        guard let pairs = head["cookie"]?.utf8.split(whereSeparator: { $0 == UInt8(ascii: ";") || $0 == UInt8(ascii: " ") }) else {
+            return nil
+        }
+        let start = (name + "=").utf8
+        return pairs.first { $0.starts(with: start) }.map { String(decoding: $0.dropFirst(start.count), as: UTF8.self) }
     }
 }
 
@@ -47,7 +38,7 @@ struct Asked: Sendable {
 func percentDecoded(_ text: Substring) -> Bytes? {
     var bytes: [UInt8] = []
     bytes.reserveCapacity(text.utf8.count)
-    var rest = text.utf8[...]
+    var rest = Array(text.utf8)[...]
     while let byte = rest.popFirst() {
         guard byte == UInt8(ascii: "%") else {
             bytes.append(byte)
@@ -60,7 +51,9 @@ func percentDecoded(_ text: Substring) -> Bytes? {
 }
 
 extension UInt8 {
-    fileprivate var hexDigit: Int? { Character(Unicode.Scalar(self)).hexDigitValue }
+    fileprivate var hexDigit: Int? {
+        self &- 0x30 < 10 ? Int(self - 0x30) : (self | 0x20) &- 0x61 < 6 ? Int(self | 0x20) - 0x57 : nil
+    }
 }
 
 /// The parameters of a query, each once; throws for one that is unknown or repeated.
@@ -68,12 +61,12 @@ struct Query {
     private var values: [String: Bytes] = [:]
 
     init(_ query: Substring, allowed: Set<String>) throws(BadRequest) {
-        for part in query.split(separator: "&") {
-            let sign = part.firstIndex(of: "=") ?? part.endIndex
+        for part in query.utf8.split(separator: UInt8(ascii: "&"), maxSplits: allowed.count + 1).map(Substring.init) {
+            let sign = part.utf8.firstIndex(of: UInt8(ascii: "=")) ?? part.endIndex
             // Not `contains`: `String` hashes a run of combining marks in quadratic time.
             let given = percentDecoded(part[..<sign])
             guard let name = allowed.first(where: { Bytes(utf8: $0) == given }) else {
-                throw BadRequest("there is no parameter '\(part[..<sign])'")
+                throw BadRequest("there is no parameter '\(part[..<sign].prefix(64))'")
             }
             guard let value = percentDecoded(part[sign...].dropFirst()) else {
                 throw BadRequest("in '\(name)' a percent sign is not followed by two digits")
@@ -91,12 +84,4 @@ struct Query {
         }
         return value
     }
-}
-
-/// What is wrong with a request, for a person.
-struct BadRequest: Error {
-    var message: String
-    init(_ message: String) { self.message = message }
-
-    static let clientHasGone = BadRequest("the client has gone")
 }

@@ -1,28 +1,33 @@
 import Base
-import HTTPTypes
-import HummingbirdCore
-import NIOCore
+import EventLoop
+import HTTP
 import Server
 import Wire
 
 /// Keeps the pages of other web sites away. A browser on this machine, or in this network, may
 /// show any page; its scripts can send requests wherever the browser can. Programs that are no browsers pass: they could write
 /// whatever header is looked at here.
-struct BrowserGuard: Sendable {
+final class BrowserGuard {
     /// Host names by which this member is reached, and addresses of pages that may speak to it: told at the start.
-    let known: KnownAddresses
+    private let known: KnownAddresses
+    /// Nearly all requests have the same `Host`, which need not be parsed again.
+    private var lastKnownHost: String?
+
+    init(known: KnownAddresses) { self.known = known }
 
     /// Why a request is not answered; nil when it may be.
-    func refusal(of request: HummingbirdCore.Request, isSecure: Bool, member: Member?) async -> Reply? {
-        // Hummingbird takes the first `Host` out of the headers: one that is left is a second one (RFC 9112, section 3.2).
-        guard let host = Authority(request.head.authority ?? ""), request.headers[.otherHost] == nil else {
+    func refusal(of asked: Asked, from origin: Origin?, isSecure: Bool, report: () -> MemberReport?) -> Reply? {
+        let field = asked.head["host"] ?? ""
+        if origin == nil, field == lastKnownHost { return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil }
+        // Two `Host` fields are joined with a comma, which no authority has (RFC 9112, section 3.2).
+        guard !field.utf8.contains(UInt8(ascii: ",")), let host = Authority(field) else {
             return .text(400, "a request has one Host header, with the host that it is for\n")
         }
-        let origin = Origin(request)
+        if known.isName(host) { lastKnownHost = field }
         var known = known
         // What the members have announced is asked for only where it decides.
-        if !known.isName(host) || origin.map({ !known.trusts($0, at: host) }) ?? false, let member {
-            known.add(await member.report())
+        if !known.isName(host) || origin.map({ !known.trusts($0, at: host) }) ?? false, let report = report() {
+            known.add(report)
         }
         // A name that somebody else owns may resolve to this machine (DNS rebinding): to the browser our answers are then that
         // site's own.
@@ -31,7 +36,7 @@ struct BrowserGuard: Sendable {
                 421, "'\(host.host)' is not a name of this member: ask for it by its address, or start it with --http-names \(host.host)\n")
         }
         guard let origin else {
-            return Self.isFetchedByAnotherPage(request) ? .foreignPage : nil
+            return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil
         }
         // Anybody on the way can write a page that comes without TLS.
         return known.trusts(origin, at: host) && (!isSecure || origin.text.hasPrefix("https://")) ? nil : .foreignPage
@@ -39,13 +44,13 @@ struct BrowserGuard: Sendable {
 
     /// Images, scripts and frames name no origin, but browsers say where they are wanted (Fetch Metadata, W3C). A link to the
     /// dashboard or the metrics may stand anywhere. Not one to a key: the page that opens it could tell whether the key exists.
-    private static func isFetchedByAnotherPage(_ request: HummingbirdCore.Request) -> Bool {
-        let site = request.headers[.fetchSite]
+    private static func isFetchedByAnotherPage(_ asked: Asked) -> Bool {
+        guard let site = asked.head["sec-fetch-site"] else { return false }
         let isLink =
-            request.headers[.fetchMode] == "navigate" && request.headers[.fetchDestination] ?? "document" == "document"
-            && ["/", "/metrics"].contains(request.uri.path)
+            asked.head["sec-fetch-mode"] == "navigate" && asked.head["sec-fetch-dest"] ?? "document" == "document"
+            && ["/", "/metrics"].contains(asked.path)
         // A prefetch that a page has asked for names no site.
-        let isPrefetch = site == "none" && request.headers[.purpose] != nil
+        let isPrefetch = site == "none" && asked.head["sec-purpose"] != nil
         return (site == "cross-site" || site == "same-site" || isPrefetch) && !isLink
     }
 }
@@ -69,14 +74,7 @@ struct Authority: Equatable, Sendable {
     var isLoopback: Bool { host == "localhost" || host == "::1" || host.hasPrefix("127.") && isAddress }
 
     /// A number, not a name: nobody can make it lead elsewhere.
-    var isAddress: Bool {
-        do {
-            _ = try SocketAddress(ipAddress: host, port: 0)
-            return true
-        } catch {
-            return false
-        }
-    }
+    var isAddress: Bool { SocketAddress(numeric: host, port: 0) != nil }
 }
 
 /// Where the page comes from whose script asks; programs that are no browsers name none.
@@ -85,24 +83,19 @@ struct Origin: Sendable {
     /// Nil when the page comes from no web server: a file, a sandboxed frame.
     let authority: Authority?
 
-    init?(_ request: HummingbirdCore.Request) {
-        guard let text = request.headers[.origin] else { return nil }
-        self.init(text)
-    }
-
     init(_ text: String) {
         self.text = text
         let scheme = ["http://", "https://"].first(where: text.hasPrefix)
         authority = scheme.flatMap { Authority(String(text.dropFirst($0.count))) }
     }
 
-    func allow(in headers: inout HTTPFields) {
-        headers[.accessControlAllowOrigin] = text
-        headers[.accessControlAllowMethods] = "GET, POST"
-        headers[.accessControlAllowHeaders] = "Authorization, Content-Type"
-        headers[.accessControlMaxAge] = "600"
-        headers[.accessControlAllowCredentials] = "true"
-        headers[.vary] = "Origin"
+    /// The response fields that let this page read the response (CORS).
+    var permission: HTTPFields {
+        [
+            ("Access-Control-Allow-Origin", text), ("Access-Control-Allow-Methods", "GET, POST"),
+            ("Access-Control-Allow-Headers", "Authorization, Content-Type"), ("Access-Control-Max-Age", "600"),
+            ("Access-Control-Allow-Credentials", "true"), ("Vary", "Origin"),
+        ]
     }
 }
 
@@ -145,12 +138,4 @@ struct KnownAddresses: Sendable {
 
 extension Reply {
     fileprivate static let foreignPage = Reply.text(403, "a page from elsewhere may not speak to this cluster\n")
-}
-
-extension HTTPField.Name {
-    fileprivate static let otherHost = HTTPField.Name("Host")!
-    static let fetchSite = HTTPField.Name("Sec-Fetch-Site")!
-    fileprivate static let fetchDestination = HTTPField.Name("Sec-Fetch-Dest")!
-    fileprivate static let purpose = HTTPField.Name("Sec-Purpose")!
-    fileprivate static let fetchMode = HTTPField.Name("Sec-Fetch-Mode")!
 }

@@ -1,67 +1,80 @@
-import Base
-import EventLoop
-import Glibc
+import Admission
+public import Base
+public import EventLoop
+public import GRPC
+import HTTP
+import Keyspace
 public import Logging
 public import Server
-import Synchronization
 
-/// JSON over HTTP, and the page, for one member: answers what `HTTPDoor` lets in. It has one network thread of its own; each request makes
-/// one hop onto the member's loop and back, so that the member's other callers do not wait for it.
+/// Serves a member's JSON APIs, probes, metrics and dashboard. Probes are answered before the member has started.
 ///
-/// Nothing of it runs before the first client comes.
-public final class Gateway: Sendable {
-    private let served = Served()
-    private let visitors: AsyncStream<HTTPVisitor>.Continuation
-    private let running: Task<Void, Never>
-    private let limits: GatewayLimits
+/// Confined to the member's loop.
+public final class Gateway: HTTPFrontend, @unchecked Sendable {
+    private let browsers: BrowserGuard
+    private let laboratory: Laboratory
+    private var http: HTTPServer?
+    private var services: Services?
+    private var responder: Responder?
+    private var isRepairing = false
 
-    /// Answers 503 until `serve` names the member.
-    public init(_ options: GatewayOptions, for member: MemberOptions, log: Logger) {
-        var limits = GatewayLimits()
-        limits.fit(to: member)
-        WorkThreads.mostWaiting.store(limits.resultWeightHeld, ordering: .relaxed)
-        limits.connections = min(limits.connections, ConnectionBudget.ofThisProcess().http / 2)
-        limits.spareConnections = min(limits.spareConnections, limits.connections / 4)
-        self.limits = limits
-        let (stream, visitors) = AsyncStream.makeStream(of: HTTPVisitor.self)
-        self.visitors = visitors
-        running = Task { [served, limits] in
-            var thread: HTTPThread?
-            await withDiscardingTaskGroup { group in
-                for await visitor in stream {
-                    let serving = thread ?? HTTPThread(limits, Responder(options, limits, served, log: log), log: log)
-                    thread = serving
-                    group.addTask { await serving.serve(visitor) }
-                }
-                thread?.endIdle()
-            }
-            thread?.stop()
+    public init(_ options: GatewayOptions, log: Logger) {
+        (browsers, laboratory) = (BrowserGuard(known: KnownAddresses(options.names)), Laboratory(options.control, log: log))
+    }
+
+    public func attach(to server: GRPCServer, options: MemberOptions) throws(NetworkError) -> UInt16? {
+        var limits = HTTPLimits()
+        limits.bodyBytes = GatewayLimits.bodyBytes(for: options)
+        http = HTTPServer(beside: server, limits: limits, handler: handle)
+        guard let address = options.http else { return nil }
+        return try http?.listen(host: address.host, port: address.port)
+    }
+
+    public func noteRepair() { isRepairing = true }
+
+    public func serve(_ services: Services) { self.services = services }
+
+    public func takeAbandoned() -> Bool { http?.takeAbandoned() == true }
+
+    public func shutdown(grace: Interval, completion: @escaping () -> Void) {
+        if let http { http.shutdown(grace: grace, completion: completion) } else { completion() }
+    }
+
+    private func handle(_ call: HTTPCall) {
+        guard let http else { return }
+        let exchange = JSONExchange(call, on: http.loop)
+        let (asked, origin) = (exchange.asked, call.head["origin"].map(Origin.init))
+        let isProbe = Probes.paths.contains(asked.path)
+        let refusal = browsers.refusal(of: asked, from: origin, isSecure: call.client.isSecure) { services?.telemetry.report() }
+        // A probe asks by whatever name it knows. A foreign page may send one too, but must not read the answer.
+        if refusal == nil { exchange.origin = origin }
+        if let refusal, !isProbe {
+            exchange.respond(refusal)
+        } else if asked.method == "OPTIONS", exchange.origin != nil {
+            // A browser asks, without certificate or cookie, before it lets a page of another member's speak to us (Fetch, 3.2.5).
+            exchange.respond(Reply(204))
+        } else if isProbe {
+            exchange.respond(asked.method == "GET" ? Probes.answer(asked, condition) : .allowing(["GET"]))
+        } else if asked.path != "/metrics", !call.servesClients {
+            exchange.refuse(Failure(.unavailable, http.ledger.explainRefusal(.connections)))
+        } else if let services {
+            // Made for the first request, so that a member with gRPC clients alone never loads the schema and the page.
+            if responder == nil { responder = Responder(services, Routes(services, http, laboratory)) }
+            responder?.respond(to: exchange)
+        } else if isRepairing, asked.path == "/metrics" {
+            // The users are not known yet, and this one metric tells no more than `/readyz` does.
+            exchange.respond(Metrics.reply(Metrics.whileRepairing))
+        } else {
+            exchange.refuse(Failure(.unavailable, whyNotStarted))
         }
     }
 
-    public func take(_ visitor: HTTPVisitor) {
-        guard case .terminated = visitors.yield(visitor) else { return }
-        close(visitor.socket)
+    private var whyNotStarted: String {
+        isRepairing ? "this member repairs its damaged disk" : "this member has not met all members of its new cluster yet"
     }
 
-    /// Until `serve`, answers say that the member repairs its disk.
-    public func noteRepair() { served.isRepairing.store(true, ordering: .relaxed) }
-
-    public func serve(_ member: Member) { served.member = member }
-
-    /// Answers what is under way, for at most `GatewayLimits.grace`, and closes.
-    public func stop() async {
-        visitors.finish()
-        let patience = Task { [running, limits] in
-            do {
-                try await Task.sleep(nanoseconds: limits.grace.nanoseconds)
-                running.cancel()
-            } catch {
-                // Everything was answered before.
-            }
-        }
-        await running.value
-        patience.cancel()
+    private func condition() -> Probes.Condition {
+        services.map(Probes.Condition.init) ?? Probes.Condition(notStarted: whyNotStarted, isRepairing: isRepairing)
     }
 }
 
@@ -73,13 +86,4 @@ public struct GatewayOptions: Sendable {
     public var control: String?
 
     public init() {}
-}
-
-extension Responder {
-    fileprivate init(_ options: GatewayOptions, _ limits: GatewayLimits, _ served: Served, log: Logger) {
-        let traffic = Traffic(limits)
-        self.init(
-            limits: limits, traffic: traffic, routes: Routes(limits, traffic, Laboratory(options.control, log: log)),
-            browsers: BrowserGuard(known: KnownAddresses(options.names)), served: served)
-    }
 }

@@ -1,95 +1,77 @@
-import Server
-import FoundationEssentials
+import Base
 import GRPC
+import HTTP
 import Keyspace
-import Replica
+import Server
+import Wire
 
-/// What a request is answered with, before it is HTTP.
-struct Reply: Sendable {
+/// A response that is ready to send. A handler may throw one.
+struct Reply: Error {
     var status: Int
-    var contentType: String?
-    var body = Data()
-    var headers: [(name: String, value: String)] = []
-    /// Whether a write has been done, which a refusal to send its answer must not hide.
-    var isApplied = false
-    /// The body was not encoded, because its client seems to have gone.
-    var isSkipped = false
-    /// It has no body, as too many results wait to be encoded. `Responder` sends a refusal in its place.
-    var lacksRoom = false
-    /// For the audit trail: the name of a status code of gRPC's, where the reply was made from one.
-    var outcome: String?
-    /// Instead of a body.
-    var stream: ReplyStream?
-    /// Taken until the stream ends.
-    var place: Shares.Place?
+    var fields: HTTPFields
+    var body: Bytes
+    /// The gRPC code that the reply was made from, if any.
+    var cause: StatusCode?
 
-    init(_ status: Int, contentType: String? = nil, body: Data = Data(), headers: [(name: String, value: String)] = []) {
-        self.status = status
-        self.contentType = contentType
-        self.body = body
-        self.headers = headers
+    static let jsonType = "application/json"
+    /// nginx would otherwise hold a stream's events back until its buffer is full.
+    private static let unbuffered = ("X-Accel-Buffering", "no")
+
+    static let jsonHead = Reply(200, contentType: jsonType)
+    static let jsonStream = Reply(200, contentType: jsonType, fields: [unbuffered])
+    static let eventStream = Reply(200, contentType: "text/event-stream", fields: [("Cache-Control", "no-store"), unbuffered])
+    /// Only for metrics and the audit trail; the number is nginx's.
+    static let clientHasGone = Reply(499, cause: .cancelled)
+
+    init(_ status: Int, contentType: String? = nil, body: Bytes = Bytes(), fields: HTTPFields = [], cause: StatusCode? = nil) {
+        (self.status, self.body, self.cause) = (status, body, cause)
+        self.fields = contentType.map { [("Content-Type", $0)] + fields } ?? fields
+    }
+
+    /// The error of a call, as the route's API words it.
+    init(_ status: Status, _ trailers: Metadata, in style: Route.Style) {
+        let code = Failure.Code(rawValue: status.code.rawValue) ?? .unknown
+        let failure = Failure(code, status.message, notApplied: trailers[Metadata.notAppliedName] == "1")
+        switch style {
+        case .etcd(let method): self = .etcdError(status, inStream: method.answersInStream)
+        case .native: self = .refusal(failure)
+        // This API has 400 for everything that the caller should not have asked.
+        case .lists: self = Reply.text(failure.httpStatus == 409 ? 400 : failure.httpStatus, failure.message).retriable
+        }
+        if let seconds = trailers["retry-after"] { self = setting("Retry-After", seconds) }
     }
 
     static func text(_ status: Int, _ text: String) -> Reply {
-        Reply(status, contentType: "text/plain; charset=utf-8", body: Data(text.utf8))
+        Reply(status, contentType: "text/plain; charset=utf-8", body: Bytes(utf8: text))
     }
 
-    static func json(_ status: Int, _ value: some Encodable) -> Reply {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        do {
-            return Reply(status, contentType: "application/json", body: try encoder.encode(value))
-        } catch {
-            preconditionFailure("an answer of ours is no JSON: \(error)")
-        }
-    }
-
-    /// A 200 that may take long to encode; see `WorkThreads.run`.
-    static func json(weight: Int, _ value: @autoclosure () -> some Encodable) async -> Reply {
-        guard let room = WorkThreads.room(for: weight) else {
-            var refused = Reply(200)
-            refused.lacksRoom = true
-            return refused
-        }
-        defer { withExtendedLifetime(room) {} }
-        if let reply = await WorkThreads.run(weight: weight, { json(200, value()) }) { return reply }
-        var skipped = Reply(200)
-        skipped.isSkipped = true
-        return skipped
-    }
+    static func json(_ status: Int, _ object: JSONObject) -> Reply { Reply(status, contentType: jsonType, body: object.json.text) }
 
     /// A refusal in the words of `/v1`.
     static func refusal(_ failure: Failure) -> Reply {
-        var reply = json(
-            failure.httpStatus,
-            ErrorBody(code: failure.code.name, message: failure.message, not_applied: failure.notApplied))
-        reply.outcome = failure.code.name
-        if reply.status == 401 { reply.headers.append(("WWW-Authenticate", "Bearer")) }
-        return reply.retriable
+        let code = Status(failure).code
+        var reply = json(failure.httpStatus, ["code": code.name, "message": failure.message, "not_applied": failure.notApplied])
+        reply.cause = code
+        return reply.status == 401 ? reply.setting("WWW-Authenticate", "Bearer") : reply.retriable
     }
 
-    static func invalid(_ message: String) -> Reply {
-        refusal(Failure(.invalidArgument, message))
-    }
+    static func unimplemented(_ message: String) -> Reply { json(501, ["code": "UNIMPLEMENTED", "message": message, "not_applied": true]) }
 
-    static func unimplemented(_ message: String) -> Reply {
-        json(501, ErrorBody(code: "UNIMPLEMENTED", message: message, not_applied: true))
-    }
-
-    /// An order of the laboratory's without its token.
-    static let locked: Reply = {
-        var reply = json(
-            401,
-            ErrorBody(
-                code: "UNAUTHENTICATED", message: "this needs the token that `swiftwater up` printed with the dashboard's address",
-                not_applied: true))
-        reply.headers.append(("WWW-Authenticate", "Bearer"))
+    func setting(_ name: String, _ value: String) -> Reply {
+        var reply = self
+        reply.fields = fields.filter { $0.name != name } + [(name, value)]
         return reply
-    }()
+    }
+
+    /// A 503 or 429 says when to try again.
+    var retriable: Reply { status == 503 || status == 429 ? setting("Retry-After", "1") : self }
+
+    /// For the audit trail.
+    var outcome: String { cause != nil || status < 300 || status == 403 ? code.name : "HTTP \(status)" }
 
     /// Its status in gRPC's terms, so that metrics have one set of codes.
     var code: StatusCode {
-        if let outcome, let code = StatusCode.allCases.first(where: { $0.name == outcome }) { return code }
+        if let cause { return cause }
         return switch status {
         case ..<400: .ok
         case 401: .unauthenticated
@@ -102,43 +84,13 @@ struct Reply: Sendable {
         default: .invalidArgument
         }
     }
-
-    /// A 503 says when to try again.
-    var retriable: Reply {
-        guard status == 503 || status == 429 else { return self }
-        var reply = self
-        reply.headers.append(("Retry-After", "1"))
-        return reply
-    }
-}
-
-/// The body of an answer that goes on, such as a watch.
-final class ReplyStream: Sendable {
-    /// Writes until there is nothing more to say. Throws when the client is gone.
-    let run: @Sendable (_ write: (Data) async throws -> Void) async throws -> Void
-    private let release: @Sendable () async -> Void
-
-    /// `release` gives back what the member holds for the stream. It is always called, but `run` is not: the client may leave before
-    /// the answer's head is written.
-    init(
-        release: @escaping @Sendable () async -> Void, run: @escaping @Sendable (_ write: (Data) async throws -> Void) async throws -> Void
-    ) {
-        self.release = release
-        self.run = run
-    }
-
-    deinit { Task { [release] in await release() } }
-}
-
-private struct ErrorBody: Encodable {
-    var code: String
-    var message: String
-    var not_applied: Bool
 }
 
 extension Failure {
-    /// What goes by itself when others are done.
-    private static let passing: [Failure] = [.tooManyWaiting, .unread, .appliedButUnread, .overQuota, .tooManyAttempts]
+    static let noAnswerInTime = Failure(
+        .deadlineExceeded,
+        "no answer in time: if it was a write, it may have been applied; send it again with the same request_id, or read first",
+        notApplied: false)
 
     /// A value that is too large differs from too many requests at a time, though gRPC has one code for both.
     var httpStatus: Int {
@@ -148,26 +100,8 @@ extension Failure {
         case .permissionDenied: 403
         // What is asked is right, but for the store as it is now.
         case .failedPrecondition, .outOfRange, .notFound, .alreadyExists: 409
-        case .resourceExhausted: Self.passing.contains(self) ? 429 : [.diskFull, .disksFull, .noSpace].contains(self) ? 503 : 413
+        case .resourceExhausted: isOverload ? 429 : isOutOfSpace ? 503 : 413
         case .unavailable, .unknown, .deadlineExceeded: 503
-        }
-    }
-}
-
-extension Failure.Code {
-    var name: String {
-        switch self {
-        case .unknown: "UNKNOWN"
-        case .invalidArgument: "INVALID_ARGUMENT"
-        case .deadlineExceeded: "DEADLINE_EXCEEDED"
-        case .notFound: "NOT_FOUND"
-        case .alreadyExists: "ALREADY_EXISTS"
-        case .resourceExhausted: "RESOURCE_EXHAUSTED"
-        case .failedPrecondition: "FAILED_PRECONDITION"
-        case .permissionDenied: "PERMISSION_DENIED"
-        case .unauthenticated: "UNAUTHENTICATED"
-        case .outOfRange: "OUT_OF_RANGE"
-        case .unavailable: "UNAVAILABLE"
         }
     }
 }

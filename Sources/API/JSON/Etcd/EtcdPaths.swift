@@ -1,4 +1,4 @@
-extension EtcdAPI {
+extension EtcdRoute {
     /// The calls of etcd's services by the rest of their paths (`google.api.http` in etcd's own rpc.proto).
     static let paths: [String: String] = {
         var paths = [

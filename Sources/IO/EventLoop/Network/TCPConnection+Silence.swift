@@ -23,7 +23,7 @@ extension TCPConnection {
     }
 
     /// Bytes that the kernel has taken and the peer has not acknowledged.
-    var unacknowledgedBytes: Int {
+    public var unacknowledgedBytes: Int {
         var count: Int32 = 0
         guard let descriptor, ioctl(descriptor, UInt(TIOCOUTQ), &count) == 0 else { return 0 }
         return Int(count)
@@ -33,7 +33,7 @@ extension TCPConnection {
     public var isReset: Bool { descriptor.map(isHungUp) ?? false }
 
     /// How much the kernel takes for a peer that does not read. Left to itself it takes megabytes.
-    func limitSendBuffer(to bytes: Int32) {
+    public func limitSendBuffer(to bytes: Int32) {
         guard let descriptor else { return }
         var value = bytes
         setsockopt(descriptor, SOL_SOCKET, SO_SNDBUF, &value, socklen_t(MemoryLayout<Int32>.size))

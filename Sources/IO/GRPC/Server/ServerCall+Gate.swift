@@ -1,3 +1,4 @@
+import Admission
 import Base
 import TLS
 
@@ -8,6 +9,9 @@ extension ServerCall {
 
     /// A user calls by this connection: it is not among the first to go when memory is short.
     public func vouchForConnection() { session?.isVouchedFor = true }
+
+    /// False on a connection beyond the limit, which serves only probes and peers. Methods for clients are refused before their handler.
+    public var servesClients: Bool { session.map { $0.seat.servesClients(at: $0.core.now) } ?? false }
 
     /// False: the gate has refused the call, or keeps it waiting.
     func passesGate(_ session: ServerSession) -> Bool {

@@ -25,12 +25,17 @@ extension ServerCall {
         if isLast { requestEnded() }
     }
 
+    /// Counts bytes of the request that the handler keeps, until the stream is gone. Negative: it has freed them.
+    public func countReceived(_ bytes: Int) {
+        guard let session else { return }
+        request.keptBytes += bytes
+        _ = session.core.account(inbound: bytes, of: session)
+    }
+
     /// The head of the answer.
     public func respond(status: Int, _ fields: [(name: String, value: String)]) {
         guard phase == .running, !headersSent, let session else { return }
         headersSent = true
-        // Only a stream of events has no length.
-        if !fields.contains(where: { $0.name == "content-length" }) { countAsLongLived() }
         var list = HeaderList()
         list.add(":status", Bytes(utf8: "\(status)"))
         for field in fields { list.add(name: Bytes(utf8: field.name), value: Bytes(utf8: field.value)) }

@@ -43,8 +43,6 @@ extension Wire.Etcd {
         public var isFragment = false
 
         public static let noWatch: Int64 = -1
-        /// The `reason` of a fragment that only the JSON gateway sees, and joins with the next.
-        public static let continued = "continued"
 
         public init(_ header: Header, id: Int64) {
             self.header = header

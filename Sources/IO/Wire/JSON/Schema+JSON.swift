@@ -8,63 +8,14 @@ extension Schema {
         public var message: String
     }
 
-    // MARK: From messages
-
-    /// A message of this type as a JSON object, its members in the order of the file.
-    public func json(_ message: Bytes, as type: String) throws(ByteReader.Failure) -> JSONText {
-        var members: [(String, JSONText)] = []
-        for field in messages[type] ?? [] {
-            var values: [JSONText] = []
-            var reader = ByteReader(message)
-            while !reader.isAtEnd {
-                let (number, wireType) = try reader.readTag()
-                guard number == field.number else {
-                    try reader.skip(wireType)
-                    continue
-                }
-                if wireType == .varint {
-                    values.append(json(try reader.readVarint(), field.kind))
-                } else {
-                    values.append(try json(try reader.readLengthDelimited(), field.kind))
-                }
-            }
-            if field.isRepeated, !values.isEmpty {
-                members.append((field.name, .array(values)))
-            } else if let value = values.last {
-                members.append((field.name, value))
-            }
-        }
-        return .object(members)
-    }
-
-    func json(_ value: Bytes, _ kind: Field.Kind) throws(ByteReader.Failure) -> JSONText {
-        switch kind {
-        case .message(let type): try json(value, as: type)
-        case .text: .string(value.withUnsafeBytes { String(decoding: $0, as: UTF8.self) })
-        default: .string(base64(value))
-        }
-    }
-
-    func json(_ number: UInt64, _ kind: Field.Kind) -> JSONText {
-        switch kind {
-        case .signed(bits: 64): .string("\(Int64(bitPattern: number))")
-        case .signed: .integer(Int64(bitPattern: number))
-        case .unsigned(bits: 64): .string("\(number)")
-        case .bool: .bool(number != 0)
-        case .choice(let type):
-            choices[type]?.first { $0.number == Int(truncatingIfNeeded: number) }.map { .string($0.name) } ?? .unsigned(number)
-        default: .unsigned(number)
-        }
-    }
-
-    // MARK: To messages
-
     /// The message that a JSON object stands for. Members that the type does not have are passed over, as etcd does.
-    public func message(_ json: JSONText, as type: String) throws(Mismatch) -> Bytes {
-        guard case .object(let members) = json else { throw Mismatch(message: "there is no object where \(type) should be") }
+    public func message(_ json: JSONText, as type: MessageType) throws(Mismatch) -> Bytes {
+        guard case .object(let members) = json else { throw Mismatch(message: "there is no object where \(type.name) should be") }
         var writer = ByteWriter()
-        for field in messages[type] ?? [] {
-            guard let value = members.last(where: { $0.0 == field.jsonName || $0.0 == field.name })?.1 else { continue }
+        for field in type.fields {
+            guard let value = members.last(where: { $0.0.hasSameBytes(as: field.jsonName) || $0.0.hasSameBytes(as: field.name) })?.1 else {
+                continue
+            }
             if case .null = value { continue }
             guard field.isRepeated else {
                 try write(value, field, to: &writer)
@@ -83,7 +34,9 @@ extension Schema {
             guard case .string(let text) = value else { throw Mismatch(message: "'\(field.name)' is no string") }
             write(Bytes(utf8: text), field, to: &writer)
         case .bytes:
-            guard case .string(let text) = value, let bytes = Bytes(base64: text) ?? Bytes(base64: Self.standardBase64(text)) else {
+            guard case .string(let text) = value,
+                let bytes = Bytes(base64: text) ?? Bytes(base64: Self.standardBase64(text), mustBeCanonical: false)
+            else {
                 throw Mismatch(message: "'\(field.name)' is not base 64")
             }
             write(bytes, field, to: &writer)
@@ -122,7 +75,7 @@ extension Schema {
         switch (kind, value) {
         case (.bool, .bool(let value)): return value ? 1 : 0
         case (.choice(let type), .string(let name)):
-            return choices[type]?.first { $0.name == name }.map { UInt64(bitPattern: Int64($0.number)) }
+            return type.values.first { $0.name.hasSameBytes(as: name) }.map { UInt64(bitPattern: Int64($0.number)) }
         case (.choice, .unsigned(let number)): return Int32(exactly: number).map { UInt64($0) }
         case (.signed(let bits), _):
             guard let number = Int64(value.digits) else { return nil }
@@ -139,7 +92,8 @@ extension JSONText {
     /// Of a number, or of a string that holds one. `30.0` and `3e1` are integers too, as far as a `Double` holds them exactly.
     fileprivate var digits: String {
         let written = if case .string(let text) = self { text } else { text }
-        guard written.utf8.allSatisfy("0123456789+-.eE".utf8.contains), let real = Double(written), abs(real) < 0x1p53,
+        guard Int64(written) == nil, written.utf8.allSatisfy("0123456789+-.eE".utf8.contains), let real = Double(written),
+            abs(real) < 0x1p53,
             let whole = Int64(exactly: real)
         else { return written }
         return "\(whole)"

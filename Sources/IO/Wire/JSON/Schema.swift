@@ -1,4 +1,4 @@
-public import Base
+import Base
 
 /// What .proto files say of their messages and calls, as data: by it JSON becomes any message, and any message JSON, without code for each.
 ///
@@ -6,24 +6,38 @@ public import Base
 /// `bytes` where the files have `string`, and JSON writes the two differently.
 public struct Schema: Sendable {
     /// A service's method.
-    public struct Call: Sendable, Equatable {
-        /// Full names of the messages' types.
-        public var request = ""
-        public var answer = ""
+    public struct Call: Sendable {
+        public var request = MessageType("")
+        public var answer = MessageType("")
         public var asksInStream = false
         public var answersInStream = false
+
+        public init() {}
     }
 
-    struct Field: Sendable {
+    /// Immutable once the schema is built.
+    public final class MessageType: @unchecked Sendable {
+        let name: String
+        fileprivate(set) var fields: [Field] = []
+
+        init(_ name: String) { self.name = name }
+    }
+
+    /// Immutable once the schema is built.
+    final class ChoiceType: @unchecked Sendable {
+        fileprivate(set) var values: [(name: String, number: Int)] = []
+    }
+
+    /// Immutable once the schema is built.
+    final class Field: @unchecked Sendable {
         enum Kind: Sendable {
             case signed(bits: Int)
             case unsigned(bits: Int)
             case bool
             case text
             case bytes
-            /// Both with the full name of the type.
-            case choice(String)
-            case message(String)
+            case choice(ChoiceType)
+            case message(MessageType)
         }
         var number = 0
         var name = ""
@@ -31,16 +45,20 @@ public struct Schema: Sendable {
         var jsonName = ""
         var kind = Kind.bytes
         var isRepeated = false
+        /// Whether it is declared after a repeated field.
+        var followsList = false
     }
 
     /// By their `:path`.
     public private(set) var calls: [String: Call] = [:]
     /// By their full names.
-    private(set) var messages: [String: [Field]] = [:]
-    private(set) var choices: [String: [(name: String, number: Int)]] = [:]
+    private var messages: [String: MessageType] = [:]
+    private var choices: [String: ChoiceType] = [:]
+
+    public static let etcd = Schema(files: "etcd/")
 
     /// Of the files under `proto/` whose names begin like this.
-    public init(files prefix: Bytes) {
+    private init(files prefix: Bytes) {
         do {
             try Self.fields(of: Wire.fileDescriptorSet) { (number, value, _) throws(ByteReader.Failure) in
                 if number == 1 { try addFile(value, prefix) }
@@ -48,6 +66,19 @@ public struct Schema: Sendable {
         } catch {
             preconditionFailure("the descriptors that were built in cannot be read: \(error)")
         }
+    }
+
+    /// A type may be used before it is declared.
+    private mutating func messageType(_ name: String) -> MessageType {
+        let type = messages[name] ?? MessageType(name)
+        messages[name] = type
+        return type
+    }
+
+    private mutating func choiceType(_ name: String) -> ChoiceType {
+        let type = choices[name] ?? ChoiceType()
+        choices[name] = type
+        return type
     }
 
     // The numbers of fields are those of google/protobuf/descriptor.proto.
@@ -75,19 +106,20 @@ public struct Schema: Sendable {
         var fields: [Field] = []
         try Self.fields(of: message) { (number, value, _) throws(ByteReader.Failure) in
             switch number {
-            case 2: fields.append(try Self.field(value))
+            case 2: fields.append(try field(value))
             case 3: try addMessage(value, in: name)
             case 4: try addChoice(value, in: name)
             default: break
             }
         }
-        messages[name] = fields
+        for field in fields.drop(while: { !$0.isRepeated }).dropFirst() { field.followsList = true }
+        messageType(name).fields = fields
     }
 
-    private static func field(_ descriptor: Bytes) throws(ByteReader.Failure) -> Field {
-        var field = Field()
+    private mutating func field(_ descriptor: Bytes) throws(ByteReader.Failure) -> Field {
+        let field = Field()
         var (type, typeName) = (0, "")
-        try fields(of: descriptor) { (number, value, integer) in
+        try Self.fields(of: descriptor) { (number, value, integer) in
             switch number {
             case 1: field.name = value.text
             case 3: field.number = integer
@@ -105,10 +137,10 @@ public struct Schema: Sendable {
         case 5: field.kind = .signed(bits: 32)
         case 8: field.kind = .bool
         case 9: field.kind = .text
-        case 11: field.kind = .message(typeName)
+        case 11: field.kind = .message(messageType(typeName))
         case 12: field.kind = .bytes
         case 13: field.kind = .unsigned(bits: 32)
-        case 14: field.kind = .choice(typeName)
+        case 14: field.kind = .choice(choiceType(typeName))
         default: preconditionFailure("\(field.name) has a type that these files did not have so far: \(type)")
         }
         return field
@@ -123,7 +155,7 @@ public struct Schema: Sendable {
                 if number == 2 { values[values.count - 1].number = integer }
             }
         }
-        choices["\(scope).\(try Self.name(of: choice))"] = values
+        choiceType("\(scope).\(try Self.name(of: choice))").values = values
     }
 
     private mutating func addService(_ service: Bytes, in scope: String) throws(ByteReader.Failure) {
@@ -133,8 +165,8 @@ public struct Schema: Sendable {
             var call = Call()
             try Self.fields(of: method) { (number, value, integer) in
                 switch number {
-                case 2: call.request = String(value.text.dropFirst())
-                case 3: call.answer = String(value.text.dropFirst())
+                case 2: call.request = messageType(String(value.text.dropFirst()))
+                case 3: call.answer = messageType(String(value.text.dropFirst()))
                 case 5: call.asksInStream = integer != 0
                 case 6: call.answersInStream = integer != 0
                 default: break

@@ -1,0 +1,138 @@
+import Base
+import Consensus
+import Keyspace
+import Wire
+
+/// Bytes of a key or value that are shown; the rest is counted.
+private let shownBytes = 1_024
+/// Operations of a transaction that are shown, of each branch, and comparisons.
+private let shownOperations = 100
+
+extension Wire.LogRecord {
+    /// One entry of a member's log, for people: a value that is large is cut.
+    var fields: JSONObject {
+        func shown(_ operations: [Operation]) -> [JSONObject] { operations.prefix(shownOperations).map(\.logged) }
+        var fields: JSONObject = [
+            "index": index, "term": term, "kind": kind.name, "time_ms": timeMs, "committed": isCommitted, "size": size,
+            "session_id": requestID.map { JSONIdentity($0.sessionID) }, "sequence": requestID?.sequence,
+            "members": configuration?.members.map(\.fields), "leases": leases?.logged,
+        ]
+        switch command {
+        case .single(let operation): fields += ["operations": shown([operation])]
+        case .transaction(let transaction):
+            fields += ["operations": shown(transaction.operations), "transaction": true]
+            guard !transaction.conditions.isEmpty else { break }
+            fields += ["compare": transaction.conditions.prefix(shownOperations).map(\.logged), "otherwise": shown(transaction.otherwise)]
+        case nil: break
+        }
+        return fields
+    }
+}
+
+extension Condition {
+    fileprivate var logged: JSONObject {
+        let subject: JSONObject =
+            switch keys {
+            case .key(let key): ["key": key.cutForDisplay]
+            case .span(let from, let before): ["start": from.cutForDisplay, "end": before?.cutForDisplay]
+            }
+        let operand: JSONObject =
+            switch target {
+            case .value(.data(let data)): ["data": data.cutForDisplay]
+            case .value(.list(let items)): ["items": items.count]
+            case .version(let number): ["version": number]
+            case .created(let number): ["created": number]
+            case .modified(let number): ["modified": number]
+            case .lease(let number): ["lease": number]
+            }
+        return subject + ["relation": relation.name] + operand
+    }
+}
+
+extension LeaseChange {
+    fileprivate var logged: JSONObject {
+        switch self {
+        case .grant(let id, let ttlMs): ["type": "GRANT", "ids": [id], "ttl_ms": ttlMs]
+        case .revoke(let id): ["type": "REVOKE", "ids": [id]]
+        case .end(let ids): ["type": "END", "ids": Array(ids.prefix(shownOperations))]
+        }
+    }
+}
+
+extension Operation {
+    /// What it does, to which key, with what; `size` when the value was cut.
+    fileprivate var logged: JSONObject {
+        var fields: JSONObject = ["operation": name, "key": key?.cutForDisplay]
+        func put(_ name: String, _ bytes: Bytes) {
+            fields += [name: bytes.cutForDisplay, "size": bytes.count > shownBytes ? bytes.count : nil]
+        }
+        if case .setLeased(_, _, .granted(let id)) = self { fields += ["lease": id] }
+        if case .setLeased(_, _, .own(let ttlMs)) = self { fields += ["ttl_ms": ttlMs] }
+        switch self {
+        case .past(let revision, let operation): return operation.logged + ["at_revision": revision]
+        case .ping, .get, .strlen, .delete, .keys, .range, .deleteRange: break
+        case .put(let asked):
+            if asked.lease != 0 { fields += ["lease": asked.lease] }
+            if case .data(let data)? = asked.value { put("data", data) }
+        // Of a transaction within another, only how many operations it has.
+        case .transact(let transaction): fields += ["items": transaction.operations.count + transaction.otherwise.count]
+        case .set(_, .data(let data)), .setLeased(_, .data(let data), _): put("data", data)
+        case .set(_, .list(let items)), .setLeased(_, .list(let items), _):
+            var room = shownBytes
+            let shown = items.prefix { item in
+                room -= item.count + 1
+                return room >= 0
+            }
+            fields += ["items": items.count, "list": shown]
+        case .append(_, let suffix): put("suffix", suffix)
+        case .appendItem(_, let item): put("item", item)
+        }
+        return fields
+    }
+
+    private var name: String {
+        switch self {
+        case .ping: "ping"
+        case .get: "get"
+        case .set, .setLeased: "set"
+        case .strlen: "strlen"
+        case .delete: "delete"
+        case .append, .appendItem: "append"
+        case .keys: "keys"
+        case .transact: "transact"
+        case .past(_, let operation): operation.name
+        case .range: "range"
+        case .deleteRange: "delete_range"
+        case .put: "put"
+        }
+    }
+}
+
+extension Bytes {
+    /// The first bytes; where they are text, not half of a character.
+    fileprivate var cutForDisplay: Bytes {
+        guard count > shownBytes else { return self }
+        var end = shownBytes
+        while end > shownBytes - 4, self[end] & 0xc0 == 0x80 { end -= 1 }
+        return self[0..<end]
+    }
+}
+
+extension Entry.Kind {
+    fileprivate var name: String {
+        switch self {
+        case .noOperation: "NO_OPERATION"
+        case .command: "COMMAND"
+        case .configuration: "CONFIGURATION"
+        case .openSession: "OPEN_SESSION"
+        case .closeSession: "CLOSE_SESSION"
+        case .featureLevel: "FEATURE_LEVEL"
+        case .compaction: "COMPACTION"
+        case .historyLimits: "HISTORY_LIMITS"
+        case .lease: "LEASE"
+        case .auth: "AUTH"
+        case .settings: "SETTINGS"
+        default: "UNKNOWN"
+        }
+    }
+}

@@ -1,0 +1,126 @@
+import Base
+import Keyspace
+import Wire
+
+// The KV service's requests and answers in JSON, as openapi.json has them.
+
+extension Value: JSONReadable, JSONWritable {
+    init(json: JSONText) throws {
+        let fields = try Fields(json, ["data", "list"])
+        guard fields.has("data") != fields.has("list") else { throw fields.fail("a value has either 'data' or 'list'") }
+        self = fields.has("data") ? .data(try fields.get("data")) : .list(try fields.get("list"))
+    }
+
+    var json: JSONOutput {
+        switch self {
+        case .data(let bytes): .object(["data": bytes])
+        case .list(let items): .object(["list": items])
+        }
+    }
+}
+
+extension ItemList: JSONReadable, JSONWritable {
+    init(json: JSONText) throws { self.init(try json.items { Bytes(utf8: try String(json: $0)) }) }
+
+    /// Each item was checked to be UTF-8 when it came in.
+    var json: JSONOutput { .each(self) { JSONOutput.string($0) } }
+}
+
+/// What a read or a write asks, with what stands beside the operation.
+struct JSONRequest {
+    var operation: Operation
+    var freshness = Freshness.linearizable
+    var requestID: Wire.RequestID?
+}
+
+/// The names that the KV service gives its operations.
+enum OperationName: String, CaseIterable {
+    case ping, get, set, strlen, delete, append, keys, transact
+
+    /// `depth` counts the enclosing transactions. The outermost has one `request_id` and one consistency for all.
+    func decode(_ json: JSONText, depth: Int = 0) throws -> JSONRequest {
+        let (consistency, requestID) = depth == 0 ? (["consistency"], ["request_id"]) : ([], [])
+        switch self {
+        case .ping:
+            _ = try Fields(json)
+            return JSONRequest(operation: .ping)
+        case .get, .strlen:
+            let fields = try Fields(json, ["key", "at_revision"] + consistency)
+            let key = try fields.key()
+            let operation: Operation = self == .get ? .get(key: key) : .strlen(key: key)
+            return JSONRequest(operation: operation.at(try fields.revision()), freshness: try fields.freshness())
+        case .set:
+            let fields = try Fields(json, ["key", "value", "lease", "ttl_ms"] + requestID)
+            let value = try fields.get("value", as: Value.self)
+            return JSONRequest(operation: try fields.set(try fields.key(), value), requestID: try fields.requestID())
+        case .delete:
+            let fields = try Fields(json, ["key"] + requestID)
+            return JSONRequest(operation: .delete(key: try fields.key()), requestID: try fields.requestID())
+        case .append:
+            let fields = try Fields(json, ["key", "suffix", "item"] + requestID)
+            return JSONRequest(operation: try fields.append(), requestID: try fields.requestID())
+        case .keys:
+            let fields = try Fields(json, ["prefix", "start_after", "limit", "at_revision"] + consistency)
+            return JSONRequest(operation: try fields.keys().at(try fields.revision()), freshness: try fields.freshness())
+        case .transact:
+            let fields = try Fields(json, ["compare", "operations", "otherwise"] + requestID)
+            return JSONRequest(operation: .transact(try fields.transaction(depth: depth)), requestID: try fields.requestID())
+        }
+    }
+}
+
+extension Fields {
+    func key() throws -> Bytes {
+        let key = try get("key", as: Bytes.self)
+        guard !key.isEmpty else { throw fail("key", "the key is empty") }
+        return key
+    }
+
+    /// 0: the store as it is.
+    func revision() throws -> UInt64 { try find("at_revision") ?? 0 }
+
+    func freshness() throws -> Freshness {
+        switch try find("consistency", as: String.self) {
+        case nil, "LINEARIZABLE": .linearizable
+        case "LEASE": .lease
+        case "LOCAL": .local
+        case .some: throw fail("consistency", "LINEARIZABLE, LEASE or LOCAL")
+        }
+    }
+
+    fileprivate func append() throws -> Operation {
+        guard has("suffix") != has("item") else { throw fail("an append has either 'suffix' or 'item'") }
+        if let suffix = try find("suffix", as: Bytes.self) {
+            return .append(key: try key(), suffix: suffix)
+        }
+        return .appendItem(key: try key(), item: Bytes(utf8: try get("item", as: String.self)))
+    }
+
+    fileprivate func keys() throws -> Operation {
+        .keys(
+            prefix: try find("prefix") ?? Bytes(),
+            startAfter: try find("start_after") ?? Bytes(), limit: try pageLimit())
+    }
+
+    func pageLimit() throws -> UInt64 {
+        let most = UInt64(GatewayLimits.pageKeys)
+        let limit = try find("limit", as: UInt64.self) ?? 1_000
+        guard (1...most).contains(limit) else { throw fail("limit", "from 1 to \(most)") }
+        return limit
+    }
+
+    func requestID() throws -> Wire.RequestID? { try find("request_id", as: JSONRequestID.self)?.value }
+}
+
+private struct JSONRequestID: JSONReadable {
+    var value: Wire.RequestID
+
+    init(json: JSONText) throws {
+        let fields = try Fields(json, ["session_id", "sequence", "lowest_awaited"])
+        value = Wire.RequestID(
+            sessionID: try fields.get("session_id", as: JSONIdentity.self).value,
+            sequence: try fields.get("sequence", as: UInt64.self), lowestAwaited: try fields.find("lowest_awaited") ?? 0)
+        guard value.sessionID > 0 else { throw fields.fail("session_id", "from open-session; never 0") }
+        guard value.sequence > 0 else { throw fields.fail("sequence", "from 1 on") }
+    }
+}

@@ -1,0 +1,59 @@
+import Base
+import Keyspace
+import Server
+import Wire
+
+extension OperationResult {
+    private var name: String {
+        switch self {
+        case .pong: "ping"
+        case .value: "get"
+        case .set, .put: "set"
+        case .length: "strlen"
+        case .deleted: "delete"
+        case .appended: "append"
+        case .keys: "keys"
+        case .transaction: "transact"
+        case .range: "range"
+        case .rangeDeleted: "delete_range"
+        }
+    }
+
+    /// The response to one operation. `revision` is the log entry's.
+    func fields(revision: UInt64) -> JSONObject {
+        switch self {
+        case .pong: ["message": "PONG"]
+        // The key is missing, or its creation is not known.
+        case .value(let value, let modified, 0, _, _): ["value": value, "revision": modified]
+        case .value(let value, let modified, let created, let version, let lease):
+            ["value": value, "revision": modified, "created": created, "version": version, "lease": lease == 0 ? nil : lease]
+        case .set, .put: ["revision": revision]
+        case .length(let length): ["length": length]
+        case .deleted(let previous): ["previous": previous, "revision": revision]
+        case .appended(let length): ["length": length, "revision": revision]
+        case .keys(let keys): ["keys": keys]
+        case .transaction(let results, let succeeded):
+            [
+                "succeeded": succeeded, "revision": revision,
+                "results": JSONOutput.each(results) { [$0.name: $0.fields(revision: revision)] as JSONObject },
+            ]
+        // Nobody asks for these in JSON; a repeated request id may bring the answer to another client's request.
+        case .range(let page), .rangeDeleted(let page): ["count": page.count]
+        }
+    }
+
+    /// The memory that it keeps alive until its response is sent.
+    var heldBytes: Int {
+        switch self {
+        case .pong, .set, .length, .appended, .range, .rangeDeleted, .put: 0
+        case .value(let value, _, _, _, _), .deleted(let value): value?.size ?? 0
+        case .keys(let keys): keys.reduce(0) { $0 + MemoryLayout<Bytes>.stride + $1.count }
+        case .transaction(let results, _): results.reduce(0) { $0 + MemoryLayout<Self>.stride + $1.heldBytes }
+        }
+    }
+}
+
+extension Wire.ResponseHeader: JSONWritable {
+    /// How old a local read may be.
+    var json: JSONOutput { .object(["applied_index": appliedIndex, "leader_heard_ms": leaderHeardMs]) }
+}

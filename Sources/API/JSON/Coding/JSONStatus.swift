@@ -1,0 +1,90 @@
+import Base
+import Consensus
+import Keyspace
+import Server
+import Wire
+
+extension MemberReport {
+    /// Tells this run of the process from every other.
+    static let runID = UInt64.random(in: .min ... .max)
+
+    /// `/v1/cluster/status`: the gRPC service's Status, and what the page draws beside it.
+    var fields: JSONObject {
+        let history = status.history
+        return [
+            "role": status.role.name,
+            "name": status.name,
+            "member_id": JSONIdentity(status.memberID.rawValue),
+            "cluster_id": JSONIdentity(status.clusterID.rawValue),
+            "run_id": JSONIdentity(Self.runID),
+            "address": status.address,
+            "leader": status.leader,
+            "leader_address": status.leaderAddress,
+            "has_quorum": hasQuorum,
+            "version": status.version,
+            "term": status.term,
+            "first_log_index": status.firstLogIndex,
+            "last_log_index": status.lastLogIndex,
+            "durable_index": durableIndex,
+            "commit_index": status.commitIndex,
+            "applied_index": status.appliedIndex,
+            "revision": status.revision,
+            "compacted_revision": status.history.compacted,
+            "store_bytes": status.storeBytes,
+            "quota_bytes": status.quotaBytes,
+            "feature_level": status.featureLevel,
+            "supported_feature_level": status.supportedFeatureLevel,
+            "uptime_ms": status.uptimeMs,
+            "reads": counters.reads,
+            "writes": counters.writes,
+            "leader_changes": counters.leaderChanges,
+            "answered": counters.answered,
+            "waited_us": counters.waitedNanoseconds / 1_000,
+            "snapshot_bytes": snapshotBytes,
+            "requests_in_flight": requestsInFlight,
+            "disk_full": isDiskFull,
+            "heartbeat_ms": heartbeatInterval.milliseconds,
+            "election_min_ms": electionTimeout.lowerBound.milliseconds,
+            "election_max_ms": electionTimeout.upperBound.milliseconds,
+            "timer_ms": min(deadlineIn.milliseconds, electionTimeout.upperBound.milliseconds),
+            "members": status.members.map { $0.fields + fields(about: $0) },
+            "http_address": httpAddress,
+            "history": ["age_ms": history.limits.ageMs, "bytes": history.limits.bytes, "bytes_in_use": history.bytes] as JSONObject,
+        ]
+    }
+
+    private func fields(about member: Configuration.Member) -> JSONObject {
+        guard let peer = peers.first(where: { $0.id == member.id }) else { return ["http_address": httpAddress] }
+        let link: JSONObject = ["http_address": peer.httpAddress, "connected": peer.isConnected]
+        // Only a leader knows the others' progress.
+        guard let progress = peer.progress else { return link }
+        let mode =
+            switch progress.mode {
+            case .probe: "PROBE"
+            case .replicate: "REPLICATE"
+            case .snapshot: "SNAPSHOT"
+            }
+        let roundTrip = peer.roundTrip.map { $0.nanoseconds / 1_000 }
+        return link + [
+            "match_index": progress.match, "next_index": progress.next, "last_contact_ms": peer.lastContact?.milliseconds,
+            "round_trip_us": roundTrip, "inflight": progress.inflightMessages, "mode": mode,
+        ]
+    }
+}
+
+extension Configuration.Member {
+    var fields: JSONObject { ["id": JSONIdentity(id.rawValue), "name": name, "address": address, "voter": isVoter] }
+}
+
+extension Wire.Role {
+    var name: String {
+        switch self {
+        case .unspecified: "UNSPECIFIED"
+        case .follower: "FOLLOWER"
+        case .preCandidate: "PRE_CANDIDATE"
+        case .candidate: "CANDIDATE"
+        case .leader: "LEADER"
+        case .learner: "LEARNER"
+        }
+    }
+}

@@ -1,0 +1,77 @@
+import Base
+
+/// Writes a `JSONOutput` a bounded piece at a time.
+struct JSONStream {
+    private enum Step {
+        case value(JSONOutput)
+        case punctuation(String)
+        case name(String, isFirst: Bool)
+        case items(AnyIterator<JSONOutput>, isFirst: Bool)
+        /// The rest of a string whose opening quote is written.
+        case characters(Bytes, asBase64: Bool)
+    }
+
+    /// A multiple of three, so that only the last slice of base 64 is padded.
+    private static let sliceBytes = 6 << 10
+
+    /// The next step is the last.
+    private var steps: [Step]
+
+    /// `prefix` and `suffix` frame the value, as an event's fields do.
+    init(_ value: JSONOutput, prefix: String = "", suffix: String = "") {
+        steps = [.punctuation(suffix), .value(value), .punctuation(prefix)]
+    }
+
+    var isFinished: Bool { steps.isEmpty }
+
+    /// May exceed `limit` by one slice of a string.
+    mutating func next(upTo limit: Int) -> Bytes {
+        var text = ByteWriter(capacity: 256)
+        while text.count < limit, let step = steps.popLast() {
+            switch step {
+            case .value(let value): begin(value, &text)
+            case .punctuation(let marks): text.write(utf8: marks)
+            case .name(var name, let isFirst):
+                if !isFirst { text.write(UInt8(ascii: ",")) }
+                name.withUTF8 { JSONText.write(string: UnsafeRawBufferPointer($0).bytes, into: &text) }
+                text.write(UInt8(ascii: ":"))
+            case .items(let items, let isFirst):
+                guard let item = items.next() else { continue }
+                if !isFirst { text.write(UInt8(ascii: ",")) }
+                steps.append(.items(items, isFirst: false))
+                begin(item, &text)
+            case .characters(let rest, let asBase64): write(rest, asBase64: asBase64, &text)
+            }
+        }
+        return text.finish()
+    }
+
+    private mutating func begin(_ value: JSONOutput, _ text: inout ByteWriter) {
+        switch value {
+        case .literal(let word): text.write(utf8: word)
+        case .string(let bytes):
+            text.write(UInt8(ascii: "\""))
+            write(bytes, asBase64: false, &text)
+        case .base64(let bytes):
+            text.write(UInt8(ascii: "\""))
+            write(bytes, asBase64: true, &text)
+        case .array(let items):
+            text.write(UInt8(ascii: "["))
+            steps += [.punctuation("]"), .items(items(), isFirst: true)]
+        case .object(let object):
+            text.write(UInt8(ascii: "{"))
+            steps.append(.punctuation("}"))
+            for (place, member) in object.members.sorted(by: { $0.name > $1.name }).enumerated() {
+                steps.append(.value(member.value))
+                steps.append(.name(member.name, isFirst: place == object.members.count - 1))
+            }
+        }
+    }
+
+    private mutating func write(_ bytes: Bytes, asBase64: Bool, _ text: inout ByteWriter) {
+        let slice = bytes[0..<min(bytes.count, Self.sliceBytes)]
+        if asBase64 { text.write(base64: slice) } else { slice.withSpan { JSONText.write(escaping: $0, into: &text) } }
+        guard slice.count < bytes.count else { return text.write(UInt8(ascii: "\"")) }
+        steps.append(.characters(bytes[slice.count..<bytes.count], asBase64: asBase64))
+    }
+}

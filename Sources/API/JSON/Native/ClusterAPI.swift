@@ -1,0 +1,87 @@
+import Base
+import Consensus
+import Keyspace
+import Server
+import Wire
+
+/// `/v1/cluster/…`: the Cluster service in JSON, of the member that is asked.
+enum ClusterAPI {
+    static func log(_ call: Call) throws {
+        let query = try Query(call.web.asked.query, allowed: ["from_index", "limit"])
+        let (first, limit) = (try query.number("from_index") ?? 0, try query.number("limit") ?? 100)
+        guard (1...GatewayLimits.pageEntries).contains(limit) else {
+            throw BadRequest("'limit' must be from 1 to \(GatewayLimits.pageEntries)")
+        }
+        // One answer has one disk read's worth.
+        call.store.readLog(call, from: Index(first), maxBytes: GatewayLimits.pageBytes) { read, commitIndex in
+            let entries = read.prefix(Int(limit))
+            let bytes = entries.reduce(0) { $0 + 128 + $1.data.count }
+            call.exchange.countUnsent(bytes)
+            call.convert(bytes: bytes) {
+                Reply.json(200, ["entries": JSONOutput.each(entries) { Wire.LogRecord($0, isCommitted: $0.index <= commitIndex).fields }])
+            } then: {
+                call.web.respond($0)
+            }
+        }
+    }
+
+    static func openSession(_ call: Call, _ body: Bytes) {
+        call.decode(body, fields: []) { _ in call.store.openSession(call) { call.respond(["session_id": JSONIdentity($0)]) } }
+    }
+
+    static func finalizeUpgrade(_ call: Call, _ body: Bytes) {
+        call.decode(body, fields: []) { _ in call.store.finalizeUpgrade(call) { call.respond([:]) } }
+    }
+
+    static func transfer(_ call: Call, _ body: Bytes) {
+        call.decode(body, change) { request in
+            guard !request.isLearner, !request.isForced else { throw BadRequest("there is no field 'learner' or 'force' here") }
+            call.store.cluster.transferLeadership(call, request) { call.respond($0.fields) }
+        }
+    }
+
+    /// The leader answers OK when the change is committed, TIMEOUT when it goes on.
+    static func addServer(_ call: Call, _ body: Bytes) {
+        call.decode(body, change) { request in
+            guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
+            guard HostPort(request.address) != nil else { throw BadRequest("'address' must be HOST:PORT") }
+            guard !request.isForced else { throw BadRequest("there is no field 'force' here") }
+            call.store.cluster.add(call, request) { call.respond($0.fields) }
+        }
+    }
+
+    static func removeServer(_ call: Call, _ body: Bytes) {
+        call.decode(body, change) { request in
+            guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
+            guard !request.isLearner else { throw BadRequest("there is no field 'learner' here") }
+            call.store.cluster.remove(call, request) { call.respond($0.fields) }
+        }
+    }
+
+    private static func change(_ json: JSONText) throws -> Wire.ChangeRequest {
+        let fields = try Fields(json, ["name", "address", "learner", "force"])
+        let request = try Wire.ChangeRequest(
+            name: fields.find("name") ?? "", address: fields.find("address") ?? "", isLearner: fields.find("learner") ?? false,
+            isForced: fields.find("force") ?? false)
+        guard request.name.utf8.count + request.address.utf8.count <= 1 << 10 else { throw fields.fail("name and address have over 1 KiB") }
+        return request
+    }
+}
+
+extension Wire.ChangeResponse {
+    fileprivate var fields: JSONObject {
+        let members = configuration?.configuration.members ?? []
+        return ["status": status.name, "leader_hint": leaderHint, "message": message, "members": members.map(\.fields)]
+    }
+}
+
+extension Wire.ChangeStatus {
+    fileprivate var name: String {
+        switch self {
+        case .ok: "OK"
+        case .notLeader: "NOT_LEADER"
+        case .timeout: "TIMEOUT"
+        case .unspecified: "UNSPECIFIED"
+        }
+    }
+}

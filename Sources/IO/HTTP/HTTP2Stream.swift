@@ -1,0 +1,55 @@
+import Base
+import GRPC
+
+/// Carries a web request that shares an HTTP/2 connection with gRPC calls.
+final class HTTP2Stream: HTTPTransport {
+    private let stream: ServerCall
+
+    private init(_ stream: ServerCall) { self.stream = stream }
+
+    static func call(on stream: ServerCall, _ request: WebRequest, of server: HTTPServer) -> HTTPCall {
+        func text(_ bytes: Bytes) -> String { bytes.withUnsafeBytes { String(decoding: $0, as: UTF8.self) } }
+        var fields: HTTPFields = request.fields.map { (text($0.name), text($0.value)) }
+        if !request.authority.isEmpty { fields = [("host", text(request.authority))] + fields.filter { $0.name != "host" } }
+        let call = HTTPCall(
+            HTTPHead(method: text(request.method), target: text(request.path), fields: fields),
+            from: HTTPClient(
+                flow: stream.flow, address: stream.peerAddress, certificate: stream.certificate, isStranger: stream.isStranger),
+            over: HTTP2Stream(stream), of: server)
+        // Anybody can open a stream and send no body.
+        stream.countAsIdle()
+        stream.onMessage = { $0.withUnsafeBytes(call.take) }
+        stream.onHalfClose = {
+            if !call.isCancelledByHalfClose { stream.countAsActive() }
+            call.endBody()
+        }
+        stream.onCancel = call.cancel
+        stream.onWritable = { call.onWritable?() }
+        return call
+    }
+
+    var isWritable: Bool { stream.isWritable && !stream.isClosed }
+    var servesClients: Bool { stream.servesClients }
+    var hasInputEnded: Bool { false }
+    var awaitsContinue: Bool { false }
+
+    func sendContinue() {}
+
+    func sendHead(_ status: Int, _ fields: HTTPFields, length: Int?, hasBody: Bool, first: Bytes) {
+        stream.respond(
+            status: status, fields.map { ($0.name.asciiLowercased, $0.value) } + (length.map { [("content-length", "\($0)")] } ?? []))
+        if !first.isEmpty { send(first) }
+    }
+
+    func send(_ piece: Bytes) { stream.send(piece) }
+    func finish() { stream.finish() }
+    func abort() { stream.reset() }
+    func countAsLongLived() { stream.countAsLongLived() }
+    func countAsIdle() { stream.countAsIdle() }
+    func vouch() { stream.vouchForConnection() }
+
+    func hold(inbound: Int, outbound: Int) {
+        if inbound != 0 { stream.countReceived(inbound) }
+        if outbound != 0 { stream.countUnsent(outbound) }
+    }
+}

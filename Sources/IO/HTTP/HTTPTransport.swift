@@ -1,0 +1,36 @@
+public import Admission
+import Base
+public import TLS
+
+/// The other end of a connection.
+public struct HTTPClient {
+    public let flow: Flow
+    /// HOST:PORT.
+    public let address: String
+    public let certificate: Certificate?
+    /// It speaks TLS and shows no certificate.
+    public let isStranger: Bool
+
+    public var isSecure: Bool { isStranger || certificate != nil }
+}
+
+/// Carries one `HTTPCall` at a time: an HTTP/1.1 connection or an HTTP/2 stream.
+protocol HTTPTransport: AnyObject {
+    var isWritable: Bool { get }
+    var servesClients: Bool { get }
+    /// The client has ended its side of the connection, and may still read.
+    var hasInputEnded: Bool { get }
+    /// The client waits for `100 Continue` before it sends the body (RFC 9110, section 10.1.1).
+    var awaitsContinue: Bool { get }
+
+    func sendContinue()
+    /// `length` is nil when it is not known.
+    func sendHead(_ status: Int, _ fields: HTTPFields, length: Int?, hasBody: Bool, first: Bytes)
+    func send(_ piece: Bytes)
+    func finish()
+    func abort()
+    func hold(inbound: Int, outbound: Int)
+    func countAsLongLived()
+    func countAsIdle()
+    func vouch()
+}

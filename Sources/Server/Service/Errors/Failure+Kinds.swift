@@ -1,0 +1,16 @@
+import Keyspace
+import Replica
+
+// gRPC has one code, RESOURCE_EXHAUSTED, for overload, a full store and a request that is too large. HTTP tells them apart.
+extension Failure {
+    /// The same request may succeed when other clients are done. Refusals that name a limit say "retry later" after it.
+    public var isOverload: Bool {
+        [.tooManyWaiting, .overQuota, .tooManyAttempts].contains(self) || code == .resourceExhausted && message.contains("; retry later")
+    }
+
+    public var isOutOfSpace: Bool { [.diskFull, .disksFull, .noSpace].contains(self) }
+
+    /// For a request that arrives during a shutdown, and for one that outlasts it.
+    public static let shuttingDown = stopping
+    public static let stopsInDoubt = inDoubt("this member stops")
+}

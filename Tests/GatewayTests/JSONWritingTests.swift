@@ -1,0 +1,43 @@
+import Base
+import Testing
+import Wire
+
+@testable import Gateway
+
+@Suite struct JSONWritingTests {
+    private let binary = Bytes([UInt8](repeating: 0xfe, count: 100_001))
+
+    @Test(arguments: [1, 1_000, 64 << 10])
+    func `a value is written in bounded pieces`(limit: Int) {
+        let long = String(repeating: "é\n🦦", count: 20_000)
+        let value = (["z": [1, 2], "none": nil, "text": long, "bytes": binary, "empty": [Int](), "a": [:] as JSONObject] as JSONObject).json
+        var (stream, text) = (JSONStream(value), [UInt8]())
+        while !stream.isFinished {
+            let piece = stream.next(upTo: limit)
+            #expect(piece.count < limit + 10_000)
+            text += piece.array
+        }
+        let expected = #"{"a":{},"bytes":{"base64":"\#(base64(binary))"},"empty":[],"text":\#(JSONText.string(long).text),"z":[1,2]}"#
+        #expect(text.elementsEqual(expected.utf8))
+        #expect(value.length == text.count)
+    }
+
+    @Test(arguments: [1, 1_000, 64 << 10])
+    func `a range that comes in parts becomes one object, in etcd's order`(limit: Int) throws {
+        let type = try #require(Schema.etcd.calls["/etcdserverpb.KV/Range"]).answer
+        let (first, second) = (#"{"key":"YQ==","value":"\#(base64(binary))"}"#, #"{"key":"Yg==","lease":"-1"}"#)
+        var parts = try [#"{"header":{},"more":true,"count":7}"#, #"{"kvs":[\#(first)]}"#, #"{"kvs":[\#(second)]}"#].map {
+            try Schema.etcd.message(JSONText(reading: Bytes(utf8: $0)), as: type)
+        }
+        var (transcoder, text) = (JSONTranscoder(type, length: parts.reduce(0) { $0 + $1.count }), [UInt8]())
+        while !transcoder.isFinished {
+            if transcoder.needsInput { transcoder.feed(parts.removeFirst()) }
+            var writer = ByteWriter()
+            try transcoder.write(to: &writer, upTo: limit)
+            let piece = writer.finish()
+            #expect(piece.count < limit + 33_000)
+            text += piece.array
+        }
+        #expect(text.elementsEqual(#"{"header":{},"kvs":[\#(first),\#(second)],"more":true,"count":"7"}"#.utf8))
+    }
+}
