@@ -165,7 +165,12 @@ let package = Package(
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
         tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),
         tests("WireTests", ["Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
-        tests("ServerTests", ["Server", "EventLoop", "Storage", "Replica", "Keyspace", "Consensus", "Base", logging]),
+        tests(
+            "ServerTests",
+            [
+                "Server", "VirtualDisk", "GRPC", "Wire", "Node", "Watch", "Admission", "LogFormat", "EventLoop", "Storage", "Replica",
+                "Keyspace", "Consensus", "Base", logging,
+            ]),
         tests("ClientTests", ["Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),
         tests(
             "ToolsTests",

@@ -27,6 +27,8 @@ import Testing
             ("Storage", "import Foundation"), ("Base", "internal import Glibc"), ("GRPC", "import Wire"), ("Server", "import Client"),
             ("Replica", "import struct Server.Member"), ("EventLoop", "import CNGHTTP2"), ("Server", "import CUV"),
             ("Client", "import CProto"), ("swiftwater", "import CEdit"), ("LogFormat", "@preconcurrency import Storage"),
+            ("API/Native", "import Replica"), ("API/Etcd", "import Node"), ("API/JSON", "import Replica"), ("API/JSON", "import EtcdAPI"),
+            ("IO/Disk", "import Replica"), ("Core/Admission", "import EventLoop"), ("Server/Service", "import NativeAPI"),
         ])
     func importFound(room: String, line: String) {
         #expect(importFindings(in: source(room, "// first\n\(line)\n")).map(\.line) == [2])
@@ -41,6 +43,13 @@ import Testing
         ])
     func importPasses(room: String, text: String) {
         #expect(importFindings(in: source(room, text)) == [])
+    }
+
+    @Test("A suspension or the actor on the request path is found", arguments: ["await work()", "let host: Member"])
+    func requestPath(line: String) {
+        #expect(requestPathFindings(in: source("API/JSON", line)).count == 1)
+        #expect(requestPathFindings(in: source("Server/Host", line)) == [])
+        #expect(requestPathFindings(in: source("Server/Service", "let a: Configuration.Member, b: MemberID")) == [])
     }
 
     @Test("Whoever could plant a bug outside the simulator is found", arguments: ["Server", "Tools", "Wire", "swiftwaterd"])

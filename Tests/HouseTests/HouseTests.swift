@@ -21,6 +21,11 @@ import Testing
         expectNone(files.flatMap(wordFindings))
     }
 
+    @Test("The request path neither suspends nor names its host")
+    func requestPath() {
+        expectNone(files.flatMap(requestPathFindings))
+    }
+
     @Test("No server, client or tool can plant a bug")
     func sabotage() {
         expectNone(files.flatMap(sabotageFindings))

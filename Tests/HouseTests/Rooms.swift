@@ -9,6 +9,10 @@ enum Rooms {
     static let pure: Set = ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation"]
     static let knowsBaseAlone: Set = ["Consensus", "Keyspace", "LogFormat"]
 
+    /// An API reaches the member through `Store` alone.
+    static let apis: Set = ["NativeAPI", "EtcdAPI", "Gateway"]
+    static let behindStore: Set = ["Node", "Replica", "Storage", "LogFormat", "Disk", "Simulation"]
+
     /// A sealed border: the only room that sees a C library.
     static let seals = [
         "CProto": "Wire", "CProtobufC": "Wire", "CUV": "EventLoop", "CNGHTTP2": "GRPC", "COpenSSL": "TLS", "CEdit": "Tools",
@@ -49,6 +53,12 @@ func importFindings(in file: SourceFile) -> [Finding] {
         if let place = Rooms.order.firstIndex(of: room), let other = Rooms.order.firstIndex(of: module), module != room, other > place {
             return Finding(file: file.path, line: line, message: "\(module) stands below \(room)")
         }
+        if Rooms.apis.contains(room) && Rooms.behindStore.union(Rooms.apis).contains(module) {
+            return Finding(file: file.path, line: line, message: "an API only calls Store, and may not import \(module)")
+        }
+        if file.path.hasPrefix("Sources/IO/") && ["Node", "Replica"].contains(module) {
+            return Finding(file: file.path, line: line, message: "IO decides nothing, and may not import \(module)")
+        }
         if Rooms.knowsBaseAlone.contains(room) && module != "Base" {
             return Finding(file: file.path, line: line, message: "\(room) imports Base alone, not \(module)")
         }
@@ -80,6 +90,16 @@ func wordFindings(in file: SourceFile) -> [Finding] {
         }
     }
     return findings
+}
+
+/// The request path runs as callbacks on the loop, and nothing on it knows the actor that hosts it.
+func requestPathFindings(in file: SourceFile) -> [Finding] {
+    let folders = ["API", "Server/Service", "Server/Peers", "Server/Telemetry"]
+    guard folders.contains(where: { file.path.hasPrefix("Sources/\($0)/") }) else { return [] }
+    return file.codeLines.enumerated().compactMap { offset, line in
+        ["await", " Member", "Startup"].first { contains(line, $0) }
+            .map { Finding(file: file.path, line: offset + 1, message: "'\($0)' has no place on the request path") }
+    }
 }
 
 /// The identifiers of a line of code.

@@ -1,0 +1,32 @@
+import Base
+import Consensus
+import EventLoop
+import Keyspace
+@testable import Server
+import Testing
+
+@OnLoop @Suite struct TelemetryTests {
+    @Test("Clients' reads and writes are counted once, and the member's own are not")
+    func counts() async throws {
+        let rig = try await Rig()
+        rig.set("a")
+        rig.store.presentRevision(rig.call()) { _ in }
+        rig.store.gate.catchUp.wait { _ in }
+        #expect(rig.store.requests.timed == 1)
+        rig.settle()
+        #expect(rig.store.requests.counts == (reads: 1, writes: 1, answered: 2) && rig.store.requests.timed == 0)
+    }
+
+    @Test("The dashboard's feed counts what it skips, and ends with the member")
+    func feed() async throws {
+        let rig = try await Rig()
+        let tap = EventTap(rig.store.loop)
+        var handfuls: [[Notice]?] = []
+        _ = tap.join { handfuls.append($0) }
+        for _ in 0..<EventTap.rarePerInterval + 7 { tap.note(.diskFull) }
+        try await rig.run { !handfuls.isEmpty }
+        tap.close()
+        guard case .skipped(7) = handfuls[0]?.last?.what else { return _ = Issue.record("the skipped events were not counted") }
+        #expect(handfuls.last! == nil && !tap.isWatched)
+    }
+}

@@ -1,0 +1,58 @@
+import Admission
+import Base
+import GRPC
+import Keyspace
+@testable import Server
+import Testing
+import Watch
+
+@OnLoop @Suite struct WatchesTests {
+    /// The call is sent the changed keys.
+    func watch(_ rig: Rig, onEncode: @escaping () -> Void = {}) -> Call {
+        let call = rig.call()
+        rig.store.watch(call, WatchRequest(.prefix("")), from: 0) { shared in
+            let keys = shared.encoded(as: .native) { news in
+                if !news.changes.isEmpty { onEncode() }
+                return news.changes.map(\.key)
+            }
+            keys.forEach(call.send)
+        }
+        rig.settle()
+        return call
+    }
+
+    @Test("News is encoded once for all who hear it")
+    func sharing() async throws {
+        let rig = try await Rig()
+        var encodings = 0
+        let calls = (0..<3).map { _ in watch(rig) { encodings += 1 } }
+        rig.set("a")
+        #expect(encodings == 1 && calls.allSatisfy { $0.fake.messages == ["a"] })
+    }
+
+    @Test("A watcher without room is sent nothing, and later gets each change once")
+    func pausing() async throws {
+        let rig = try await Rig()
+        let call = watch(rig)
+        rig.set("a")
+        call.fake.hasRoom = false
+        rig.set("b")
+        rig.set("c")
+        #expect(call.fake.messages == ["a"])
+        call.fake.hasRoom = true
+        rig.set("d")
+        #expect(call.fake.messages == ["a", "b", "c", "d"])
+    }
+
+    @Test("At the limit the newcomer is refused, and a watcher that leaves frees its place")
+    func limit() async throws {
+        let rig = try await Rig(limits: [.watchers: 2])
+        let calls = (0..<3).map { _ in watch(rig) }
+        #expect(calls.map(\.fake.status?.code) == [nil, nil, .resourceExhausted])
+        #expect(calls[2].fake.status?.message.contains("2 watchers") == true)
+        calls[0].fake.cancel()
+        #expect(!watch(rig).isClosed)
+        rig.store.endStreams(.stopping)
+        #expect(calls[1].fake.status?.code == .unavailable && rig.store.ledger.used(.watchers) == 0)
+    }
+}
