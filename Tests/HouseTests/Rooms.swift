@@ -3,7 +3,7 @@
 enum Rooms {
     static let order = [
         "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation",
-        "EventLoop", "TLS", "GRPC", "Wire", "Disk", "Server", "NativeAPI", "EtcdAPI", "Client", "Gateway", "Tools",
+        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "Server", "NativeAPI", "EtcdAPI", "Client", "Gateway", "Tools",
         "swiftwaterd", "swiftwater",
     ]
     static let pure: Set = ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation"]
@@ -16,7 +16,8 @@ enum Rooms {
     /// A sealed border: the only room that sees a C library.
     static let seals = [
         "CProto": "Wire", "CProtobufC": "Wire", "CUV": "EventLoop", "CNGHTTP2": "GRPC", "COpenSSL": "TLS", "CEdit": "Tools",
-        "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CSHA256": "Base", "CCrypt": "TLS",
+        "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CSHA256": "Base", "CCrypt": "TLS", "NIOCore": "HTTP",
+        "NIOHTTP1": "HTTP", "NIOEmbedded": "HTTP",
     ]
 
     /// What no pure room may say: each of these brings in a clock, a generator, a thread or a device.
