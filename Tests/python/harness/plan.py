@@ -87,8 +87,8 @@ def swift_phase(name: str, build: Build, timeout: float) -> Phase:
         targets = [target for target in targets if target != "HouseTests"] or targets
     # A test's id is TARGET.SUITE/FUNCTION/FILE:LINE:COLUMN.
     pattern = rf"^({'|'.join(targets)})\." if name in SWIFT or name in TARGETS else rf"/{name}\.swift:"
-    # Without --ignore-lock, two runs of the same build would take turns.
-    command = ["swift", "test", *build.flags, "--skip-build", "--ignore-lock", "--disable-xctest", "--filter", pattern]
+    # Not through `swift test`, which locks the build directory: two phases could not run at once.
+    command = [f"{build.directory}/swiftwaterPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern]
     if set(targets) <= set(PURE):
         return Phase(name, command, Stage.IDLE, timeout=timeout)
     # Many of these tests wait for real deadlines.

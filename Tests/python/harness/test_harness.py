@@ -15,8 +15,8 @@ echo "$*" >>swift.calls
 case $1 in
 build)
     case "$*" in *${BROKEN-nothing}) echo 'error: broken'; exit 1 ;; esac
-    install -D /bin/true .build-tests/release/swiftwater && install /bin/true .build-tests/release/swiftwaterd ;;
-test) echo "✔ Test run with ${COUNT-10} tests in 1 suite passed after 1 second." ;;
+    for name in swiftwater swiftwaterd swiftwaterPackageTests.xctest; do install -D "$0" .build-tests/release/$name; done ;;
+--testing-library) echo "✔ Test run with ${COUNT-10} tests in 1 suite passed after 1 second." ;;
 esac
 """
 # The harness runs these stand-ins at normal priority, so that they are quick on a busy machine.
