@@ -97,6 +97,8 @@ def execute(run: Run, names: list[str], build: plan.Build, options: argparse.Nam
     # Suites run copies, because building the Swift tests may link the programs again.
     programs = options.programs.resolve() if options.programs else ROOT / f"{build.directory}-programs"
     os.environ.update(PATH=f"{ROOT}/.venv/bin:{os.environ['PATH']}", SWIFTWATER_PYTHON=plan.PYTHON, SWIFTWATER_BIN_DIR=str(programs))
+    # Swift Testing colours its output even in a pipe.
+    os.environ["NO_COLOR"] = "1"
     os.environ.setdefault("ASAN_OPTIONS", f"detect_leaks=1:suppressions={ROOT}/scripts/asan-suppressions")
     os.environ.setdefault("TSAN_OPTIONS", f"halt_on_error=0:exitcode=66:suppressions={ROOT}/scripts/tsan-suppressions")
     phases = [plan.phase(name, build, programs, options.timeout) for name in names]
