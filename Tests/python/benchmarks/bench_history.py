@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What the past costs in memory: three members with a million keys, each overwritten five times, that remember all of it, beside three
 that remember nothing. Then the past is compacted at one go.
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How long a store takes to move from etcd and back, while a writer goes on: values of 1 KiB in one member of etcd.
 
     bench_moving.py BINARIES MEBIBYTES

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What open dashboards cost the cluster that they show.
 
     bench_pages.py BINARIES [--rounds 7] [--seconds 4] [--pages 5] [--clients 100] [--inflight 10] [--reads 0.5] [--browser]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a read of each strength costs, and what three members give together.
 
 Three members on loopback; h2load sends one Get again and again: to the leader with each consistency, to a follower, and to all

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What TLS costs: two clusters of three, one with mutual TLS 1.3 on all connections, under `swiftwater bench` in short turns.
 
     bench_tls.py BINARIES [--rounds 50] [--seconds 0.3] [--only "writes 100"]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Swiftwater and etcd under the same load, in turn, on this machine.
 
 Both run three members on loopback, on the same disk, with fsync on, as they come: no tuning flags. h2load

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What watching costs, on three members of this machine with fsync on.
 
     crowd      events a second that 1,000 watchers of one key are told, while it is written as fast as it goes

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a large store costs: Swiftwater beside etcd, with the same keys, on this machine, one after the other.
 
     big_state.py DIR [--keys 1000000] [--value-size 256] [--stores swiftwater,etcd] [--json FILE]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How long writers wait when the leader is lost.
 
     failover.py BINARIES [--fault kill|freeze|cut] [--times 20] [--writers 8] [--median MS] [--worst MS] [-- FLAGS…]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """How long writers wait when the leader is restarted on purpose.
 
     handover.py BINARIES [--times 20] [--writers 8] [--most 50]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Writes packaging/hot-functions.txt: the functions that members call for every request (docs/decisions/code-layout.md).
 
 Three members run under callgrind, with TLS, while one client sends each kind of request of scripts/bench-vs-etcd through both APIs.

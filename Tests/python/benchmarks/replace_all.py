@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Every member of a cluster replaced under a steady load: 3 → 5 → 3 members, each of the first three goes, the leader last.
 
     replace_all.py BINARIES [--clients 32] [--inflight 4] [--settle 4] [--directory DIR]

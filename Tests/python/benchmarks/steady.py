@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Full load, and nobody is taken for dead: counts elections while no member fails.
 
     steady.py BINARIES [--seconds 60] [--clients 100] [--inflight 10] [--busy 8] [--syncs 500 [--every 2]]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The command line as scripts and operators use it, against real members.
 
     command_line.py .build/release

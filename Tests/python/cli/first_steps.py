@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`swiftwater up` and the client with their default ports, in a network namespace of their own.
 
     first_steps.py BINARIES

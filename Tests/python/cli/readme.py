@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The README and the pages on conditions, the past, watching, leases and locks keep their word: their sessions at the prompt are typed in a
 terminal and must read as printed, and their Python clients and shell commands are run as they stand.
 

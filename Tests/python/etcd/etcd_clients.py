@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Clients of etcd that nobody here wrote, unmodified, at the work that they are used for.
 
     etcd_clients.py BINARIES

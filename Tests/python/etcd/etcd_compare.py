@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The same random requests to real etcd and to Swiftwater: every answer must be the same.
 
     etcd_compare.py BINARIES [--requests 10000] [--seed 1] [--pairs 2]

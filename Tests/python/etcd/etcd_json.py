@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """etcd's JSON gateway: the same requests to real etcd and to Swiftwater, and each answer must be the same.
 
     etcd_json.py BINARIES

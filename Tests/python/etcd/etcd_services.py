@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """etcd's services beside KV, through the stubs of proto/etcd: each check passes with real etcd, and with every member of ours.
 
     etcd_services.py BINARIES [WORD]      only the checks whose title has WORD

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Watches and other long-lived streams in ordinary use: beside lists, through restarts and outages, and across large revisions.
 
     etcd_streams.py BINARIES [WORD]      only the checks whose title has WORD

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Every command of `etcdctl help`, against real etcd and against Swiftwater: what it prints must be the same, but for what
 docs/ETCD.md explains.
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Kubernetes keeps its cluster's state in Swiftwater: a real kube-apiserver and its controllers, while members are killed.
 
     kubernetes.py BINARIES [--seconds 20]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Patroni keeps three real PostgreSQL servers, and Swiftwater keeps who of them is the primary.
 
     patroni_failover.py BINARIES

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Small disks, full disks, and system calls that fail, under real members. It mounts a tmpfs, in a mount namespace of its own.
 
     full_disks.py .build/release                                    a sample

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Disks that lie, under real members: each case ends by itself where some member has the data, and else with what to do.
 
     healing.py .build/release                                        a few seeds of each

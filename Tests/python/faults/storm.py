@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A real cluster in a storm: members are killed, frozen, cut off and robbed of their disks while clients write and read.
 
     storm.py BINARIES --minutes 10 [--members 5] [--seed N] [--clients 12] [--rate 40] [--directory DIR] [--keep]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The storm's own judgement, tried on ends that are right and on ends that are wrong: a judge that never objects proves
 nothing.
 """

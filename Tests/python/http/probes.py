@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The health and version routes answer as those of etcd 3.6, with and without a quorum.
 
     probes.py BINARIES

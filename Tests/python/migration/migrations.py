@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Imports, restores and mirrors keep leases, users and revisions safe, and accept every healthy input.
 
     [KEYS=1000000] migrations.py BINARIES [PART-OF-A-TITLE]

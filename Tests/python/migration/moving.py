@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A store moves from real etcd to Swiftwater, with clients that go on all the time.
 
     moving.py BINARIES

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Clients that give up a third of their calls: is every acknowledged Append applied exactly once?
 
     cancelling.py .build/release [--seconds 5] [--clients 3] [--restarts 3]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Uses every KV and Cluster command against every member of a cluster, and expects what the contract says.
 
     every_command.py 127.0.0.1:7401 127.0.0.1:7402 127.0.0.1:7403      a cluster that runs

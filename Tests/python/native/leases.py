@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Leases keep their promise while the leader is killed: no key goes early, and none stays for long. Locks, which are made of them,
 have one holder at a time.
 

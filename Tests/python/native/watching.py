@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Watching from the shell and over HTTP, while members are killed, stopped and come back.
 
     watching.py .build/release

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Starts swiftwaterd in every wrong way: the exit code that the contract names, and words that say what is wrong.
 
     bad_starts.py .build/release

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Every flag of swiftwaterd as a flag, an environment variable, and a key in YAML and JSON; and what it says of mistakes.
 
     configuration.py .build/release

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What an operator gets wrong, and how members take it: they say what is wrong, and once it is put right they go on.
 
     mishaps.py .build/release

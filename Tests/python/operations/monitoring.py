@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A real Prometheus scrapes three members over TLS. Each alert is silent at first, and fires when its fault is caused.
 
     monitoring.py .build/release

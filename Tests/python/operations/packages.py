@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Packs the given programs with scripts/package, and uses what is in the packages. scripts/install-test installs a release.
 
     packages.py .build/release

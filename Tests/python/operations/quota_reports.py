@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What operators see as a store reaches its quota and is emptied: `status`, the dashboard, etcd's alarm and /health.
 
     quota_reports.py BINARIES [SCREENSHOT-DIRECTORY]

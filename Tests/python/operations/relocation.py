@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A cluster survives when most or all of its members restart at new addresses.
 
     relocation.py BINARIES

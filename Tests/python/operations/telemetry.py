@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What three members tell about themselves: metrics, logs in JSON, and spans, which OpenTelemetry's own messages decode.
 
     telemetry.py .build/release

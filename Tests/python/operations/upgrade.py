@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A cluster goes from the old build to the new one, back, forward again, and is finalized: a member at a time, under writes.
 
     upgrade.py OLD-BINARIES NEW-BINARIES [--directory DIR] [--seconds 0.5]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Clients of etcd's that ask for very much, and read it late or never: the member stays small and quick, and no event is lost.
 
     etcd_hostile.py BINARIES

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Clients that behave badly. After each, and during each, an honest client is served, no member has died, and
 memory is bounded.
 

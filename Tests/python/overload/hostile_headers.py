@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Headers and names that are cheap to send and costly to read. Costs are processor time, so a busy machine does not matter.
 
     hostile_headers.py .build/release

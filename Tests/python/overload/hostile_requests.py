@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Requests that are cheap to send and costly to answer. Costs are processor time, turns and memory, so a busy machine does not matter.
 
     hostile_requests.py .build/release

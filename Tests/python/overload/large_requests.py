@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Large requests that etcd serves: deletions, revokes, transactions, and raised limits.
 
     large_requests.py BINARIES [KEYS]      120,000 keys in each deletion, unless another number is given

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Three members that may map 700 MiB each are filled to their quota and emptied, with a watcher, a backup and a killed member.
 
     memory_cap.py BINARIES [SIZE…]      one round for each value size; 262144 and 300 unless others are given

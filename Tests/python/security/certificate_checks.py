@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`swiftwaterd --check-config` refuses certificates with which no cluster forms, and says why.
 
     certificate_checks.py BINARIES

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Real handshakes and requests whose bytes are cut, delayed and garbled, against one member: it must live, serve, and stop in order.
 
     fuzz_tls.py BINARIES [--seconds 10] [--seed 1]

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Three members with TLS, and everybody who may come to their doors.
 
     tls.py BINARIES

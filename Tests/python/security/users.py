@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Three members with TLS, users and roles: who gets what, by which way, and what the audit trail says of it.
 
     users.py BINARIES [--users 400] [--seed 1]
