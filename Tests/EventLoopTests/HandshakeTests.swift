@@ -23,16 +23,6 @@ struct HandshakeTests {
         }
     }
 
-    @Test("Hosts take turns, and the newest host and connection go first")
-    func order() {
-        var queue = HandshakeQueue<Character, String>()
-        for name in ["a1", "b1", "a2", "a3", "c1", "a4", "b2"] { queue.add(name, from: name.first!) }
-        queue.keep { $0 != "c1" && $0 != "a3" }
-        #expect(queue.count == 5)
-        #expect(Array(AnyIterator { queue.takeNext() }) == ["b2", "a4", "b1", "a2", "a1"])
-        #expect(queue.isEmpty && queue.count == 0)
-    }
-
     @Test("A long handshake waits as a short one does, and all of it arrives")
     func long() async throws {
         let (connections, size) = (10, 30_000)
@@ -45,7 +35,7 @@ struct HandshakeTests {
                     let filter = EndlessFilter { wire in
                         let isRight = matchesPattern(wire, at: position)
                         #expect(isRight)
-                        spin(Loop.postponedTime)
+                        spin(TimeSlice.mostPerLane)
                         (position, pieces) = (position + wire.byteCount, pieces + 1)
                         most = max(most, pieces)
                         if position == size { finished += 1 }

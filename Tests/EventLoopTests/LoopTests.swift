@@ -1,3 +1,4 @@
+import Admission
 import Base
 import EventLoop
 import Testing
@@ -27,8 +28,8 @@ struct LoopTests {
         try await withTestLoop { test in
             let seen: [Int] = try await test.until { loop, done in
                 var numbers: [Int] = []
-                for (client, number) in [("a", 1), ("a", 2), ("a", 3), ("b", 4)] {
-                    loop.postpone(for: client) {
+                for (client, number) in [(UInt64(1), 1), (1, 2), (1, 3), (2, 4)] {
+                    loop.postpone(for: Flow(tenant: client, connection: 0)) {
                         numbers.append(number)
                         if numbers.count == 4 { done(numbers) }
                     }

@@ -70,6 +70,7 @@ struct FailureTests {
         func flush() { link?.flush() }
         func isSilent(for interval: Interval) -> Bool { true }
         func readFirst() {}
+        func drop() {}
     }
 
     @Test("A silent connection is reset when a call on it is given up, so that the kernel does not deliver the call later")

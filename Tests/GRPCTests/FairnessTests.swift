@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Testing
 
@@ -66,7 +67,7 @@ struct FairnessTests {
     @Test("With too many calls in all, a connection with few may still open more")
     func fairShare() {
         var options = ServerOptions()
-        options.maxOpenCalls = 130
+        options.ledger = Ledger(limits: [.calls: 130])
         let server = RawServer(options)
         server.feed(RawFrame.start)
         var refused = 0

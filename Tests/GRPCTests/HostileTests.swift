@@ -1,3 +1,4 @@
+import Admission
 import Base
 import EventLoop
 import Testing
@@ -65,7 +66,7 @@ struct HostileTests {
         ])
     func neverReads(limit: Int, reason: String) async throws {
         var options = ServerOptions()
-        options.maxOutboundBytes = limit
+        options.ledger = Ledger(limits: [.outbound: limit])
         options.handshakeTimeout = .seconds(2)
         options.keepaliveInterval = .seconds(1)
         options.keepaliveTimeout = .seconds(2)
@@ -93,7 +94,7 @@ struct HostileTests {
     @Test("A connection that only waits for news gives way to one that wants something")
     func watchersGiveWay() async throws {
         var options = ServerOptions()
-        options.maxConnections = 1
+        options.ledger = Ledger(limits: [.connections: 1])
         let harness = try await Harness(options) { server in server.register("/t.T/News") { call, _ in call.countAsIdle() } }
         let watcher = Bare()
         await watcher.connect(harness, saying: RawFrame.start + RawFrame.call(1, "/t.T/News") + RawFrame.message(1, []), reading: true)
@@ -106,7 +107,7 @@ struct HostileTests {
     @Test("A stream on which nothing is sent gives way, though its client allows no byte of an answer")
     func silentStreamsGiveWay() async throws {
         var options = ServerOptions()
-        options.maxConnections = 1
+        options.ledger = Ledger(limits: [.connections: 1])
         let harness = try await Harness(options) { server in server.register(stream: "/t.T/Silent") { $0.send("x") } }
         // SETTINGS_INITIAL_WINDOW_SIZE: 0.
         let noWindow: [UInt8] = [0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0]
@@ -121,23 +122,24 @@ struct HostileTests {
     @Test("Idle connections give way though all have spoken since the last newcomer")
     func chattyGiveWay() async throws {
         var options = ServerOptions()
-        options.maxConnections = 2
+        options.ledger = Ledger(limits: [.connections: 2])
         let harness = try await Harness(options)
         let channels = [await harness.channel(), await harness.channel(), await harness.channel(), await harness.channel()]
         for channel in channels[..<3] { #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK) }
         #expect(await harness.eventually { await harness.onServer { harness.server.connectionCount } == 2 })
         for channel in channels[1...] { #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK) }
-        #expect(!harness.log.all.contains { if case .refused = $0.kind { true } else { false } })
+        #expect(await harness.onServer { harness.server.ledger.refusals(.connections) } == 0)
         await harness.stop()
     }
 
-    @Test("One connection too many takes the place of the quietest one without a call; where all have one it is turned away")
+    @Test("One connection too many takes the place of the quietest one without a call; where all have one it serves only probes")
     func tooMany() async throws {
         var options = ServerOptions()
-        options.maxConnections = 2
-        let harness = try await Harness(options)
-        let bares = [Bare(), Bare(), Bare()]
-        for bare in bares[..<2] { await bare.connect(harness, saying: RawFrame.start, reading: true) }
+        options.ledger = Ledger(limits: [.connections: 2])
+        options.policy = { MethodPolicy($0 == "/t.T/Probe" ? .stranger : .client) }
+        let harness = try await Harness(options) { server in server.register("/t.T/Probe") { call, _ in call.reply("ok") } }
+        let bares = [Bare(), Bare()]
+        for bare in bares { await bare.connect(harness, saying: RawFrame.start, reading: true) }
         #expect(await harness.eventually { await harness.onServer { harness.server.connectionCount } == 2 })
         let channels = [await harness.channel(), await harness.channel()]
         #expect(await harness.unary(channels[0], "/t.T/Echo", "x").isOK)
@@ -145,9 +147,10 @@ struct HostileTests {
         #expect(await harness.eventually { bares[0].isClosed.value && bares[1].isClosed.value })
         let calls = channels.map { channel in Task { await harness.unary(channel, "/t.T/Never", "x") } }
         #expect(await harness.eventually { await harness.onServer { harness.server.openCallCount } == 2 })
-        await bares[2].connect(harness, saying: RawFrame.start, reading: true)
-        #expect(await harness.eventually { bares[2].isClosed.value })
-        #expect(harness.log.all.contains { if case .refused = $0.kind { true } else { false } })
+        let late = await harness.channel()
+        let refusal = await harness.unary(late, "/t.T/Echo", "x").status
+        #expect(refusal.code == .unavailable && refusal.message.contains("limit of 2 connections"))
+        #expect(await harness.unary(late, "/t.T/Probe", "x").isOK)
         await harness.stop()
         for call in calls { _ = await call.value }
     }

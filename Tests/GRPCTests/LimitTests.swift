@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Testing
 
@@ -9,7 +10,7 @@ struct LimitTests {
     func headersCount() {
         var options = ServerOptions()
         options.maxInboundBytesPerConnection = 1_000_000
-        options.maxInboundBytes = 1_500_000
+        options.ledger = Ledger(limits: [.inbound: 1_500_000])
         let server = RawServer(options)
         let metadata = [("a", String(repeating: "b", count: 10_000))]
         func openCalls(_ session: ServerSession, _ count: Int) {
@@ -45,10 +46,10 @@ struct LimitTests {
         server.feed(RawFrame.start + RawFrame.frame(1, flags: 0, stream: 1, first))
         let last = RawFrame.frame(9, flags: 4, stream: 1, field)
         server.feed(Array(last.dropLast()))
-        #expect(server.core.inbound.total > 12_000)
+        #expect(server.core.ledger.used(.inbound) > 12_000)
         if isFinished { server.feed(Array(last.suffix(1))) } else { server.session.end() }
         _ = server.output()
-        #expect(server.core.inbound.total == 0)
+        #expect(server.core.ledger.used(.inbound) == 0)
     }
 
     @Test("nghttp2's tables count by the most streams that a connection has had", arguments: ["", ":scheme"])
@@ -58,30 +59,14 @@ struct LimitTests {
         server.feed(RawFrame.start + streams.flatMap { RawFrame.call($0, "/t.T/Never", without: missing) })
         if missing.isEmpty { server.feed(streams.flatMap { RawFrame.reset($0) }) }
         #expect(server.core.openCalls == 0)
-        #expect(server.core.inbound.total > 150_000)
+        #expect(server.core.ledger.used(.inbound) > 150_000)
     }
 
     @Test("Input that waits for a later turn counts")
     func unfedInput() {
         let server = RawServer()
         server.session.noteUnfed(bytes: 60_000)
-        #expect(server.core.inbound.total == 60_000)
-    }
-
-    @Test("A total that stays at its limit causes one look for each 32nd of the limit that is added")
-    func fewLooks() {
-        var budget = ByteBudget(limit: 32_000)
-        let isDueAtLimit = budget.add(32_000)
-        #expect(!isDueAtLimit)
-        var looks = 0
-        for _ in 0..<10_000 where budget.add(1) {
-            looks += 1
-            _ = budget.add(budget.limit - budget.total)
-        }
-        #expect(looks == 10)
-        _ = budget.add(-budget.total)
-        let isDueOverLimit = budget.add(32_001)
-        #expect(isDueOverLimit)
+        #expect(server.core.ledger.used(.inbound) == 60_000)
     }
 
     @Test("A message that is nearly sent still counts whole")
@@ -90,9 +75,9 @@ struct LimitTests {
         server.core.register(
             ServerMethod(path: "/t.T/Long", handler: .message { call, _ in call.reply(Bytes(Array(repeating: 1, count: 66_000))) }))
         server.feed(RawFrame.start + RawFrame.call(1, "/t.T/Long") + RawFrame.message(1, []))
-        #expect(server.session.outboundBytes < 1_000 && server.core.outbound.total == 66_000)
+        #expect(server.session.outboundBytes < 1_000 && server.core.ledger.used(.outbound) == 66_000)
         server.feed(RawFrame.windowUpdate(0, 1_000) + RawFrame.windowUpdate(1, 1_000))
-        #expect(server.core.outbound.total == 0)
+        #expect(server.core.ledger.used(.outbound) == 0)
     }
 
     @Test("Malformed or refused headers are not kept while the answer waits for the client", arguments: [":scheme", "content-type"])
@@ -106,7 +91,7 @@ struct LimitTests {
     @Test("Requests of closed connections count while somebody works for them, and keep only large ones out")
     func closedConnectionsCount() {
         var options = ServerOptions()
-        options.maxInboundBytes = 45_000
+        options.ledger = Ledger(limits: [.abandonedBytes: 45_000])
         let server = RawServer(options)
         var held: [ServerCall] = []
         server.core.register(ServerMethod(path: "/t.T/Hold", handler: .message { call, _ in held.append(call) }))
@@ -124,17 +109,6 @@ struct LimitTests {
         callAndClose(bytes: 10_000)
         #expect(held.count == 1)
         held = []
-    }
-
-    @Test("Only a few connections of each peer are preferred, and one that ends frees its place")
-    func fewArePreferred() {
-        let server = RawServer(ServerOptions())
-        let sessions = (0..<30).map { _ in ServerSession(core: server.core, peer: "other") }
-        for (place, session) in sessions.enumerated() { session.prefer(as: place < 29 ? 1 : 2) }
-        #expect(sessions.indices.filter { sessions[$0].isPreferred } == [0, 1, 2, 3, 29])
-        for session in sessions { session.end() }
-        server.session.prefer(as: 1)
-        #expect(server.session.isPreferred)
     }
 
     @Test("A client that stops in the middle of a message, or of reading an answer, is told so and let go")
@@ -178,8 +152,8 @@ struct LimitTests {
             bytes += RawFrame.data(1, Array(message[start..<min(start + 16_000, message.count)]))
         }
         #expect(!server.feed(bytes).contains { $0.isHeaders })
-        #expect(server.core.inbound.total >= 60_000 && server.core.inbound.total < 62_000)
+        #expect(server.core.ledger.used(.inbound) >= 60_000 && server.core.ledger.used(.inbound) < 62_000)
         server.feed(RawFrame.reset(1))
-        #expect(server.core.inbound.total == 0)
+        #expect(server.core.ledger.used(.inbound) == 0)
     }
 }

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Testing
 
@@ -92,7 +93,7 @@ final class LongRequestTests {
 
     @Test("A compressed message of a stream waits too, and must be short")
     func inStream() {
-        #expect(!server.feed(compressedCall(1, "/t.T/Chat")).contains { $0.stream == 1 })
+        #expect(!server.feed(compressedCall(1, "/t.T/Chat")).contains { $0.isHeaders })
         server.startLongRequests()
         #expect(
             server.output().fields(HeaderReader(), stream: 1)["grpc-message"] == "a message unpacks to more than the limit of 262144 bytes")
@@ -110,7 +111,7 @@ final class LongRequestTests {
         server.feed(RawFrame.call(1, "/t.T/Chat", [("grpc-encoding", "deflate")]))
         server.feed(RawFrame.data(1, Array(repeatElement(message, count: 100).joined()), isLast: true))
         waiting.take()?.admit()
-        _ = server.core.longRequests.start { false }
+        server.shortTurn()
         func answers(in frames: [ReceivedFrame]) -> Int { frames.filter { $0.type == 0 }.reduce(0) { $0 + $1.payload.count } / 7 }
         #expect(answers(in: server.output()) == 8)
         server.startLongRequests()
@@ -149,7 +150,7 @@ final class LongRequestTests {
         others[0].end()
         server.startLongRequests()
         #expect(handled == ["raw 1048576"])
-        #expect(server.core.inbound.total == server.session.inboundBytes)
+        #expect(server.core.ledger.used(.inbound) == server.session.inboundBytes)
     }
 
     @Test("A few bytes that end many calls at once do not start them all")

@@ -1,6 +1,8 @@
+import Admission
 import Base
 import CNGHTTP2
 
+@testable import EventLoop
 @testable import GRPC
 
 /// Writes HTTP/2 frames by hand, right ones and wrong ones (RFC 9113, RFC 7541 without Huffman or tables).
@@ -108,7 +110,7 @@ final class RawServer {
     var startsLongRequests = true
 
     init(_ options: ServerOptions = ServerOptions(), now: Instant = Instant(nanoseconds: 1_000_000_000_000)) {
-        core = ServerCore(options: options, now: now)
+        core = ServerCore(options: options, slice: TimeSlice(), now: now)
         core.register(ServerMethod(path: "/t.T/Echo", handler: .message { call, message in call.reply(Bytes(copying: message)) }))
         core.register(ServerMethod(path: "/t.T/Never", handler: .message { _, _ in }))
         core.register(
@@ -126,7 +128,7 @@ final class RawServer {
         // The list holds sessions that nobody flushed: a loop does so at the end of each turn.
         _ = core.flushList.flush()
         precondition(core.openCalls == 0, "calls are left")
-        precondition(core.outbound.total == 0, "bytes are left")
+        precondition(core.ledger.used(.outbound) == 0, "bytes are left")
         precondition(session.inboundBytes == 0, "input is left")
     }
 
@@ -138,9 +140,13 @@ final class RawServer {
         return output()
     }
 
-    func startLongRequests() { _ = core.longRequests.start { true } }
+    func startLongRequests() { while core.slice.hasWork(at: core.now) { core.slice.run { core.now } } }
+
+    /// A turn in which each lane has time for one piece of work.
+    func shortTurn() { core.slice.run { core.now + TimeSlice.mostPerLane } }
 
     func output() -> [ReceivedFrame] {
+        core.advanceUploads()
         var out: [UInt8] = []
         while let piece = session.nextOutput() { out += Array(piece) }
         session.flushed()
@@ -153,6 +159,13 @@ final class RawServer {
         core.deadlines.advance(to: core.now)
         core.lifeSigns.advance(to: core.now)
         return output()
+    }
+}
+
+extension ServerSession {
+    convenience init(core: ServerCore, peer: String) {
+        let flow = Flow(tenant: UInt64(truncatingIfNeeded: peer.withoutPort.hashValue), connection: UInt64(core.connections.count + 1))
+        self.init(core: core, seat: core.connections.admit(flow, at: core.now), peer: peer)
     }
 }
 

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Testing
 
@@ -29,7 +30,7 @@ struct UnreadTests {
     @Test("Small answers that stay unread give way to a large new one")
     func squatters() {
         var options = ServerOptions()
-        options.maxOutboundBytes = 500_000
+        options.ledger = Ledger(limits: [.outbound: 500_000])
         let server = RawServer(options)
         server.core.register(
             ServerMethod(path: "/t.T/Swell", handler: .message { call, _ in call.reply(Bytes(repeating: 1, count: 99_000)) }))
@@ -47,7 +48,7 @@ struct UnreadTests {
     @Test("All clients together may leave so much unread; the one that leaves most pays")
     func unreadTogether() {
         var options = ServerOptions()
-        options.maxOutboundBytes = 500_000
+        options.ledger = Ledger(limits: [.outbound: 500_000])
         let server = RawServer(options)
         let other = ServerSession(core: server.core, peer: "small")
         _ = RawFrame.start.withUnsafeBytes { other.receive($0) }

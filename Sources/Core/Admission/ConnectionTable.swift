@@ -17,7 +17,7 @@ public final class ConnectionTable {
     private var candidates: [(seat: Seat, heardAt: Instant)] = []
     private var nextSearch = Instant.zero
     /// By account: its net growth beyond the limit since the last search.
-    private var growth = [Int](repeating: .max / 2, count: Ledger.Account.allCases.count)
+    private var growth = [Int](repeating: 0, count: Ledger.Account.allCases.count)
 
     public init(ledger: Ledger) { self.ledger = ledger }
 

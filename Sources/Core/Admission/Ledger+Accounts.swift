@@ -11,12 +11,10 @@ extension Ledger {
         case inbound
         /// Bytes held for responses that clients have not read.
         case outbound
-        /// Bytes of large requests, from their announcement until their response.
+        /// Bytes of large requests, from their announcement until their response; see `Uploads`.
         case uploads
         /// Bytes of cancelled requests that are still being worked on.
         case abandonedBytes
-        /// Requests that wait for a commit or a read index.
-        case requests, requestBytes
         case watchers, watchedBytes, lockWaiters, healthWatchers, dashboards
         /// Requests of peers for log records.
         case fetches
@@ -41,9 +39,7 @@ extension Ledger.Account {
         case .calls: 1 << 17
         case .inbound, .abandonedBytes: buffer(12, atMost: 256 << 20)
         case .outbound: buffer(6, atMost: 512 << 20, messages: 4)
-        case .uploads: buffer(16, atMost: 64 << 20) / 4
-        case .requests: 65_536
-        case .requestBytes: buffer(16, atMost: 64 << 20)
+        case .uploads: min(memory / 64, 16 << 20)
         case .watchers: 100_000
         case .watchedBytes: buffer(12, atMost: 256 << 20) / 4
         case .lockWaiters: 10_000
@@ -57,8 +53,8 @@ extension Ledger.Account {
     /// A connection may draw on the reserve until it holds this much. Zero: the account has no reserve.
     var smallHolding: Int {
         switch self {
-        case .calls, .requests, .watchers, .lockWaiters, .healthWatchers: 128
-        case .requestBytes, .watchedBytes: 256 << 10
+        case .calls, .watchers, .lockWaiters, .healthWatchers: 128
+        case .watchedBytes: 256 << 10
         case .dashboards: 1
         case .connections, .pinnedConnections, .inbound, .outbound, .uploads, .abandonedBytes, .fetches, .callsOut, .backups: 0
         }
@@ -80,8 +76,6 @@ extension Ledger.Account {
         case .outbound: ("outbound_bytes", "bytes of unread responses")
         case .uploads: ("upload_bytes", "bytes of large requests")
         case .abandonedBytes: ("abandoned_bytes", "bytes of cancelled requests")
-        case .requests: ("requests", "waiting requests")
-        case .requestBytes: ("request_bytes", "bytes of waiting requests")
         case .watchers: ("watchers", "watchers")
         case .watchedBytes: ("watched_bytes", "bytes of watched keys")
         case .lockWaiters: ("lock_waiters", "lock waiters")

@@ -1,6 +1,5 @@
 import Base
 import CUV
-import DequeModule
 
 /// When, at the end of a turn, a handler runs: first those that work on what the turn gathered, then those
 /// that send what the work brought forth.
@@ -38,16 +37,14 @@ extension Loop {
     /// Called before the loop blocks. Whatever is queued from here on by this thread wakes it at once.
     func endTurn() {
         runJobs()
-        doPostponed()
-        doHandshakes()
+        slice.run { now }
         var cancelled = false
         for turnEnd in turnEnds {
             if let handler = turnEnd.handler { handler() } else { cancelled = true }
         }
         if cancelled { turnEnds.removeAll { $0.handler == nil } }
-        readBudget.endTurn()
-        unpark()
-        if !postponed.isEmpty || !handshakes.isEmpty || !parked.isEmpty || lock.locked({ !jobs.isEmpty && !isClosed }) { wake() }
+        wakeForSlice()
+        if lock.locked({ !jobs.isEmpty && !isClosed }) { wake() }
         measureTurn()
     }
 

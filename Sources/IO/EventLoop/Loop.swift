@@ -1,6 +1,5 @@
 public import Base
 import CUV
-import DequeModule
 import Glibc
 import Synchronization
 
@@ -37,14 +36,9 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var running: [Job] = []
     var turnEnds: [TurnEnd] = []
     var connectionsMade: UInt64 = 0
-    var readBudget = ReadBudget()
-    /// See `unpark`.
-    var parked = Deque<TCPConnection>()
-    /// Connections whose handshakes wait, and how many of them are closed by now.
-    var handshakes = HandshakeQueue<String?, TCPConnection>()
-    var closedHandshakes = 0
-    /// See `postpone`.
-    var postponed = RoundRobin<Int, () -> Void>()
+    /// Loop's thread only.
+    public let slice = TimeSlice()
+    var restTimer: Timer?
     /// How long the loop was busy at a time, from waking up to waiting again, by the clock. Loop's thread only.
     public internal(set) var turnTimes = Durations()
     public internal(set) var turnWork = TurnWork()
@@ -151,9 +145,8 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
         uv_close(UnsafeMutableRawPointer(prepare).assumingMemoryBound(to: uv_handle_t.self), nil)
         turnEnds.forEach { $0.cancel() }
         turnEnds = []
-        postponed = RoundRobin()
-        handshakes = HandshakeQueue()
-        parked = []
+        slice.removeAll()
+        restTimer = nil
         while uv_run(uv, UV_RUN_DEFAULT) != 0 {}
         Self.require(uv_loop_close(uv), "uv_loop_close")
         isFinished = true

@@ -25,6 +25,10 @@ struct MessageAssembler: ~Copyable {
     private var wasLent = false
     /// Whether the last message is compressed as `grpc-encoding` says.
     private(set) var isCompressed = false
+    /// Of the split message, with its prefix; 0 while that is not known.
+    private(set) var expectedBytes = 0
+    /// No more bytes are expected for now, so memory does not grow ahead beyond this size.
+    var growthLimit = Int.max
 
     /// Memory up to this size is kept between messages.
     private static let keptCapacity = 16 << 10
@@ -57,6 +61,7 @@ struct MessageAssembler: ~Copyable {
             if count < prefix { return nil }
         }
         let length = try length(of: UnsafeRawBufferPointer(start: base, count: prefix), limit: limit)
+        expectedBytes = prefix + length
         keep(&chunk, upTo: prefix + length, atLeast: min(prefix + length, count + chunk.count))
         guard count == prefix + length else { return nil }
         wasLent = true
@@ -65,7 +70,7 @@ struct MessageAssembler: ~Copyable {
 
     /// Forgets everything and gives its memory back.
     mutating func removeAll() {
-        count = 0
+        (count, expectedBytes, growthLimit) = (0, 0, .max)
         wasLent = false
         guard capacity > 0 else { return }
         base?.deallocate()
@@ -74,7 +79,7 @@ struct MessageAssembler: ~Copyable {
     }
 
     private mutating func forget() {
-        count = 0
+        (count, expectedBytes, growthLimit) = (0, 0, .max)
         wasLent = false
         if capacity > Self.keptCapacity { removeAll() }
     }
@@ -82,7 +87,7 @@ struct MessageAssembler: ~Copyable {
     /// Moves bytes from `chunk` until `total` are held. Memory grows with what has come, never with what a prefix
     /// promises: a client that promises much and sends nothing costs nothing.
     private mutating func keep(_ chunk: inout UnsafeRawBufferPointer, upTo total: Int, atLeast needed: Int) {
-        if capacity < needed { grow(to: min(total, max(needed, 4 * capacity))) }
+        if capacity < needed { grow(to: min(total, max(needed, needed <= growthLimit ? min(4 * capacity, growthLimit) : 4 * capacity))) }
         let taken = min(total - count, chunk.count)
         guard taken > 0 else { return }
         (base! + count).copyMemory(from: chunk.baseAddress!, byteCount: taken)

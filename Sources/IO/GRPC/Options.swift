@@ -14,8 +14,6 @@ public struct ServerOptions: Sendable {
     public var maxHeaderListBytes = 16 << 10
     /// Calls at a time on one connection, announced to the client; more: REFUSED_STREAM. Long-lived calls raise it.
     public var maxConcurrentStreams = 4096
-    /// The same for all connections together; connections with few calls may still open more.
-    public var maxOpenCalls = 1 << 17
     /// Connections at a time. One more takes the place of the one that has been quiet for longest, among those for which nobody works;
     /// when there is none it is closed at once.
     public var maxConnections = 20_000

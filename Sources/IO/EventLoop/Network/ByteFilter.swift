@@ -67,7 +67,7 @@ extension TCPConnection {
     /// Reading goes on: what the filter has kept comes first, but never from inside the call that wants it.
     func resumeFilter() {
         guard filter != nil else { return }
-        loop.postpone(for: ObjectIdentifier(self)) { [self] in
+        loop.slice.add(to: .input, for: flow) { [self] in
             guard let filter, isReading, isUsable else { return }
             receive(UnsafeRawBufferPointer(start: nil, count: 0).bytes, through: filter)
         }

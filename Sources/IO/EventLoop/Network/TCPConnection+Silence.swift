@@ -4,7 +4,7 @@ import Glibc
 
 extension TCPConnection {
     /// The socket, while it is open.
-    private var descriptor: Int32? {
+    var descriptor: Int32? {
         var descriptor: Int32 = -1
         guard let raw, uv_fileno(raw, &descriptor) == 0 else { return nil }
         return descriptor

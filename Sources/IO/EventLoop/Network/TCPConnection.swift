@@ -53,13 +53,11 @@ public final class TCPConnection: Handle {
     /// What stands between the handlers and the wire.
     public internal(set) var filter: (any ByteFilter)?
     var isReading = false
-    /// While it has something to read, and waits for a turn that has time for it.
-    var place: ReadBudget.Place?
-    /// See `ReadBudget.forNewConnections`.
-    private var earlyReadsLeft = ReadBudget.earlyReads
-    /// See `Loop.unpark`.
+    /// It has something to read, and no turn has had time for it yet.
+    public internal(set) var waitsForTurn = false
     var isParked = false
-    /// See `Loop.doHandshakes`.
+    private(set) var readCount = 0
+    var handshakeTurn: TimeSlice.Handle?
     var handshakeBytes = Bytes()
     var shookHandsAt: Instant?
     var hasEnded = false
@@ -133,33 +131,19 @@ public final class TCPConnection: Handle {
     public func pauseReading() {
         guard let stream, isUsable, isReading else { return }
         isReading = false
-        loop.readBudget.leave(&place)
         uv_read_stop(stream)
     }
 
-    /// It has something to read, and the last turn had no time for it.
-    public var waitsForTurn: Bool { isParked || loop.readBudget.holds(place) }
-
-    /// False: later. It keeps a place for the next turn, or is to be parked.
-    fileprivate func mayRead() -> Bool {
-        if earlyReadsLeft > 0, loop.readBudget.allowsEarlyRead(&place) { return true }
-        return isReadFirst || (waitsForTurn || !loop.isCrowded) && loop.readBudget.allows(&place, now: loop.now)
-    }
-
-    fileprivate func didRead(_ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {
+    /// `count` is libuv's: bytes in the loop's buffer, or an error. An end takes its turn as data does: it may have many calls to cancel.
+    func didRead(_ count: Int) {
         guard !isClosing, count != 0 else { return }
-        if count == Int(UV_ENOBUFS.rawValue) {
-            if !waitsForTurn { park() }
-            return
-        }
-        // An end counts as a read: thousands of connections may end at once, each with calls to cancel.
-        let start = earlyReadsLeft > 0 ? loop.now : nil
-        defer { if let start { didReadEarly(since: start) } }
+        guard count != Int(UV_ENOBUFS.rawValue) else { return waitForTurn() }
+        readCount &+= 1
         if count > 0 {
             bytesRead &+= UInt64(count)
             lastRead = loop.turnTime
             guard !isFinishing, let onRead else { return }
-            let bytes = UnsafeRawBufferPointer(start: buffer?.pointee.base, count: count).bytes
+            let bytes = UnsafeRawBufferPointer(start: loop.readBuffer, count: count).bytes
             guard let filter else { return onRead(bytes) }
             if !handshakeBytes.isEmpty || filter.isHandshake(bytes) { putAside(handshake: bytes) } else { receive(bytes, through: filter) }
         } else if count == Int(UV_EOF.rawValue) {
@@ -169,11 +153,6 @@ public final class TCPConnection: Handle {
         } else {
             fail(.read, Int32(count))
         }
-    }
-
-    private func didReadEarly(since start: Instant) {
-        earlyReadsLeft = bytesRead < ReadBudget.earlyBytes ? earlyReadsLeft - 1 : 0
-        loop.readBudget.countEarlyRead(loop.now - start)
     }
 
     func peerEnded() {
@@ -247,8 +226,7 @@ public final class TCPConnection: Handle {
     override func closeForStop() { close(because: .loopStopped) }
 
     override func didClose() {
-        loop.readBudget.leave(&place)
-        if !handshakeBytes.isEmpty { loop.closedHandshakes += 1 }
+        if let handshakeTurn { loop.slice.removeHandshake(handshakeTurn) }
         lingering?.close()
         lingering = nil
         queue.removeAll(keepingCapacity: false)
@@ -268,13 +246,13 @@ private func lendBuffer(
     _ handle: UnsafeMutablePointer<uv_handle_t>?, _: Int, _ buffer: UnsafeMutablePointer<uv_buf_t>?
 ) {
     // Without a buffer libuv reads nothing and says UV_ENOBUFS.
-    guard let handle, let connection = handle.pointee.data?.owner(as: TCPConnection.self), connection.mayRead() else { return }
+    guard let handle, let connection = handle.pointee.data?.owner(as: TCPConnection.self), connection.mayReadNow else { return }
     let shared = connection.loop.readBuffer.assumingMemoryBound(to: CChar.self)
     buffer?.pointee = uv_buf_t(base: shared, len: connection.readRoom)
 }
 
-private func readDone(_ stream: UnsafeMutablePointer<uv_stream_t>?, _ count: Int, _ buffer: UnsafePointer<uv_buf_t>?) {
-    stream?.pointee.data?.owner(as: TCPConnection.self).didRead(count, buffer)
+private func readDone(_ stream: UnsafeMutablePointer<uv_stream_t>?, _ count: Int, _: UnsafePointer<uv_buf_t>?) {
+    stream?.pointee.data?.owner(as: TCPConnection.self).didRead(count)
 }
 
 private func shutdownDone(_ request: UnsafeMutablePointer<uv_shutdown_t>?, _: Int32) {

@@ -5,6 +5,8 @@ import CNGHTTP2
 protocol SessionCarrier: AnyObject {
     /// Takes as much of the session's output as the way is free for. Called at the end of the loop's turn.
     func flush()
+    /// Closes now, because of the session's `failure`.
+    func drop()
     /// Whether the peer has acknowledged nothing for so long though something was sent.
     func isSilent(for interval: Interval) -> Bool
     /// From now on what the peer sends is read before what others send.

@@ -15,10 +15,6 @@ final class SessionLink: SessionCarrier {
     /// Called before bytes are fed to the session, and after.
     var willReceive: (() -> Void)?
     var didReceive: (() -> Void)?
-    /// The hash of the peer's host.
-    let host: Int?
-    /// When something last came.
-    var heardAt = Instant.zero
     /// The kernel takes no more for now.
     private var isBlocked = false
     /// The peer has read output since its last input. It then gets one read however much output is left, so that large responses on a
@@ -34,8 +30,6 @@ final class SessionLink: SessionCarrier {
 
     /// Bytes that are fed between two looks at the clock.
     private var pieceBytes: Int { LongRequests.pieceBytes(isCompressed: session.compresses) }
-    /// How long one read may take while few others wait.
-    private static let timePerRead = Interval.milliseconds(2)
     /// A client that does not read its answers is not read from either, from so many bytes of answers on.
     static let pauseReadingAbove = 4 << 20
     /// Nor one that does not read the acknowledgements of its PING and SETTINGS frames, from so many on.
@@ -47,7 +41,6 @@ final class SessionLink: SessionCarrier {
 
     init(tcp: TCPConnection, session: HTTP2Session, buffer: OutputBuffer, isAccepted: Bool = false) {
         self.tcp = tcp
-        host = tcp.hostHash
         self.session = session
         self.buffer = buffer
         opening = isAccepted ? Bytes() : nil
@@ -119,7 +112,7 @@ final class SessionLink: SessionCarrier {
             _ = session.receive(bytes)
             return bytes.count
         }
-        let end = tcp.loop.now + Interval(nanoseconds: Self.timePerRead.nanoseconds / numericCast(session.crowding))
+        let end = tcp.loop.now + tcp.loop.timePerRead
         var taken = 0
         repeat {
             let piece = bytes[taken..<min(taken + pieceBytes, bytes.count)]
@@ -151,7 +144,7 @@ final class SessionLink: SessionCarrier {
         }
         if !rest.isEmpty {
             tcp.pauseReading()
-            tcp.loop.postpone(for: ObjectIdentifier(tcp)) { [self] in feedRest() }
+            tcp.loop.slice.add(to: .input, for: tcp.flow) { [self] in feedRest() }
         }
     }
 
@@ -190,7 +183,7 @@ final class SessionLink: SessionCarrier {
     }
 
     /// Closes because of `session.failure`, with what nghttp2 still wants to say about it.
-    private func drop() {
+    func drop() {
         guard tcp.isOpen else { return }
         reason = .dropped(session.failure ?? session.complaint ?? "unknown")
         if session.mustReset { tcp.reset() } else { tcp.close() }

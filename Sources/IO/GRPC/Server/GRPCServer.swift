@@ -15,13 +15,9 @@ public final class GRPCServer: @unchecked Sendable {
     private var turnEnd: TurnEnd?
     private var deadlineTimer: Timer!
     private var lifeTimer: Timer!
-    private var restTimer: Timer!
     private var graceTimer: Timer?
     private var onStopped: (() -> Void)?
     private var isStopping = false
-    /// Idle connections of the host that has the most, and when they were last heard: the one that has been quiet for longest stands last.
-    private var quietest: [(id: ObjectIdentifier, heardAt: Instant)] = []
-    private var nextSearch = Instant.zero
     /// Takes over connections whose clients speak something else than HTTP/2, with what each has said so far. Nil: they are dropped.
     public var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
     /// Answers requests over HTTP/2 that are no gRPC. Nil: they are refused.
@@ -49,9 +45,7 @@ public final class GRPCServer: @unchecked Sendable {
 
     public init(loop: Loop, options: ServerOptions = ServerOptions()) {
         self.loop = loop
-        core = ServerCore(options: options, now: loop.now)
-        core.longRequests.onWaiting = { [unowned self] in loop.perform { self.startLongRequests() } }
-        restTimer = Timer(loop) { [unowned self] in startLongRequests() }
+        core = ServerCore(options: options, slice: loop.slice, now: loop.now)
         deadlineTimer = Timer(loop) { [unowned self] in deadlinesTick() }
         lifeTimer = Timer(loop) { [unowned self] in lifeTick() }
         turnEnd = loop.onTurnEnd { [unowned self] in flush() }
@@ -121,9 +115,9 @@ public final class GRPCServer: @unchecked Sendable {
     public var connectionCount: Int { links.count }
     public var openCallCount: Int { core.openCalls }
     /// Whether a handler still holds a call whose stream is gone.
-    public var hasAbandonedCalls: Bool { core.abandoned.count > 0 }
+    public var hasAbandonedCalls: Bool { ledger.used(.abandonedBytes) > 0 }
     /// Bytes of answers that clients have not read yet.
-    public var outboundBytes: Int { core.outbound.total }
+    public var outboundBytes: Int { ledger.used(.outbound) }
 
     /// Stops: no new connections and calls, those in flight may finish within `grace`, then what is left is closed.
     /// `completion` is called once the last connection is gone, never from inside this call.
@@ -163,9 +157,6 @@ public final class GRPCServer: @unchecked Sendable {
         _ = core.flushList.flush()
         deadlineTimer.close()
         lifeTimer.close()
-        restTimer.close()
-        // Releases the ended sessions that are still queued.
-        _ = core.longRequests.start { true }
         graceTimer?.close()
         graceTimer = nil
         let onStopped = onStopped
@@ -189,11 +180,6 @@ public final class GRPCServer: @unchecked Sendable {
 
     private func accept(_ tcp: TCPConnection, isOwn: Bool = false) {
         let peer = tcp.peerAddress?.description ?? "unknown"
-        guard links.count < core.options.maxConnections || makeRoom() else {
-            core.options.onEvent?(
-                ConnectionEvent(peer: peer, kind: .refused("there are \(links.count) connections already")))
-            return tcp.close()
-        }
         core.now = loop.now
         let seat = core.connections.admit(tcp.flow, at: core.now)
         tcp.seat = seat
@@ -202,10 +188,9 @@ public final class GRPCServer: @unchecked Sendable {
         let link = SessionLink(tcp: tcp, session: session, buffer: buffer, isAccepted: true)
         let id = ObjectIdentifier(link)
         links[id] = link
-        link.heardAt = loop.now
-        link.willReceive = { [unowned(unsafe) self, unowned(unsafe) link] in
+        link.willReceive = { [unowned(unsafe) self] in
             core.now = loop.now
-            link.heardAt = core.now
+            seat.heardAt = core.now
         }
         link.didReceive = { [unowned(unsafe) self] in startDeadlineTimer() }
         link.onOtherProtocol = onOtherProtocol
@@ -220,57 +205,9 @@ public final class GRPCServer: @unchecked Sendable {
         link.start()
     }
 
-    /// Ends an idle connection, so that idle ones never keep out the other members, or a client that wants something.
-    private func makeRoom() -> Bool {
-        // All of the last search's connections may have spoken since.
-        if endQuietest() { return true }
-        findQuietest()
-        return endQuietest()
-    }
-
-    private func endQuietest() -> Bool {
-        while let (id, heardAt) = quietest.popLast() {
-            guard let link = links[id], link.heardAt == heardAt, let session = idleSession(of: link) else { continue }
-            if links.count < core.options.maxConnections + Self.maxEnding {
-                session.makeRoom()
-            } else {
-                link.close(.dropped("others need its place at once"))
-            }
-            return true
-        }
-        return false
-    }
-
-    /// To look at all connections takes a while: it is done for several that will need a place, and not again at once when there is none.
-    private func findQuietest() {
-        guard loop.now >= nextSearch else { return }
-        let idle = Array(links).filter { idleSession(of: $0.value) != nil }.largestGroup(by: \.value.host)
-        quietest = idle.map { (id: $0.key, heardAt: $0.value.heardAt) }.sorted { $0.heardAt > $1.heardAt }.suffix(Self.maxEnding)
-        nextSearch = loop.now + .milliseconds(quietest.isEmpty ? 100 : 0)
-    }
-
-    /// A session is idle when it has no active call, or when its answers wait for a client that does not read.
-    private func idleSession(of link: SessionLink) -> ServerSession? {
-        guard link.tcp.isOpen, let session = link.session as? ServerSession else { return nil }
-        guard !session.isPreferred, !session.isOwn, session.departure != .final else { return nil }
-        return session.activeCalls == 0 || session.outboundBytes >= ServerCall.writableLimit ? session : nil
-    }
-
-    /// Connections that are being ended to make room, at a time: they still have their descriptors. More are closed without a word.
-    private static let maxEnding = 32
-
-    /// Runs in each turn while long requests wait. After an overrun they rest for as long: a short request needs several turns.
-    private func startLongRequests() {
-        core.now = loop.now
-        let end = core.now + Loop.postponedTime
-        guard core.longRequests.start(while: { loop.now < end }) else { return }
-        let now = loop.now
-        guard now > end + .milliseconds(1) else { return loop.perform { [self] in startLongRequests() } }
-        restTimer.start(after: min(now - end, LongRequests.longestRest))
-    }
-
     private func flush() {
         core.now = loop.now
+        core.advanceUploads()
         // What is left is flushed in the next turn, which a job brings at once.
         if core.flushList.flush() { loop.perform {} }
     }
@@ -297,7 +234,7 @@ public final class GRPCServer: @unchecked Sendable {
     private func lifeTick() {
         core.now = loop.now
         core.lifeSigns.advance(to: core.now)
-        if core.outbound.total >= SessionLink.pauseReadingAbove { core.parkStalledStreams() }
+        if ledger.used(.outbound) >= SessionLink.pauseReadingAbove { core.parkStalledStreams() }
         if core.lifeSigns.count == 0 { lifeTimer.stop() }
     }
 }

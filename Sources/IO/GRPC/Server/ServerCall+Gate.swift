@@ -8,7 +8,10 @@ extension ServerCall {
     public var hasToken: Bool { request.token != nil }
 
     /// A user calls by this connection: it is not among the first to go when memory is short.
-    public func vouchForConnection() { session?.isVouchedFor = true }
+    public func vouchForConnection() { session?.seat.isStranger = false }
+
+    /// False on a connection beyond the limit, which serves only probes and peers. Methods for clients are refused before their handler.
+    public var servesClients: Bool { session.map { $0.seat.servesClients(at: $0.core.now) } ?? false }
 
     /// False on a connection beyond the limit, which serves only probes and peers. Methods for clients are refused before their handler.
     public var servesClients: Bool { session.map { $0.seat.servesClients(at: $0.core.now) } ?? false }
@@ -44,7 +47,7 @@ extension ServerCall {
     /// Has `LongRequests` feed a stream's held input piece by piece: a megabyte of it may take seconds.
     func queueHeldInput(_ session: ServerSession) {
         inputWaits = .inLongRequests
-        session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: !request.encoding.isEmpty), of: session)
+        session.addLongRequest(LongRequests.Call(stream: streamID, isCompressed: !request.encoding.isEmpty))
     }
 
     func takeHeldPiece() {

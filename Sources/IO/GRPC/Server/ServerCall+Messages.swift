@@ -1,3 +1,4 @@
+import Admission
 import Base
 import EventLoop
 
@@ -37,8 +38,8 @@ extension ServerCall {
     }
 
     private func dispatch(_ message: UnsafeRawBufferPointer, to handler: (ServerCall, RawSpan) -> Void) {
-        if message.count > Self.smallRequestBytes, let session, session.refusesLargeRequests {
-            return abort(Status(.resourceExhausted, "too many large requests are under way"), session.core.options.refusalTrailers)
+        if message.count > Self.smallRequestBytes, let session, !session.takesLargeRequests {
+            return abort(Status(.resourceExhausted, session.core.ledger.explainRefusal(.abandonedBytes)), session.core.options.refusalTrailers)
         }
         requestBytes = message.count
         isActive = true
@@ -57,7 +58,7 @@ extension ServerCall {
         if !unpacked.isEmpty { unpacked = Bytes() }
         guard phase == .running, heldMessage != nil else { return }
         // It is not active yet: a connection that only waits here gives way to a new one.
-        session.core.longRequests.add(LongRequests.Call(stream: streamID, isCompressed: assembler.isCompressed), of: session)
+        session.addLongRequest(LongRequests.Call(stream: streamID, isCompressed: assembler.isCompressed))
     }
 
     func streamData(_ bytes: UnsafeRawBufferPointer) {

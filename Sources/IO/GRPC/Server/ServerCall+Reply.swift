@@ -97,6 +97,7 @@ extension ServerCall {
         guard let session else { return }
         phase = .ended
         isActive = false
+        endUpload(session)
         session.core.deadlines.cancel(timeout)
         dropOutgoing()
         session.resetStream(streamID, error)
@@ -163,6 +164,7 @@ extension ServerCall {
         guard phase == .running, let session else { return }
         phase = .ended
         isActive = false
+        endUpload(session)
         session.core.deadlines.cancel(timeout)
         if !status.isOK { self.status = status }
         if !trailers.isEmpty { self.trailers = trailers }

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import CNGHTTP2
 import Glibc
@@ -162,6 +163,7 @@ extension ServerCall {
         guard request.isPost, request.isGRPC else {
             // Who calls one of gRPC's methods in another way is told so.
             guard serverMethod == nil, let handler = session.core.onWebRequest else { return refuse(http: request.isPost ? "415" : "405") }
+            widenWindow()
             return beginWeb(handler, isLast: isLast)
         }
         phase = .running
@@ -181,12 +183,16 @@ extension ServerCall {
         let isForGate = serverMethod?.policy.access == .client && session.core.gate != nil
         guard isForGate || session.access >= policy.access else { return end(.refused(session.access)) }
         guard serverMethod != nil else { return end(session.core.unknownMethod) }
+        guard policy.access != .client || session.seat.servesClients(at: session.core.now) else {
+            return end(Status(.unavailable, session.core.ledger.explainRefusal(.connections)), session.core.options.refusalTrailers)
+        }
         guard !request.hasBadTimeout else { return end(Status(.internal, "grpc-timeout is malformed")) }
         if let timeout = request.timeout {
             let deadline = session.core.now + timeout
             self.deadline = deadline
             session.core.deadlines.schedule(self.timeout, at: deadline)
         }
+        if case .stream = serverMethod?.handler { widenWindow() }
         guard passesGate(session) else { return }
         startHandler()
         if isLast { requestEnded() }
@@ -233,6 +239,7 @@ extension ServerCall {
         case nil: break
         }
         didTake(session, heldBefore: held)
+        if upload != nil || assembler.isPartial, case .message = serverMethod?.handler { paceUpload(received: bytes.count, session) }
     }
 
     private func isLongAndCompressed(_ bytes: UnsafeRawBufferPointer) -> Bool {
@@ -247,7 +254,7 @@ extension ServerCall {
     }
 
     private func endOverloaded(_ session: ServerSession) {
-        let limit = session.core.options.maxInboundBytesPerConnection
+        let limit = session.core.inboundBytesPerConnection
         abort(
             Status(.resourceExhausted, "requests in transfer on this connection are over the limit of \(limit) bytes"),
             isDispatched ? Metadata() : session.core.options.refusalTrailers)

@@ -61,6 +61,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var request = RequestHead()
     var syntax = RequestSyntax()
     var assembler = MessageAssembler()
+    var upload: Uploads<ServerCall>.Ticket?
     /// Why input is collected in `heldMessage` instead of decoded; nil when it is decoded.
     var inputWaits: InputWait?
     enum InputWait { case atGate, inLongRequests }
@@ -149,7 +150,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     /// hold few, so one connection cannot take them all.
     /// `holding`: the places that this call has already.
     public func mayTakePlace(taken: Int, of limit: Int, holding: Int = 0) -> Bool {
-        taken < limit || taken < limit + limit / 5 && (holding + 1) * (session?.openCalls ?? 1) <= ServerSession.fairShare
+        taken < limit || taken < limit + limit / 5 && (holding + 1) * (session?.openCalls ?? 1) <= 128
     }
 
     /// Ends the call with `status`, a quarter of its time after its deadline. The client's own timer then comes first, unless this clock is
@@ -160,7 +161,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         core.deadlines.schedule(timeout, at: deadline + Interval(nanoseconds: (deadline - core.now).nanoseconds / 4))
     }
 
-    /// This call only waits for news: its connection may be ended when others need its place.
+    /// This call only waits for news: its connection may give way to a new one, unless the ledger pins it.
     public func countAsIdle() { isActive = false }
 
     /// A stream of requests is idle until its handler says otherwise: anybody can open one and send nothing.
@@ -207,6 +208,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
             if !session.isOwn { measure(session.core) }
             if context != nil { session.core.onCallEnd?(self, outgoing.isEnded ? status : Status(.cancelled)) }
             session.core.deadlines.cancel(timeout)
+            endUpload(session)
             releaseInput(session)
             account(gone: outgoing.removeAll())
             if heldByHandler > 0 { session.core.account(unsent: -heldByHandler, of: session) }

@@ -1,6 +1,7 @@
 import Admission
 import Base
 import CNGHTTP2
+import EventLoop
 
 /// What a registered method does, and for whom.
 final class ServerMethod {
@@ -31,7 +32,7 @@ final class ServerCore {
     let options: ServerOptions
     let ledger: Ledger
     let connections: ConnectionTable
-    let flushList: FlushList
+    let flushList = FlushList()
     private(set) var methods: [Bytes: ServerMethod] = [:]
     var unknownMethod = Status.noSuchMethod
     var notReady: ((_ path: String) -> Status?)?
@@ -49,16 +50,14 @@ final class ServerCore {
     let lifeSigns: TimeoutWheel
     /// The time of the latest read, flush or tick.
     var now: Instant
-    /// Bytes of answers that clients have not read yet.
-    private(set) var outbound: ByteBudget
-    /// Bytes of requests that are not yet whole, or whose call is open still: messages and headers.
-    private(set) var inbound: ByteBudget
+    let slice: TimeSlice
+    let uploads: Uploads<ServerCall>
+    /// What a client may send on a new stream unasked. Hundreds of waiting uploads fit into the inbound buffer.
+    let initialWindowBytes: Int
+    /// Below the limit for all connections: a connection that holds too much loses a call, and is not evicted.
+    let inboundBytesPerConnection: Int
     /// Open calls on all connections.
-    var openCalls = 0
-    let abandoned = AbandonedCalls()
-    let longRequests = LongRequests()
-    /// How many connections of each peer are preferred (`ServerSession.prefer`).
-    var preferred: [UInt64: Int] = [:]
+    var openCalls: Int { ledger.used(.calls) }
     private var sessions: [ObjectIdentifier: ServerSession] = [:]
     private var pool: [ServerCall] = []
 
@@ -72,14 +71,15 @@ final class ServerCore {
     /// Finished calls kept for the next ones.
     static let maxPooledCalls = 4096
 
-    init(options: ServerOptions, flushList: FlushList = FlushList(), now: Instant) {
+    init(options: ServerOptions, slice: TimeSlice, now: Instant) {
         self.options = options
-        self.flushList = flushList
+        self.slice = slice
         self.now = now
         ledger = options.ledger
         connections = ConnectionTable(ledger: ledger)
-        outbound = ByteBudget(limit: options.maxOutboundBytes)
-        inbound = ByteBudget(limit: options.maxInboundBytes)
+        uploads = Uploads(ledger: ledger)
+        initialWindowBytes = min(options.streamWindowBytes, max(64 << 10, ledger.limit(.inbound) / 1_024))
+        inboundBytesPerConnection = min(options.maxInboundBytesPerConnection, ledger.limit(.inbound) / 8 * 7)
         deadlines = TimeoutWheel(tick: .milliseconds(5), slots: 2048, now: now)
         lifeSigns = TimeoutWheel(tick: .milliseconds(250), slots: 256, now: now)
         callbacks = ServerSession.makeCallbacks()
@@ -121,14 +121,14 @@ final class ServerCore {
     // MARK: Calls
 
     func takeCall() -> ServerCall {
-        openCalls += 1
+        ledger.add(.calls, 1)
         return pool.popLast() ?? ServerCall()
     }
 
     /// Takes a finished call back, unless its handler still holds it: then it is the handler's alone, and counts as
     /// abandoned until the handler lets go of it.
     func recycle(_ call: consuming ServerCall, _ abandoned: AbandonedCalls) {
-        openCalls -= 1
+        ledger.add(.calls, -1)
         var call = call
         if !isKnownUniquelyReferenced(&call) {
             call.abandoned = abandoned
@@ -141,54 +141,24 @@ final class ServerCore {
     // MARK: What is held for clients
 
     /// Accounts for `more` bytes (fewer, when negative) of requests of `session`. False when that is more than one
-    /// connection may have; when it is more than all may have together, some connection pays: see `suspicion`.
+    /// connection may have; when it is more than all may have together, some connection pays: see `ConnectionTable`.
     func account(inbound more: Int, of session: ServerSession) -> Bool {
-        if session.inboundBytes <= Self.fewBytes { session.muchInboundSince = now }
         session.inboundBytes += more
-        if inbound.add(more) { drop(by: \.inboundBytes, since: \.muchInboundSince, over: inbound, "bytes of unfinished requests are held") }
-        return more <= 0 || session.inboundBytes <= options.maxInboundBytesPerConnection
+        session.seat.hold(inbound: more, at: now)
+        return more <= 0 || session.inboundBytes <= inboundBytesPerConnection
     }
 
     /// Accounts for `more` bytes (fewer, when negative) that wait for the client of `session`.
     func account(outbound more: Int, of session: ServerSession) {
         session.outboundBytes += more
-        didAccount(outbound: more, of: session)
+        session.seat.hold(outbound: more, at: now)
     }
 
     /// The same for bytes that are no messages yet: they do not keep other calls of the connection waiting.
-    func account(unsent more: Int, of session: ServerSession) {
-        session.unsentBytes += more
-        didAccount(outbound: more, of: session)
-    }
+    func account(unsent more: Int, of session: ServerSession) { session.seat.hold(outbound: more, at: now) }
 
-    private func didAccount(outbound more: Int, of session: ServerSession) {
-        if session.heldBytes - more <= Self.fewBytes { session.muchHeldSince = now }
-        if outbound.add(more) { drop(by: \.heldBytes, since: \.muchHeldSince, over: outbound, "bytes of answers wait for clients") }
+    func advanceUploads() {
+        guard !uploads.isEmpty else { return }
+        for ticket in uploads.advance(to: now) { ticket.request.obeyUpload() }
     }
-
-    /// Drops connections until the budget is within its limit, the most suspect first and among them the largest. Bytes of
-    /// connections that are closing already do not count.
-    private func drop(by bytes: (ServerSession) -> Int, since: (ServerSession) -> Instant, over budget: ByteBudget, _ what: String) {
-        let (total, limit) = (budget.total, budget.limit)
-        var left = sessions.values.reduce(total) { $1.failure == nil ? $0 : $0 - bytes($1) }
-        guard left > limit else { return }
-        let holders = sessions.values.filter { $0.failure == nil && bytes($0) > 0 }.map {
-            (rank: suspicion(of: $0, holding: bytes($0), since: since($0)), bytes: bytes($0), session: $0)
-        }
-        for holder in holders.sorted(by: { ($0.rank, $0.bytes) > ($1.rank, $1.bytes) }) where left > limit {
-            holder.session.fail("\(total) \(what), \(holder.bytes) of them for this one")
-            left -= holder.bytes
-        }
-    }
-
-    /// Many small squatters must not make one large request or answer pay. Strangers go first, then connections that have held much for a
-    /// second; other members and the gateway go last.
-    private func suspicion(of session: ServerSession, holding bytes: Int, since: Instant) -> Int {
-        if session.isPreferred || session.isOwn { return 0 }
-        if session.access == .stranger, !session.isVouchedFor { return 3 }
-        return bytes > Self.fewBytes && now - since > .seconds(1) ? 2 : 1
-    }
-
-    /// The headers of some open streams.
-    private static let fewBytes = 8 << 10
 }

@@ -26,11 +26,6 @@ final class ServerSession: HTTP2Session {
     var certificate: Certificate?
     var certifiedCaller = Caller.anonymous
     private var lastToken = (header: Bytes(), caller: Caller.anonymous)
-    /// See `ServerCall.vouchForConnection`.
-    var isVouchedFor = false
-    /// When `inboundBytes` and `heldBytes` were last close to nothing.
-    var muchInboundSince = Instant.zero
-    var muchHeldSince = Instant.zero
     /// It comes from within this process.
     var isOwn = false
     private let abandoned: AbandonedCalls
@@ -51,20 +46,19 @@ final class ServerSession: HTTP2Session {
     enum Departure { case no, noticed, final }
     private(set) var departure = Departure.no
     /// Whether it is read first, and departs only when all other connections are gone.
-    var isPreferred: Bool { preferredAs != nil }
-    private var preferredAs: UInt64?
+    var isPreferred: Bool { seat.peer != nil }
 
     private var lifeSign: TimeoutNode!
     private var bytesAtLastSign: UInt64 = 0
     private var pingedAt: Instant?
-    /// The connection closes a second after `makeRoom`. Without that deadline, a stream with no window would keep it open for ever.
+    /// The connection closes a second after `evict`. Without that deadline, a stream with no window would keep it open for ever.
     private var isEvicted = false
 
     init(core: ServerCore, seat: Seat, peer: String) {
         self.seat = seat
         self.core = core
         streamLimit = core.options.maxConcurrentStreams
-        abandoned = AbandonedCalls(partOf: core.abandoned)
+        abandoned = AbandonedCalls(ledger: core.ledger)
         super.init(peer: peer, flushList: core.flushList)
         abandoned.onFewer = { [unowned(unsafe) self] in markDirty() }
         var session: OpaquePointer?
@@ -73,7 +67,7 @@ final class ServerSession: HTTP2Session {
         precondition(result == 0, "out of memory")
         adopt(session!)
         HTTP2Setup(
-            streamWindowBytes: core.options.streamWindowBytes,
+            streamWindowBytes: core.initialWindowBytes,
             connectionWindowBytes: core.options.connectionWindowBytes,
             maxHeaderListBytes: core.options.maxHeaderListBytes,
             maxConcurrentStreams: core.options.maxConcurrentStreams
@@ -81,12 +75,14 @@ final class ServerSession: HTTP2Session {
         lifeSign = TimeoutNode(target: self)
         core.lifeSigns.schedule(lifeSign, at: core.now + core.options.handshakeTimeout)
         core.add(self)
+        seat.occupant = self
         markDirty()
     }
 
     /// TLS knows by now who the client is.
     func meet(_ connection: TCPConnection) {
         access = Access(connection)
+        seat.isStranger = access == .stranger
         certificate = (connection.filter as? TLSFilter)?.peer
         certifiedCaller = certificate.map { Caller(name: $0.user) } ?? .anonymous
     }
@@ -132,39 +128,36 @@ final class ServerSession: HTTP2Session {
         noteBacklog(bytes: 0)
         (bulk.waiting, prompt.waiting) = ([], [])
         abandoned.onFewer = nil
-        if let preferredAs { core.preferred[preferredAs] = core.preferred[preferredAs].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        seat.occupant = nil
         super.end()
         core.remove(self)
     }
 
-    /// Few connections are preferred: they never give way, and without TLS anybody can claim to be a member.
     func prefer(as peer: UInt64) {
-        guard !isPreferred, core.preferred[peer, default: 0] < Self.mostPreferredOfPeer else { return }
-        preferredAs = peer
-        core.preferred[peer, default: 0] += 1
+        guard seat.claim(asPeer: peer) else { return }
         carrier?.readFirst()
+        announce(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, core.options.streamWindowBytes)
     }
 
-    /// A peer needs one. Its earlier connections may not have timed out yet.
-    private static let mostPreferredOfPeer = 4
+    private func announce(_ id: nghttp2_settings_id, _ value: Int) {
+        guard let session else { return }
+        var setting = nghttp2_settings_entry(settings_id: Int32(id.rawValue), value: UInt32(value))
+        nghttp2_submit_settings(session, UInt8(NGHTTP2_FLAG_NONE.rawValue), &setting, 1)
+        markDirty()
+    }
 
     // MARK: Calls
 
-    /// Where there are too many calls in all, connections with many get no more of them; the others do not suffer for it.
-    var mayOpenCall: Bool { core.openCalls < core.options.maxOpenCalls || openCalls < Self.fairShare }
-
-    static let fairShare = 128
+    /// A connection may always open a few calls: it may be a probe, or a peer that has yet to greet.
+    var mayOpenCall: Bool { openCalls < 8 || isPreferred || core.ledger.admits(.calls, holding: openCalls) }
 
     /// Raises the stream limit before long-lived calls use it up. At the limit a client waits silently for a stream to end.
     func addLongLivedCall() {
         longLivedCalls += 1
         let usual = core.options.maxConcurrentStreams
-        guard streamLimit - longLivedCalls <= usual / 2, let session else { return }
+        guard streamLimit - longLivedCalls <= usual / 2 else { return }
         streamLimit = longLivedCalls + usual
-        var setting = nghttp2_settings_entry(
-            settings_id: Int32(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS.rawValue), value: UInt32(streamLimit))
-        nghttp2_submit_settings(session, UInt8(NGHTTP2_FLAG_NONE.rawValue), &setting, 1)
-        markDirty()
+        announce(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streamLimit)
     }
 
     func openCall(stream id: Int32) {
@@ -189,7 +182,7 @@ final class ServerSession: HTTP2Session {
     /// As many calls may go on without a stream as may have one. A limit on resets instead would end the connections of
     /// clients that cancel often, or have short deadlines.
     override var isOverworked: Bool {
-        abandoned.count >= core.options.maxConcurrentStreams || abandoned.bytes >= core.options.maxInboundBytesPerConnection
+        abandoned.count >= core.options.maxConcurrentStreams || abandoned.bytes >= core.inboundBytesPerConnection
             || !longRequests.isEmpty
     }
 
@@ -232,11 +225,7 @@ final class ServerSession: HTTP2Session {
     var prompt = OutputLane()
 
     /// A client that connects anew for each burst escapes its connection's bound on abandoned calls.
-    var refusesLargeRequests: Bool { core.abandoned.bytes >= core.options.maxInboundBytes && !isPreferred }
-
-    /// See `ServerCall.countUnsent`.
-    var unsentBytes = 0
-    var heldBytes: Int { outboundBytes + unsentBytes }
+    var takesLargeRequests: Bool { isPreferred || core.ledger.admits(.abandonedBytes, holding: abandoned.bytes) }
 
     private func shedLargestAnswer() {
         var largest: ServerCall?
@@ -263,22 +252,33 @@ final class ServerSession: HTTP2Session {
         sayLastWord(on: session)
     }
 
-    /// The last word at once: nobody works for this connection, and another one needs its place. What is on its way here is not taken, as
-    /// the GOAWAY says, so that its client asks again elsewhere.
-    func makeRoom() {
-        guard hasSettings, let session else { return fail("it never spoke, and others need its place") }
-        calls.forEach { $0.abort(Status(.unavailable, "others need the place of this connection")) }
-        isEvicted = true
-        core.lifeSigns.schedule(lifeSign, at: core.now + .seconds(1))
-        sayLastWord(on: session)
-    }
-
     private func sayLastWord(on session: OpaquePointer) {
         departure = .final
         nghttp2_submit_goaway(
             session, UInt8(NGHTTP2_FLAG_NONE.rawValue), nghttp2_session_get_last_proc_stream_id(session),
             NGHTTP2_NO_ERROR.rawValue, nil, 0)
         markDirty()
+    }
+}
+
+extension ServerSession: Occupant {
+    var activity: Seat.Activity {
+        if isOwn { return .busy }
+        if outboundBytes >= ServerCall.writableLimit { return .idle }
+        return activeCalls > 0 ? .busy : longLivedCalls > 0 ? .listening : .idle
+    }
+
+    /// The GOAWAY tells the client which requests were not taken, so that it can send them elsewhere.
+    func evict(because reason: String, isUrgent: Bool) {
+        guard !isUrgent, hasSettings, let session else {
+            fail(reason)
+            carrier?.drop()
+            return
+        }
+        calls.forEach { $0.abort(Status(.unavailable, "this connection is closed, as \(reason)")) }
+        isEvicted = true
+        core.lifeSigns.schedule(lifeSign, at: core.now + .seconds(1))
+        sayLastWord(on: session)
     }
 }
 
@@ -349,24 +349,26 @@ struct RecentMethods {
 /// The calls of one connection whose streams are gone while their handlers still work for them. A client that resets its
 /// calls as fast as it opens them would otherwise have any number of them running (CVE-2023-44487, CVE-2025-8671).
 final class AbandonedCalls {
+    /// The call object itself.
+    private static let bytesPerCall = 512
+
     private(set) var count = 0
     /// Of their requests.
     private(set) var bytes = 0
     /// A handler has let go of one. Nil once the connection is gone.
     var onFewer: (() -> Void)?
-    /// The abandoned calls of all connections, closed ones included.
-    private let all: AbandonedCalls?
+    private let ledger: Ledger
 
-    init(partOf all: AbandonedCalls? = nil) { self.all = all }
+    init(ledger: Ledger) { self.ledger = ledger }
 
     func add(bytes more: Int) {
         (count, bytes) = (count + 1, bytes + more)
-        all?.add(bytes: more)
+        ledger.add(.abandonedBytes, more + Self.bytesPerCall)
     }
 
     func remove(bytes fewer: Int) {
         (count, bytes) = (count - 1, bytes - fewer)
-        all?.remove(bytes: fewer)
+        ledger.add(.abandonedBytes, -fewer - Self.bytesPerCall)
         onFewer?()
     }
 }

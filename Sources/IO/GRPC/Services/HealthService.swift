@@ -1,3 +1,4 @@
+import Admission
 import Base
 
 /// grpc.health.v1.Health (proto/grpc/health/v1/health.proto): what load balancers and probes ask.
@@ -13,9 +14,6 @@ public final class HealthService: @unchecked Sendable {
         case serviceUnknown = 3
     }
 
-    /// Beyond so many watchers, only connections with few calls get more: see `ServerCall.mayTakePlace`. The others get UNIMPLEMENTED,
-    /// by which clients know that they have to do without, and take the server for healthy.
-    public static let maxWatchers = 1024
     /// Longest name of a service that is watched, in bytes.
     static let maxNameBytes = 1024
 
@@ -23,9 +21,10 @@ public final class HealthService: @unchecked Sendable {
     private var services: [Bytes: Serving] = ["": .unknown]
     /// By the watched service's name.
     private var watchers: [Bytes: [ServerCall]] = [:]
-    private var watcherCount = 0
+    private let ledger: Ledger
 
     public init(on server: GRPCServer) {
+        ledger = server.ledger
         // Everybody may ask, and a request names a service and nothing else.
         let most = 4 << 10
         server.register("/grpc.health.v1.Health/Check", maxMessageBytes: most) { [self] call, request in
@@ -64,11 +63,11 @@ public final class HealthService: @unchecked Sendable {
         guard let service = Self.service(in: request), service.count <= Self.maxNameBytes else {
             return call.fail(Self.malformed)
         }
-        guard call.mayTakePlace(taken: watcherCount, of: Self.maxWatchers) else {
-            return call.fail(Status(.unimplemented, "there are \(watcherCount) watchers already"))
+        guard ledger.take(.healthWatchers, for: call.flow) else {
+            // At UNIMPLEMENTED, clients do without the watch and take the server for healthy.
+            return call.fail(Status(.unimplemented, ledger.explainRefusal(.healthWatchers)))
         }
         watchers[service, default: []].append(call)
-        watcherCount += 1
         call.countAsIdle()
         call.onCancel = { [self, unowned call] in forget(call, service) }
         call.send(Self.response(services[service] ?? .serviceUnknown))
@@ -78,7 +77,7 @@ public final class HealthService: @unchecked Sendable {
         guard let place = watchers[service]?.firstIndex(where: { $0 === call }) else { return }
         watchers[service]?.remove(at: place)
         if watchers[service]?.isEmpty == true { watchers[service] = nil }
-        watcherCount -= 1
+        ledger.release(.healthWatchers, for: call.flow)
     }
 
     /// The server stops: watchers would keep it for ever.
@@ -86,7 +85,7 @@ public final class HealthService: @unchecked Sendable {
         for service in services.keys { set(named: service, .notServing) }
         let calls = watchers.values.flatMap { $0 }
         watchers = [:]
-        watcherCount = 0
+        for call in calls { ledger.release(.healthWatchers, for: call.flow) }
         for call in calls { call.finish(Status(.unavailable, "the server stops")) }
     }
 

@@ -1,0 +1,51 @@
+import Admission
+import CNGHTTP2
+
+// A stream starts with a small window. A request that exceeds it gets a wider one when `Uploads` lets it in. Meanwhile the other calls of
+// its connection go on.
+extension ServerCall {
+    /// Called after each piece of a request that comes in several.
+    func paceUpload(received count: Int, _ session: ServerSession) {
+        guard phase == .running, !session.isPreferred else { return }
+        let core = session.core
+        if upload == nil {
+            guard assembler.expectedBytes > core.initialWindowBytes else { return }
+            // Some methods for peers are called on connections of their own.
+            guard policy.access == .client else { return widenWindow() }
+            upload = core.uploads.begin(self, bytes: assembler.expectedBytes - assembler.partialBytes + count, for: flow, at: core.now)
+            obeyUpload()
+        }
+        if let upload, !core.uploads.receive(count, of: upload) { refuse(at: .inbound) }
+    }
+
+    func obeyUpload() {
+        guard let upload, let session else { return }
+        switch upload.state {
+        case .waiting:
+            assembler.growthLimit = session.core.initialWindowBytes
+            holdInput()
+        case .granted, .unpaced:
+            assembler.growthLimit = .max
+            resumeInput()
+            widenWindow()
+        case .refused: refuse(at: .uploads)
+        }
+    }
+
+    func endUpload(_ session: ServerSession) { if let upload = upload.take() { session.core.uploads.end(upload) } }
+
+    func widenWindow() {
+        guard let session, session.core.initialWindowBytes < session.core.options.streamWindowBytes, !isHalfClosed else { return }
+        let size = Int32(clamping: session.core.options.streamWindowBytes)
+        guard nghttp2_session_get_stream_effective_local_window_size(session.session, streamID) < size else { return }
+        nghttp2_session_set_local_window_size(session.session, UInt8(NGHTTP2_FLAG_NONE.rawValue), streamID, size)
+        session.markDirty()
+    }
+
+    private func refuse(at account: Ledger.Account) {
+        guard let session else { return }
+        abort(Status(.resourceExhausted, session.core.ledger.explainRefusal(account)), session.core.options.refusalTrailers)
+        releaseInput(session)
+        request.removeAll()
+    }
+}
