@@ -14,7 +14,8 @@ struct UploadTests {
         var channels: [Channel] = []
         for _ in 0..<connections { channels.append(await harness.channel()) }
         let message = Bytes(repeating: 1, count: 1 << 20)
-        let calls = (0..<24).map { channels[$0 % connections] }.map { channel in Task { await harness.unary(channel, "/t.T/Take", message) } }
+        let calls = (0..<24).map { channels[$0 % connections] }.map { channel in Task { await harness.unary(channel, "/t.T/Take", message) }
+        }
         for call in calls { #expect(await call.value.status == .ok) }
         #expect(await harness.onServer { harness.server.ledger.used(.uploads) } == 0)
         await harness.stop()

@@ -8,10 +8,6 @@ extension Loop {
         slice.add(to: .work, for: flow, work)
     }
 
-    public func postpone(for client: some Hashable, _ work: @escaping () -> Void) {
-        postpone(for: Flow(tenant: UInt64(truncatingIfNeeded: client.hashValue), connection: 0), work)
-    }
-
     /// By how much to divide what one read may cost. It grows with the connections that wait, so that a round through them stays short.
     public var crowding: Int { slice.count == 0 ? 1 : max(1, (waitingReads + slice.count(in: .input)) / 32) }
 

@@ -14,10 +14,7 @@ public struct ServerOptions: Sendable {
     public var maxHeaderListBytes = 16 << 10
     /// Calls at a time on one connection, announced to the client; more: REFUSED_STREAM. Long-lived calls raise it.
     public var maxConcurrentStreams = 4096
-    /// Connections at a time. One more takes the place of the one that has been quiet for longest, among those for which nobody works;
-    /// when there is none it is closed at once.
-    public var maxConnections = 20_000
-    /// How much a stream may send before its bytes were read.
+    /// How much a stream may send before its bytes were read. It starts with less: see `ServerCore.initialWindowBytes`.
     public var streamWindowBytes = 1 << 20
     /// How much a connection may send before its bytes were read.
     public var connectionWindowBytes = 4 << 20
@@ -26,18 +23,10 @@ public struct ServerOptions: Sendable {
     public var maxInboundBytesPerConnection = 128 << 20
     /// Go with that refusal: the handler has not seen the call's request.
     public var refusalTrailers = Metadata()
-    /// The same for all connections together; more closes connections, by `ServerCore.suspicion`. Also bounds the requests of calls
-    /// that were given up and are still worked for: beyond it, large requests get RESOURCE_EXHAUSTED.
-    public var maxInboundBytes = 256 << 20
     /// How long a client may leave a message half sent, or read nothing of an answer. Longer ends the call: with
     /// DEADLINE_EXCEEDED, or with a reset (ENHANCE_YOUR_CALM), which a client sees that does not read. Connections are looked
     /// at every `keepaliveInterval`. A long-lived call may stay unread.
     public var stallTimeout = Interval.seconds(60)
-    /// Bytes of answers that clients have not read yet, in all; more closes connections, by `ServerCore.suspicion`. One connection
-    /// has no limit of its own: a client that deletes a hundred large values at a time gets a hundred large answers at a time.
-    public var maxOutboundBytes = 512 << 20
-    /// The same for a connection within this process. Beyond it, the call with the most unread bytes is reset.
-    public var maxOwnOutboundBytes = 128 << 20
     /// How long a client may take to say the HTTP/2 preface and its settings; longer closes the connection.
     public var handshakeTimeout = Interval.seconds(5)
     /// A connection that says nothing for so long is asked for a sign of life (PING).
@@ -121,7 +110,7 @@ public struct ConnectionEvent: Sendable, CustomStringConvertible {
         case closed(String)
         /// Closed because of what the peer did, or failed to do: the reason is one for people.
         case dropped(String)
-        /// Not let in: too many connections.
+        /// Not let in: the system is out of descriptors or memory.
         case refused(String)
         /// A channel could not connect.
         case connectFailed(String)

@@ -34,14 +34,6 @@ public enum LocalSocket {
         return answer
     }
 
-    /// Two sockets that are connected with each other; nil when the system has no descriptors left.
-    static func pair() -> (Int32, Int32)? {
-        var ends: (Int32, Int32) = (-1, -1)
-        let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
-        let status = withUnsafeMutableBytes(of: &ends) { socketpair(AF_UNIX, kind, 0, $0.bindMemory(to: Int32.self).baseAddress) }
-        return status == 0 ? ends : nil
-    }
-
     /// A socket whose address is the file in `directory`, however long its path is: the address goes by the directory's
     /// descriptor.
     fileprivate static func open(

@@ -30,7 +30,11 @@ extension TCPConnection {
     }
 
     /// Whether the peer has reset the connection. What it sent before can still be read.
-    public var isReset: Bool { descriptor.map(isHungUp) ?? false }
+    public var isReset: Bool {
+        guard let descriptor else { return false }
+        var request = pollfd(fd: descriptor, events: 0, revents: 0)
+        return poll(&request, 1, 0) == 1 && request.revents & Int16(POLLHUP) != 0
+    }
 
     /// How much the kernel takes for a peer that does not read. Left to itself it takes megabytes.
     public func limitSendBuffer(to bytes: Int32) {
@@ -47,17 +51,4 @@ extension TCPConnection {
         var value = linger(l_onoff: isOn ? 1 : 0, l_linger: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &value, socklen_t(MemoryLayout<linger>.size))
     }
-}
-
-/// Whether a socket is closed in both directions. A peer that has only ended its own side may still wait for an answer.
-public func isHungUp(_ socket: Int32) -> Bool {
-    var request = pollfd(fd: socket, events: 0, revents: 0)
-    return poll(&request, 1, 0) == 1 && request.revents & Int16(POLLHUP) != 0
-}
-
-/// Whether the peer has ended its side of a socket.
-public func hasPeerEnded(_ socket: Int32) -> Bool {
-    // POLLRDHUP, which Glibc exports only with _GNU_SOURCE.
-    var request = pollfd(fd: socket, events: 0x2000, revents: 0)
-    return poll(&request, 1, 0) == 1
 }

@@ -70,7 +70,7 @@ extension TCPConnection {
     /// How many pieces go into one system call.
     static let gatherLimit = 64
 
-    private var isWritable: Bool { isUsable && !isFinishing && !isWritingOver }
+    private var isWritable: Bool { isUsable && !isFinishing }
 
     /// How many bytes the kernel took; nil when the connection is broken, and closing now.
     private func tryWrite(_ bytes: UnsafeRawBufferPointer) -> Int? {
@@ -121,7 +121,7 @@ extension TCPConnection {
         inFlight = 0
         if !queue.isEmpty {
             startWriting()
-        } else if isFinishing || isWritingOver {
+        } else if isFinishing {
             shutDown()
         } else {
             onDrain?()

@@ -39,8 +39,6 @@ public final class TCPConnection: Handle {
     public let flow: Flow
     /// Set by the server that accepted the connection. The connection leaves it after `onClose`.
     public var seat: Seat?
-    /// The same for all connections from one host.
-    public var hostHash: Int? { peerAddress?.host.hashValue }
 
     /// How many bytes the peer has sent.
     public internal(set) var bytesRead: UInt64 = 0
@@ -63,8 +61,6 @@ public final class TCPConnection: Handle {
     var hasEnded = false
     /// After `finish()`: what arrives is thrown away.
     var isFinishing = false
-    /// After `endWriting()`.
-    var isWritingOver = false
     var lingering: Timer?
     var closeReason = CloseReason.local
 
@@ -189,13 +185,6 @@ public final class TCPConnection: Handle {
         if queue.isEmpty { shutDown() }
     }
 
-    /// Sends what is queued, then tells the peer that nothing more will come. What the peer says is still read.
-    public func endWriting() {
-        guard isUsable, !isFinishing, !isWritingOver else { return }
-        isWritingOver = true
-        if queue.isEmpty { shutDown() }
-    }
-
     func shutDown() {
         guard let stream, isUsable else { return }
         filter?.endWriting()
@@ -203,7 +192,7 @@ public final class TCPConnection: Handle {
         guard queue.isEmpty else { return }
         if uv_shutdown(shutdownRequest, stream, shutdownDone) != 0 {
             close(because: .local)
-        } else if isFinishing, !hasEnded {
+        } else if !hasEnded {
             resumeReading()
         }
     }

@@ -215,26 +215,6 @@ final class ListeningSocket: Handle {
 }
 
 extension TCPConnection {
-    /// Both ends of a connection that goes through no port. Nil when the system has no descriptors left.
-    public static func pair(on loop: Loop) -> (TCPConnection, TCPConnection)? {
-        guard let (one, socket) = toSocket(on: loop) else { return nil }
-        guard let other = TCPConnection(loop: loop, accepted: socket, peer: nil) else {
-            one.close()
-            return nil
-        }
-        return (one, other)
-    }
-
-    /// A connection with somebody who reads and writes a socket, and closes it.
-    public static func toSocket(on loop: Loop) -> (TCPConnection, Int32)? {
-        guard let ends = LocalSocket.pair() else { return nil }
-        guard let connection = TCPConnection(loop: loop, accepted: ends.0, peer: nil) else {
-            Glibc.close(ends.1)
-            return nil
-        }
-        return (connection, ends.1)
-    }
-
     /// Takes over a connected socket; nil when libuv will not have it, and then it is closed.
     convenience init?(loop: Loop, accepted descriptor: Int32, peer: SocketAddress?) {
         guard let tcp = loop.open(uv_tcp_t.self, uv_tcp_init) else {

@@ -59,19 +59,12 @@ public final class Channel: @unchecked Sendable {
     private var hasLeft = false
     /// The next connection does without TLS.
     private var speaksPlain = false
-    /// Makes a connection to a server of this process; nil from within when it takes none.
-    private let connectWithin: (() -> TCPConnection?)?
 
-    public convenience init(loop: Loop, host: String, port: UInt16, options: ChannelOptions = ChannelOptions()) {
-        self.init(loop: loop, host: host, port: port, options: options, connectWithin: nil)
-    }
-
-    init(loop: Loop, host: String, port: UInt16, options: ChannelOptions, connectWithin: (() -> TCPConnection?)?) {
+    public init(loop: Loop, host: String, port: UInt16, options: ChannelOptions = ChannelOptions()) {
         self.loop = loop
         self.host = host
         self.port = port
         self.options = options
-        self.connectWithin = connectWithin
         core = ClientCore.join(loop)
         jitter = SplitMix64(seed: options.seed)
     }
@@ -184,18 +177,8 @@ extension Channel {
     public func connect() {
         guard state == .idle else { return }
         state = .connecting
-        // Never from inside the call that wants it.
-        if connectWithin != nil { return loop.perform { [self] in connectToOwnProcess() } }
         attempt = TCPConnection.connect(to: host, port: port, on: loop, timeout: options.connectTimeout, avoiding: silentAddress) {
             [weak self] result in self?.connected(result)
-        }
-    }
-
-    private func connectToOwnProcess() {
-        if let tcp = connectWithin?() {
-            connected(.success(tcp))
-        } else {
-            attemptFailed("the server takes no more connections")
         }
     }
 
@@ -209,7 +192,7 @@ extension Channel {
             let session = ClientSession(core: core, options: options, authority: authority, channel: self)
             let link = SessionLink(tcp: tcp, session: session, buffer: core.buffer)
             tcp.isReadFirst = options.isReadFirst
-            if let credentials = options.credentials, !speaksPlain, connectWithin == nil {
+            if let credentials = options.credentials, !speaksPlain {
                 let filter = TLSFilter.client(credentials(), to: host, as: options.server, after: lastFilter, on: loop)
                 lastFilter = filter
                 tcp.use(filter)

@@ -112,8 +112,3 @@ public final class ChannelFlusher {
 
     public func close() { core.take()?.leave() }
 }
-
-extension Channel {
-    /// Writes what all channels of the loop have to send, without waiting for the end of the turn. Not from a handler of a call.
-    public func flushAll() { core.flush() }
-}

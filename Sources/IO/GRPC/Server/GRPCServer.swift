@@ -36,7 +36,7 @@ public final class GRPCServer: @unchecked Sendable {
         get { core.onCallEnd }
         set { core.onCallEnd = newValue }
     }
-    /// The stream of a call from another process is gone. Its metadata can still be read.
+    /// The stream of a call is gone. Its metadata can still be read.
     public var onCallMeasured: ((ServerCall, StatusCode, Range<Instant>) -> Void)? {
         get { core.onCallMeasured }
         set { core.onCallMeasured = newValue }
@@ -88,7 +88,7 @@ public final class GRPCServer: @unchecked Sendable {
     /// The registered paths, in byte order.
     public var methods: [MethodPath] { core.methods.values.map(\.path).sorted { $0.bytes < $1.bytes } }
 
-    /// How long the calls of clients took, by method. Calls from within this process do not count.
+    /// How long the calls of clients took, by method.
     public var clientDurations: [String: CallDurations] {
         Dictionary(uniqueKeysWithValues: core.methods.values.filter { $0.policy.access == .client }.map { ("\($0.path)", $0.durations) })
     }
@@ -106,8 +106,6 @@ public final class GRPCServer: @unchecked Sendable {
         listeners.append(listener)
         return listener.port
     }
-
-    public func forEachCall(_ body: (ServerCall) -> Void) { for session in sessions { session.calls.forEach(body) } }
 
     public var options: ServerOptions { core.options }
     public var ledger: Ledger { core.ledger }
@@ -169,22 +167,12 @@ public final class GRPCServer: @unchecked Sendable {
 
     // MARK: Connections
 
-    /// A channel from within this process, by no port. Close it before the server stops, or its calls keep the server.
-    public func makeChannel(options: ChannelOptions) -> Channel {
-        Channel(loop: loop, host: "localhost", port: 0, options: options) { [weak self] in
-            guard let self, !isStopping, let (ours, theirs) = TCPConnection.pair(on: loop) else { return nil }
-            accept(theirs, isOwn: true)
-            return ours
-        }
-    }
-
-    private func accept(_ tcp: TCPConnection, isOwn: Bool = false) {
+    private func accept(_ tcp: TCPConnection) {
         let peer = tcp.peerAddress?.description ?? "unknown"
         core.now = loop.now
         let seat = core.connections.admit(tcp.flow, at: core.now)
         tcp.seat = seat
         let session = ServerSession(core: core, seat: seat, peer: peer)
-        session.isOwn = isOwn
         let link = SessionLink(tcp: tcp, session: session, buffer: buffer, isAccepted: true)
         let id = ObjectIdentifier(link)
         links[id] = link
@@ -194,7 +182,7 @@ public final class GRPCServer: @unchecked Sendable {
         }
         link.didReceive = { [unowned(unsafe) self] in startDeadlineTimer() }
         link.onOtherProtocol = onOtherProtocol
-        if !isOwn, let security = core.options.security { tcp.use(security.filter(on: loop)) }
+        if let security = core.options.security { tcp.use(security.filter(on: loop)) }
         link.onClosed = { [unowned self] kind in
             links[id] = nil
             core.options.onEvent?(ConnectionEvent(peer: peer, kind: kind))

@@ -13,9 +13,6 @@ extension ServerCall {
     /// False on a connection beyond the limit, which serves only probes and peers. Methods for clients are refused before their handler.
     public var servesClients: Bool { session.map { $0.seat.servesClients(at: $0.core.now) } ?? false }
 
-    /// False on a connection beyond the limit, which serves only probes and peers. Methods for clients are refused before their handler.
-    public var servesClients: Bool { session.map { $0.seat.servesClients(at: $0.core.now) } ?? false }
-
     /// False: the gate has refused the call, or keeps it waiting.
     func passesGate(_ session: ServerSession) -> Bool {
         guard policy.access == .client, let gate = session.core.gate else { return true }

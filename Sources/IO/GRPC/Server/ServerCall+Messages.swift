@@ -24,8 +24,8 @@ extension ServerCall {
 
     /// The decompressed message, if it may go to its handler at once; see `LongRequests`. Nil too when the call has failed.
     private func messageIfShort(_ sent: UnsafeRawBufferPointer, _ session: ServerSession) -> UnsafeRawBufferPointer? {
-        // Others wait for the calls of members, and the gateway's connection belongs to many clients.
-        if session.isPreferred || session.isOwn, !assembler.isCompressed { return sent }
+        // Others wait for the calls of members.
+        if session.isPreferred, !assembler.isCompressed { return sent }
         let allowed = session.bytesAtOnce
         let cost = sent.count * (assembler.isCompressed ? LongRequests.costOfCompressedByte : 1)
         // The calls of one connection keep their order.
@@ -39,7 +39,8 @@ extension ServerCall {
 
     private func dispatch(_ message: UnsafeRawBufferPointer, to handler: (ServerCall, RawSpan) -> Void) {
         if message.count > Self.smallRequestBytes, let session, !session.takesLargeRequests {
-            return abort(Status(.resourceExhausted, session.core.ledger.explainRefusal(.abandonedBytes)), session.core.options.refusalTrailers)
+            return abort(
+                Status(.resourceExhausted, session.core.ledger.explainRefusal(.abandonedBytes)), session.core.options.refusalTrailers)
         }
         requestBytes = message.count
         isActive = true

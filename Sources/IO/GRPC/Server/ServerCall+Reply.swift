@@ -124,8 +124,6 @@ extension ServerCall {
         countUnread(message.count + outgoing.prefixBytes, session)
     }
 
-    var unreadBytes: Int { max(heldBySource, outgoing.bufferedBytes) }
-
     private func dropOutgoing() { account(gone: outgoing.removeAll()) }
 
     /// So many bytes of `outgoing` are sent, or forgotten.

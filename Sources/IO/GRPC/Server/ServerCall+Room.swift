@@ -25,10 +25,9 @@ extension ServerCall {
     private static let tinyBytes = 4 << 10
     private static let parkingDelay = Interval.milliseconds(500)
 
-    /// Whether the client has read enough of its connection's responses to be sent more. A connection within this process carries many
-    /// clients, so none of its calls waits; `shedLargestAnswer` bounds them.
+    /// Whether the client has read enough of its connection's responses to be sent more.
     public var hasRoom: Bool {
-        guard let session, !session.isOwn else { return true }
+        guard let session else { return true }
         return lane == .bulk ? session.bulk.hasRoom : session.prompt.hasRoom
     }
 
@@ -97,7 +96,7 @@ extension ServerSession {
 
     /// Resumes a few waiting calls at a time: their responses come later, and take room.
     func useRoom(in lane: ReferenceWritableKeyPath<ServerSession, OutputLane>) {
-        var hasRoom: Bool { isOwn || self[keyPath: lane].hasRoom }
+        var hasRoom: Bool { self[keyPath: lane].hasRoom }
         // Calls that ended meanwhile count as abandoned for as long as they are held here.
         if !hasRoom { self[keyPath: lane].waiting.removeAll { $0.call.isClosed } }
         var begun = 0

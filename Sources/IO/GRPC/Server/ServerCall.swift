@@ -137,21 +137,12 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     public var certificate: Certificate? { session?.certificate }
     /// Whether the client's certificate is a member's.
     public var isMember: Bool { session?.access == .member && session?.certifiedCaller != .anonymous }
-    /// Whether it comes from within this process: `GRPCServer.makeChannel`.
-    public var isOwn: Bool { session?.isOwn == true }
     public var policy: MethodPolicy { serverMethod?.policy ?? MethodPolicy(.client) }
     /// Whether the client speaks TLS and has no certificate.
     public var isStranger: Bool { session?.access == .stranger }
 
     /// No answer is wanted any more: it was given, or the call was cancelled, or its deadline passed.
     public var isClosed: Bool { phase != .running || session?.failure != nil }
-
-    /// Whether this call may take a place in a table that all clients share. Beyond `limit`, a fifth more are kept for connections that
-    /// hold few, so one connection cannot take them all.
-    /// `holding`: the places that this call has already.
-    public func mayTakePlace(taken: Int, of limit: Int, holding: Int = 0) -> Bool {
-        taken < limit || taken < limit + limit / 5 && (holding + 1) * (session?.openCalls ?? 1) <= 128
-    }
 
     /// Ends the call with `status`, a quarter of its time after its deadline. The client's own timer then comes first, unless this clock is
     /// far off.
@@ -205,7 +196,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         phase = .closed
         isActive = false
         if let session {
-            if !session.isOwn { measure(session.core) }
+            measure(session.core)
             if context != nil { session.core.onCallEnd?(self, outgoing.isEnded ? status : Status(.cancelled)) }
             session.core.deadlines.cancel(timeout)
             endUpload(session)

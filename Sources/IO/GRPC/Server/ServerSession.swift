@@ -26,8 +26,6 @@ final class ServerSession: HTTP2Session {
     var certificate: Certificate?
     var certifiedCaller = Caller.anonymous
     private var lastToken = (header: Bytes(), caller: Caller.anonymous)
-    /// It comes from within this process.
-    var isOwn = false
     private let abandoned: AbandonedCalls
     /// Calls that wait in `LongRequests`, and what the input being fed has left of `LongRequests.bytesAtOnce`.
     var longRequests = Deque<LongRequests.Call>()
@@ -200,7 +198,6 @@ final class ServerSession: HTTP2Session {
     override func flushed() {
         if !prompt.waiting.isEmpty { useRoom(in: \.prompt) }
         if !bulk.waiting.isEmpty { useRoom(in: \.bulk) }
-        if isOwn, outboundBytes > core.options.maxOwnOutboundBytes { shedLargestAnswer() }
         // Calls that asked to be told of room: the list is taken first, as a call may ask again.
         guard hasWaitingWriters else { return }
         hasWaitingWriters = false
@@ -226,13 +223,6 @@ final class ServerSession: HTTP2Session {
 
     /// A client that connects anew for each burst escapes its connection's bound on abandoned calls.
     var takesLargeRequests: Bool { isPreferred || core.ledger.admits(.abandonedBytes, holding: abandoned.bytes) }
-
-    private func shedLargestAnswer() {
-        var largest: ServerCall?
-        calls.forEach { if $0.unreadBytes > largest?.unreadBytes ?? 0 { largest = $0 } }
-        largest?.reset(NGHTTP2_ENHANCE_YOUR_CALM)
-        largest?.tellCancelled()
-    }
 
     // MARK: Leaving
 
@@ -263,7 +253,6 @@ final class ServerSession: HTTP2Session {
 
 extension ServerSession: Occupant {
     var activity: Seat.Activity {
-        if isOwn { return .busy }
         if outboundBytes >= ServerCall.writableLimit { return .idle }
         return activeCalls > 0 ? .busy : longLivedCalls > 0 ? .listening : .idle
     }
