@@ -1,5 +1,7 @@
+import Admission
 import Keyspace
 import Replica
+import Server
 import Testing
 
 @testable import Gateway
@@ -9,5 +11,6 @@ struct HTTPStatusTests {
     @Test("Of gRPC's RESOURCE_EXHAUSTED only what is too large tells a client not to try again")
     func exhausted() {
         #expect([Failure.tooLarge, .tooManyWaiting, .diskFull, .disksFull].map(\.httpStatus) == [413, 429, 503, 503])
+        #expect(Ledger.Account.allCases.allSatisfy { Ledger().refusal($0).httpStatus == 429 })
     }
 }

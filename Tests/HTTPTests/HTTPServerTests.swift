@@ -28,6 +28,13 @@ import Testing
         #expect(harness.connect(sending: "GET /stream HTTP/1.0\r\n\r\n").read().hasSuffix("Connection: close\r\n\r\n</stream >EOF"))
     }
 
+    @Test func `a whole URL is served by its path`() {
+        let harness = Harness()
+        defer { harness.stop() }
+        let client = harness.connect(sending: post("http://b:1/x?y", "1") + post("HTTP://b", "2"))
+        #expect(bodies(client.read(until: "2>")) == ["/x?y 1", "/ 2"])
+    }
+
     @Test func `a body over the limit is discarded, and the connection serves on`() {
         var limits = HTTPLimits()
         limits.bodyBytes = 5

@@ -18,7 +18,7 @@ final class EventsAPI {
     init(_ telemetry: Telemetry) { self.telemetry = telemetry }
 
     func open(_ call: Call) {
-        guard call.hold(.dashboards) else { return call.fail(Failure(.resourceExhausted, call.store.ledger.explainRefusal(.dashboards))) }
+        guard call.hold(.dashboards) else { return call.fail(call.store.ledger.refusal(.dashboards)) }
         listeners.append((call, false))
         if subscription == nil { subscription = telemetry.tap.join(tell) }
         call.whenEnded { [self] in

@@ -36,6 +36,8 @@ extension Call {
             web.respond(reply)
         } catch let failure as Failure {
             fail(failure)
+        } catch let failure as JSONText.Failure {
+            web.refuse(Failure(.invalidArgument, "the body is not JSON: \(failure)"))
         } catch {
             web.refuse(Failure(.invalidArgument, (error as? BadRequest)?.message ?? "\(error)"))
         }

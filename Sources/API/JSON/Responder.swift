@@ -19,7 +19,7 @@ final class Responder {
         let (asked, client, start) = (exchange.asked, exchange.http.client, Loop.now)
         let route = routes[asked]
         exchange.style = route.style
-        guard !store.isStopping else { return exchange.refuse(.shuttingDown) }
+        guard !store.isStopping else { return exchange.refuse(.stopping) }
         let most = Accounts.maxMessageBytes
         if route.clearance == .signIn, client.isStranger, asked.method == "POST", asked.head.contentLength ?? .max > most {
             return exchange.respond(.refusal(Failure(.invalidArgument, "a request to sign in has a Content-Length of at most \(most)")))
@@ -43,7 +43,7 @@ final class Responder {
 
     private func run(_ route: Route, _ exchange: JSONExchange, _ visit: Visit, _ body: Result<Bytes, HTTPCall.BodyRefusal>) {
         switch body {
-        case .failure(.noRoom): exchange.refuse(Failure(.resourceExhausted, store.ledger.explainRefusal(.inbound)))
+        case .failure(.noRoom): exchange.refuse(store.ledger.refusal(.inbound))
         case .failure(.tooLarge(let limit)):
             let problem =
                 route.style.isEtcd
@@ -51,7 +51,7 @@ final class Responder {
                 : "the body is over \(limit) bytes; send it in parts, or raise --max-request-size"
             exchange.refuse(Failure(.resourceExhausted, problem))
         case .success(let body):
-            guard !store.isStopping else { return exchange.refuse(.shuttingDown) }
+            guard !store.isStopping else { return exchange.refuse(.stopping) }
             exchange.bodyBytes = body.count
             // A large body may have to wait for a worker first.
             let patience = route.patience.map { body.count > GatewayLimits.loopBytes ? GatewayLimits.bulkPatience : $0 }

@@ -158,10 +158,9 @@ final class HTTP1Connection {
 
     /// Responds in the handler's place, unless the handler has responded, and closes.
     private func refuse(_ status: Int, _ text: String) {
-        guard call?.hasResponded != true else { return abort() }
-        let isAnswered = call == nil && request.isArriving
+        let isAnswered = request.isArriving
         stopParsing()
-        call.take()?.cancel()
+        if let call { return call.refuse(status, text) }
         if !isAnswered { sendHead(status, HTTPServer.plainText, length: text.utf8.count, hasBody: true, first: Bytes(utf8: text)) }
         proceed()
     }
@@ -191,9 +190,7 @@ final class HTTP1Connection {
             if !request.isLongLived, now - blockage.movedAt >= limits.stallTimeout { return abort() }
         }
         if request.isArriving {
-            if now - since >= limits.bodyTimeout {
-                refuse(408, "the request did not arrive within \(limits.bodyTimeout.milliseconds / 1_000) seconds\n")
-            }
+            if now - since >= limits.bodyTimeout { refuse(408, limits.lateBody) }
         } else if isBetweenRequests {
             if now - since >= (client == nil && tcp.filter != nil ? limits.handshakeTimeout : limits.idleTimeout) { depart() }
         } else if hasFullBacklog, call?.isCancelledByHalfClose == true, now - since >= limits.stallTimeout {
@@ -279,9 +276,14 @@ extension HTTP1Connection: HTTPTransport {
     }
 
     func abort() { tcp.reset() }
-    func countAsLongLived() { request.isLongLived = true }
     func countAsIdle() { request.isListening = true }
     func vouch() { seat.isStranger = false }
+
+    /// A watcher is never evicted, so one whose host has vanished must be found.
+    func countAsLongLived() {
+        request.isLongLived = true
+        tcp.probe(afterSilence: .seconds(60))
+    }
 
     func hold(inbound: Int, outbound: Int) {
         if inbound != 0 { seat.hold(inbound: inbound, at: now) }

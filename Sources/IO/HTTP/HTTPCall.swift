@@ -1,5 +1,6 @@
 import Admission
 public import Base
+import EventLoop
 
 /// One request and its response, over HTTP/1.1 or HTTP/2. Once it is closed it drops its handlers and ignores what it is sent.
 ///
@@ -23,6 +24,7 @@ public final class HTTPCall {
     private(set) var isCancelledByHalfClose = false
 
     private let server: HTTPServer
+    private let began: Instant
     private var transport: (any HTTPTransport)?
     private var body: Result<[UInt8], BodyRefusal> = .success([])
     private var hasWholeBody = false
@@ -33,6 +35,7 @@ public final class HTTPCall {
 
     init(_ head: HTTPHead, from client: HTTPClient, over transport: any HTTPTransport, of server: HTTPServer) {
         (self.head, self.client, self.transport, self.server) = (head, client, transport, server)
+        began = server.loop.turnTime
     }
 
     public var isClosed: Bool { transport == nil }
@@ -59,16 +62,24 @@ public final class HTTPCall {
     func take(_ piece: UnsafeRawBufferPointer) {
         guard !hasResponded, case .success(var bytes) = exchange(&body, with: body.map { _ in [] }) else { return }
         let size = bytes.count + piece.count
-        guard size <= server.limits.bodyBytes, size <= HTTPLimits.shortBytes || server.ledger.admits(.inbound, piece.count, holding: size)
-        else {
-            body = .failure(
-                max(size, head.contentLength ?? 0) > server.limits.bodyBytes ? .tooLarge(limit: server.limits.bodyBytes) : .noRoom)
+        if let refusal = refusal(ofBody: size, grownBy: piece.count) {
+            body = .failure(refusal)
             return hold(inbound: -bytes.count)
         }
         bytes.append(contentsOf: piece)
         body = .success(bytes)
         hold(inbound: piece.count)
     }
+
+    /// A burst of long bodies is refused. While stalled ones hold the room, the body is taken and the ledger evicts them.
+    private func refusal(ofBody size: Int, grownBy more: Int) -> BodyRefusal? {
+        let limit = server.limits.bodyBytes
+        if size <= min(limit, HTTPLimits.shortBytes) { return nil }
+        if max(size, head.contentLength ?? 0) > limit { return .tooLarge(limit: limit) }
+        return server.hasStalledBodies || server.ledger.admits(.inbound, more, holding: size) ? nil : .noRoom
+    }
+
+    var hasStalledBody: Bool { !hasWholeBody && held.inbound > HTTPLimits.shortBytes && server.loop.turnTime - began >= .seconds(1) }
 
     /// The body counts in the ledger until the call closes, in place of the request that is decoded from it.
     func endBody() {
@@ -100,6 +111,15 @@ public final class HTTPCall {
         transport?.abort()
     }
 
+    /// Responds in the handler's place, and tells the handler that the call is over.
+    func refuse(_ status: Int, _ text: String) {
+        guard !hasResponded else { return abort() }
+        let transport = transport
+        respond(status, HTTPServer.plainText, length: text.utf8.count, first: Bytes(utf8: text))
+        cancel()
+        transport?.finish()
+    }
+
     // MARK: Resources
 
     /// Counts memory that the handler keeps for the response, until the call closes. Negative: it is freed. False once closed.
@@ -124,13 +144,14 @@ public final class HTTPCall {
 
     func useRoom() { for work in exchange(&onRoom, with: []) where !isClosed { work() } }
 
-    /// A call that is not writable at two ticks in a row waits for its client.
     func tick() {
+        if !hasWholeBody, server.loop.turnTime - began >= server.limits.bodyTimeout { return refuse(408, server.limits.lateBody) }
         server.room.unsentBytes += isWaitingForClient ? held.outbound : 0
         blockedTicks = isWritable ? 0 : blockedTicks + 1
         server.room.unsentBytes -= isWaitingForClient ? held.outbound : 0
     }
 
+    /// It was not writable at two ticks in a row.
     private var isWaitingForClient: Bool { blockedTicks >= 2 }
 
     /// The client may stop reading for any time, so the handler must obey `isWritable`.

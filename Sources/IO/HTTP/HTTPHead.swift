@@ -22,6 +22,18 @@ public struct HTTPHead: Sendable {
 
     public var contentLength: Int? { self["content-length"].flatMap { Int($0) } }
 
+    /// A proxy may send a whole URL, whose authority then replaces `Host` (RFC 9112, section 3.2.2).
+    var inOriginForm: HTTPHead {
+        guard !target.hasPrefix("/"), let scheme = ["http://", "https://"].first(where: target.asciiLowercased.hasPrefix) else {
+            return self
+        }
+        let rest = target.dropFirst(scheme.count)
+        let end = rest.utf8.firstIndex(where: "/?".utf8.contains) ?? rest.endIndex
+        return HTTPHead(
+            method: method, target: (rest[end...].hasPrefix("/") ? "" : "/") + rest[end...],
+            fields: [("host", String(rest[..<end]))] + fields.filter { $0.name != "host" })
+    }
+
     var fieldBytes: Int { fields.reduce(0) { $0 + $1.name.utf8.count + $1.value.utf8.count } }
 
     /// Why no handler may see this request.

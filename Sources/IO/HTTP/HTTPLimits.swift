@@ -33,4 +33,6 @@ public struct HTTPLimits: Sendable {
     static let sendBufferBytes: Int32 = 128 << 10
 
     public init() {}
+
+    var lateBody: String { "the request did not arrive within \(bodyTimeout.milliseconds / 1_000) seconds\n" }
 }

@@ -20,6 +20,7 @@ public final class HTTPServer {
     var calls: [ObjectIdentifier: HTTPCall] = [:]
     var connections: [ObjectIdentifier: HTTP1Connection] = [:]
     var hasAbandoned = false
+    private(set) var hasStalledBodies = false
     let room: OutputRoom
     private(set) var isStopping = false
 
@@ -98,10 +99,7 @@ public final class HTTPServer {
     }
 
     func dispatch(_ call: HTTPCall) {
-        if let (status, text) = call.head.refusal {
-            call.respond(status, Self.plainText, length: text.utf8.count, first: Bytes(utf8: text))
-            return call.finish()
-        }
+        if let (status, text) = call.head.refusal { return call.refuse(status, text) }
         calls[ObjectIdentifier(call)] = call
         startTicking()
         call.hold(inbound: call.head.target.utf8.count + call.head.fieldBytes)
@@ -115,6 +113,7 @@ public final class HTTPServer {
     private func tick() {
         for connection in connections.values { connection.tick() }
         for call in calls.values { call.tick() }
+        hasStalledBodies = calls.values.contains(where: \.hasStalledBody)
         if connections.isEmpty, calls.isEmpty { ticker.stop() }
     }
 

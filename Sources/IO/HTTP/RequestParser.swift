@@ -29,7 +29,7 @@ final class RequestParser {
             switch unwrapInboundIn(data) {
             case .head(let request):
                 let fields = request.headers.map { (name: $0.name.asciiLowercased, value: $0.value) }
-                let head = HTTPHead(method: request.method.rawValue, target: request.uri, fields: fields)
+                let head = HTTPHead(method: request.method.rawValue, target: request.uri, fields: fields).inOriginForm
                 let isOld = request.version == .http1_0
                 // The decoder reads nothing after a request for another protocol, which Java's HttpClient sends by default.
                 let isLast = isOld || !request.isKeepAlive || request.method == .CONNECT || head["upgrade"] != nil

@@ -82,12 +82,8 @@ protocol JSONReadable: Sendable {
 
 extension JSONText {
     /// Parses a request's body. Skips a byte order mark, which Windows tools write (RFC 8259, section 8.1).
-    init(body: Bytes) throws(BadRequest) {
-        do {
-            try self.init(reading: body.hasPrefix(Self.byteOrderMark) ? body[Self.byteOrderMark.count..<body.count] : body)
-        } catch {
-            throw BadRequest("the body is not JSON: \(error)")
-        }
+    init(body: Bytes) throws(Failure) {
+        try self.init(reading: body.hasPrefix(Self.byteOrderMark) ? body[Self.byteOrderMark.count..<body.count] : body)
     }
 
     private static let byteOrderMark: Bytes = [0xef, 0xbb, 0xbf]

@@ -75,8 +75,6 @@ final class EtcdRoute {
             // A value beyond `streamObjects` is no object: it is read in order to be refused.
             let values = try JSONText.all(in: body, atMost: types.asksInStream ? streamObjects + 1 : 1)
             return try values.isEmpty && !types.asksInStream ? [Bytes()] : values.map { try Schema.etcd.message($0, as: types.request) }
-        } catch let failure as JSONText.Failure {
-            throw BadRequest("the body is not JSON: \(failure)")
         } catch let mismatch as Schema.Mismatch {
             throw BadRequest(mismatch.message)
         }

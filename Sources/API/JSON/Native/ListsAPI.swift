@@ -6,6 +6,7 @@ import Server
 enum ListsAPI {
     static let prefix = "/keys/"
     private static let invalid = Reply.text(400, "The request is not valid")
+    private static let invalidValue = Reply.text(400, "The request value is not valid")
 
     /// The key is the rest of the path, decoded once.
     static func answer(_ call: Call, _ body: Bytes) throws {
@@ -30,15 +31,19 @@ enum ListsAPI {
 
     /// First whether it is a request at all, then its type, then its value.
     private static func change(of key: Bytes, _ body: Bytes) throws -> Operation {
-        guard let json = try? JSONText(body: body), let type = json["type"], let value = json["value"] else { throw invalid }
         do {
+            let json = try JSONText(body: body)
+            guard let type = json["type"], let value = json["value"] else { throw invalid }
             switch type {
             case .string("PUT"): return .set(key: key, value: .list(try ItemList(json: value)))
             case .string("APPEND"): return .appendItem(key: key, item: Bytes(utf8: try String(json: value)))
             default: throw Reply.text(400, "The request type is not correct")
             }
+        } catch let failure as JSONText.Failure {
+            // A lone surrogate is well-formed JSON, but no text.
+            throw failure.what.contains("surrogate") ? invalidValue : invalid
         } catch is BadRequest {
-            throw Reply.text(400, "The request value is not valid")
+            throw invalidValue
         }
     }
 }

@@ -10,7 +10,6 @@ extension Failure {
 
     public var isOutOfSpace: Bool { [.diskFull, .disksFull, .noSpace].contains(self) }
 
-    /// For a request that arrives during a shutdown, and for one that outlasts it.
-    public static let shuttingDown = stopping
+    /// For a request that outlasts a shutdown.
     public static let stopsInDoubt = inDoubt("this member stops")
 }
