@@ -59,7 +59,9 @@ private struct Scenario {
 
     var end: Int { Int(storm.nanoseconds / 1_000_000) }
 
+    /// Leaves out a fault that is timed from the end of a storm too short for it. The shrinker tries storms down to a millisecond.
     mutating func add(_ at: Int, _ fault: Fault) {
+        guard at >= 0 else { return }
         faults.append(PlannedFault(at: .milliseconds(UInt64(at)), fault: fault))
     }
 
@@ -78,7 +80,7 @@ private struct Scenario {
         let behind = member()
         add(900, .isolate(behind, held: false, lasting: .seconds(6)))
         for other in others(than: behind) {
-            let lasting = Interval.milliseconds(UInt64(end - 1_100))
+            let lasting = Interval.milliseconds(UInt64(max(0, end - 1_100)))
             add(1_000, .delay(Link(from: other, to: behind), upTo: .milliseconds(60), lasting: lasting))
         }
         for at in stride(from: 5_000, to: end - 1_000, by: 300) {
