@@ -4,7 +4,9 @@ import Testing
 
 @Suite("The fair queue")
 struct FairQueueTests {
-    private let (ann, annElsewhere, bob) = (Flow(tenant: 1, connection: 1), Flow(tenant: 1, connection: 2), Flow(tenant: 2, connection: 1))
+    private let ann = Flow(tenant: 1, connection: 1)
+    private let annElsewhere = Flow(tenant: 1, connection: 2)
+    private let bob = Flow(tenant: 2, connection: 1)
 
     private func drain(_ queue: inout FairQueue<Character>, cost: (Character) -> Int = { _ in 1 }) -> String {
         var order = ""

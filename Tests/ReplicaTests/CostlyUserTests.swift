@@ -1,5 +1,7 @@
+import Admission
 import Base
 import Consensus
+import Node
 import Testing
 
 @testable import Keyspace
@@ -97,7 +99,7 @@ struct CostlyUserTests {
         let writes = (0..<30).map { _ in cluster.ask(leader, .write(command, session: 0, sequence: 0), by: ann) }
         cluster.ask(leader, .transferLeadership(to: cluster[follower].id), by: root)
         #expect(cluster.run { cluster[leader].role != .leader })
-        #expect(cluster[leader].replica!.replica.postponedWrites.isEmpty == false)
+        #expect(cluster[leader].replica!.node.admission[.normal].depth > 0)
         #expect(writes.allSatisfy { cluster.answer(to: $0, at: leader)?.outcome != nil })
         #expect(cluster[follower].replica!.replica.revision == before + 30)
     }

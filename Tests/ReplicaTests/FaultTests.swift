@@ -113,24 +113,6 @@ struct FaultTests {
         #expect(cluster.now - began < .seconds(24), "ten writes took \(cluster.now - began)")
     }
 
-    @Test("one request more than fits is refused at once")
-    func tooManyRequests() throws {
-        let cluster = VirtualCluster(3)
-        cluster[1].limits.maxRequests = 10
-        cluster[1].start(now: cluster.now)
-        cluster.isolate(1)
-        let ids = (0..<11).map { _ in cluster.write(.set(key: "a", value: .data("1")), at: 1) }
-        cluster.run(for: .milliseconds(1))
-        #expect(cluster[1].answers[ids[10]]?.failure == .tooManyWaiting)
-        #expect(cluster[1].answers[ids[9]] == nil)
-        // The room comes back when the others are answered.
-        cluster.run(for: .seconds(4))
-        #expect(ids[..<10].allSatisfy { cluster[1].answers[$0]?.failure == .noLeader })
-        let next = cluster.write(.set(key: "a", value: .data("1")), at: 1)
-        cluster.run(for: .milliseconds(1))
-        #expect(cluster[1].answers[next] == nil)
-    }
-
     @Test("the value limit is the leader's when it proposes; no member's limit decides what an entry does")
     func limitsDoNotDiverge() throws {
         let cluster = VirtualCluster(3)

@@ -145,6 +145,7 @@ struct RepeatTests {
         cluster[1].limits.maxRequestBytes = 100
         cluster.restart(1)
         _ = cluster.electLeader()
+        for _ in 0..<2 { cluster.ask(1, set(500, 0, 0)) }
         #expect(cluster.answer(to: cluster.ask(1, set(2_000, session, 1)), at: 1)?.outcome == first, "too much is in flight")
     }
 

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import BasicContainers
 import Consensus
@@ -192,11 +193,16 @@ final class VirtualCluster {
     }
 
     @discardableResult
-    func ask(_ number: Int, _ body: Request.Body, by caller: Caller = .anonymous, of group: Int = 0, deadline: Instant = .never)
+    func ask(
+        _ number: Int, _ body: Request.Body, by caller: Caller = .anonymous, of group: Int = 0, deadline: Instant = .never,
+        from flow: Flow = .member, isUrgent: Bool = false
+    )
         -> RequestID
     {
         let id = nextRequest()
-        self[number].ask(Request(id: id, deadline: deadline, caller: caller, body: body), of: group)
+        var request = Request(id: id, deadline: deadline, caller: caller, body: body)
+        (request.flow, request.isUrgent) = (flow, isUrgent)
+        self[number].ask(request, of: group)
         return id
     }
 

@@ -53,6 +53,8 @@ final class VirtualMember {
     /// When the oldest operation will be done.
     private var diskDone: Instant?
     var answers: [RequestID: Answer.Result] = [:]
+    /// Requests that have waited in the scheduler.
+    var queued: Set<RequestID> = []
     var news: [WatchNews] = []
     /// Of local reads.
     var ages: [RequestID: LocalAge] = [:]
@@ -168,6 +170,7 @@ final class VirtualMember {
             group.send.forEach(send)
         }
         operations += effects.operations
+        queued.formUnion(effects.queued)
         for case .refused(_, let complaint) in effects.notes { complaints.append(complaint) }
         for order in effects.orders {
             if case .forward(_, _, _, let writes) = order {

@@ -68,6 +68,29 @@ struct SabotageTests {
         }
     }
 
+    @Test("Every scenario can be planned for the short storms that the shrinker tries", arguments: [1, 50, 1_050] as [UInt64])
+    func shortStorms(milliseconds: UInt64) {
+        for bug in Sabotage.allCases {
+            let plan = Plan(seed: 900_000, storm: .milliseconds(milliseconds), sabotage: bug)
+            #expect(plan.faults.allSatisfy { $0.at < .seconds(20) }, "\(bug)")
+        }
+    }
+
+    @Test(
+        "One client's flood neither expires another's lease nor starves its watch, unless the scheduler is broken",
+        arguments: [(Sabotage.noReservedShare, "lease", 1), (.firstComeFirstServed, "bystander", 2), (.watchersNotByClient, "watch", 3)])
+    func flood(bug: Sabotage, harmed: String, seed: UInt64) {
+        var plan = Plan(seed: seed, sabotage: bug)
+        var broken = Simulation(plan)
+        let violation = broken.run().violation
+        #expect(violation?.checker == "overload" && violation?.what.contains(harmed) == true)
+        plan.uproot()
+        var whole = Simulation(plan)
+        let result = whole.run()
+        #expect(result.violation == nil)
+        #expect(result.statistics.committed > 500)
+    }
+
     @Test("A name that nobody gave plants nothing")
     func unknownName() {
         #expect(Plan(seed: 1, sabotageNamed: "no-such-bug") == nil)

@@ -1,9 +1,9 @@
 import Base
 import Keyspace
+import Replica
 import Testing
-import Watch
+@testable import Watch
 
-@testable import Replica
 @testable import Simulation
 
 /// What the checkers of watchers, leases and past revisions say of right news and wrong.

@@ -20,6 +20,9 @@ public struct AdmissionStatistics: Sendable, Equatable {
         public var delayed = 0
         public var waited = Interval.zero
         public var refusals = 0
+
+        /// Days of overload add up to more than an `Interval` holds. The sum then wraps, as a counter does at a restart.
+        mutating func add(wait: Interval) { waited = Interval(nanoseconds: waited.nanoseconds &+ wait.nanoseconds) }
     }
 
     private var counts: [RequestClass: Counts] = [:]

@@ -1,3 +1,4 @@
+import Admission
 @_spi(Sabotage) import Base
 import BasicContainers
 import Consensus
@@ -32,7 +33,35 @@ extension Node {
     /// The writes of one turn, in as few calls as it takes.
     mutating func passOn(of group: Int, _ turns: inout [Turn], into effects: inout NodeEffects) {
         guard !effects.groups[group].forwards.isEmpty else { return }
-        var rest = effects.groups[group].forwards[...]
+        if groups[group].intake.hasJobs {
+            for part in byClass(effects.groups[group].forwards, of: group) { passOn(part, of: group, &turns, into: &effects) }
+        } else {
+            passOn(effects.groups[group].forwards, of: group, &turns, into: &effects)
+        }
+        effects.groups[group].forwards.clear()
+    }
+
+    private typealias Outgoing = [(to: MemberID, write: Forward)]
+
+    /// A call is answered as a whole, so a keep-alive must not share one with a bulk write that may wait at the leader.
+    private func byClass(_ writes: Outgoing, of group: Int) -> [Outgoing] {
+        var (liveness, normal, bulk) = (Outgoing(), Outgoing(), Outgoing())
+        var sessionsInBulk = Set<UInt64>()
+        for next in writes {
+            let session = next.write.proposal.sessionID
+            switch sessionsInBulk.contains(session) ? .bulk : groups[group].intake.requestClass(of: next.write.id) {
+            case .system, .liveness: liveness.append(next)
+            case .normal: normal.append(next)
+            case .bulk:
+                bulk.append(next)
+                if session != 0 { sessionsInBulk.insert(session) }
+            }
+        }
+        return [liveness, normal, bulk]
+    }
+
+    private mutating func passOn(_ all: Outgoing, of group: Int, _ turns: inout [Turn], into effects: inout NodeEffects) {
+        var rest = all[...]
         while let leader = rest.first?.to {
             let writes = popCall(from: &rest)
             // It may have been given up in this very turn: then nothing has left yet.
@@ -43,7 +72,6 @@ extension Node {
             let call = forwards.add(PassedOn(group: group, to: leader, ids: writes.map(\.id)))
             effects.orders.append(.forward(call, group: group, to: leader, writes))
         }
-        effects.groups[group].forwards.clear()
     }
 
     /// Takes off the writes of the next call, all to the same leader. What was held while nobody led comes at once, and may be many
@@ -127,10 +155,14 @@ extension Node {
         let batch = batches.add(Batch(call: call, from: peer, waiting: writes.count))
         for write in writes {
             let id = RequestID(Self.own | forwarded.add((batch: batch, id: write.id, mayReturnValues: write.valuesReturned > 0)))
-            turns[group].requests.append(
-                Request(
-                    id: id, deadline: write.deadlineLeft.map { now + $0 } ?? .never,
-                    caller: write.proposal.caller, body: .forwarded(write.proposal)))
+            var request = Request(
+                id: id, deadline: write.deadlineLeft.map { now + $0 } ?? .never, caller: write.proposal.caller,
+                body: .forwarded(write.proposal))
+            // The follower has already let its clients take turns. Here its calls do, so a small call does not wait for all large ones.
+            request.flow = Flow(tenant: peer.rawValue, connection: batch)
+            // A member writes on its own account to take waiters out of a lock's queue.
+            request.isUrgent = request.caller == .member
+            turns[group].requests.append(request)
         }
     }
 

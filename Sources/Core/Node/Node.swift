@@ -46,7 +46,6 @@ public struct Node: ~Copyable {
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
 
-    public let admission = AdmissionStatistics()
     var comparing = Comparing()
     let startedAt: Instant
     var now: Instant
@@ -71,7 +70,7 @@ public struct Node: ~Copyable {
             }
         }
         self.log = log
-        groups.append(Group(replica: replica))
+        groups.append(Group(replica: replica, limits: limits.scheduler))
         self.identity = identity
         self.address = address
         self.httpAddress = httpAddress
@@ -88,7 +87,10 @@ public struct Node: ~Copyable {
         input.heard.clear()
         for newcomer in input.newcomers { introduce(newcomer, into: &effects) }
         input.newcomers.clear()
-        (input.released, input.cancelled, input.closesQueues) = ([], [], false)
+        for place in groups.indices { groups[place].intake.hear(input, now: now) }
+        input.released.clear()
+        input.cancelled.clear()
+        input.closesQueues = false
         guard stepGroups(&input, into: &effects) else { return }
         for group in groups.indices { noteLeader(of: group) }
         keepPeers(&input.turns, into: &effects)
@@ -115,7 +117,7 @@ public struct Node: ~Copyable {
             input.turns[place].now = input.turns[0].now
             input.turns[place].wallMs = input.turns[0].wallMs
             input.turns[place].uncallable = uncallableLeader(of: place)
-            groups[place].replica.step(&input.turns[place], on: log, into: &effects.groups[place])
+            groups[place].step(&input.turns[place], on: log, into: &effects.groups[place], queued: &effects.queued)
             guard effects.groups[place].failure == nil else { return false }
         }
         for place in groups.indices { groups[place].replica.gather(into: &log) }
@@ -144,7 +146,7 @@ public struct Node: ~Copyable {
 
     private mutating func findDeadline() {
         var next = min(log.deadline, comparing.at, relocation.searchAt)
-        for place in groups.indices { next = min(next, groups[place].replica.deadline) }
+        for place in groups.indices { next = min(next, groups[place].intake.hasMore ? now : groups[place].replica.deadline) }
         for place in peers.indices { next = min(next, peers[place].greetAt) }
         if forwards.count > 0 { next = min(next, forwardsExpiry) }
         for transfer in transfers { next = min(next, transfer.deadline) }
@@ -161,6 +163,11 @@ public struct Node: ~Copyable {
             configuration: PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration), version: version,
             featureLevel: replica.highestFeatureLevel, isReceiverRemoved: replica.hasRemoved(peer), succession: replica.succession)
     }
+
+    /// The first group's.
+    public var admission: AdmissionStatistics { groups[0].intake.statistics }
+    /// Whether a request waits in the scheduler or holds capacity there.
+    package var hasScheduledRequests: Bool { groups[0].intake.hasJobs }
 
     /// The first group's.
     public var replica: Replica {

@@ -29,6 +29,7 @@ public struct NodeLimits: Sendable {
     public var comparisonPause = Interval.seconds(5)
     /// Addresses at which it asks at the same time who is there.
     public var maxIntroductions = 16
+    public var scheduler = SchedulerLimits()
 
     /// A bug to be planted; nil outside the simulator and tests.
     @_spi(Sabotage) public var sabotage: Sabotage?

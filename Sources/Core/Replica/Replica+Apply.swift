@@ -2,6 +2,7 @@
 import Consensus
 import DequeModule
 import Keyspace
+import Watch
 
 // Committed entries enter the keyspace (dissertation 3.5), in slices, so that a long backlog after a restart does not
 // keep heartbeats waiting.

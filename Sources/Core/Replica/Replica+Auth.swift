@@ -1,3 +1,4 @@
+import Admission
 public import Base
 import Consensus
 public import Keyspace
@@ -30,13 +31,13 @@ extension Replica {
     /// Judges a request that becomes no entry, at the moment when it is answered. True when it was refused, or postponed as a read.
     mutating func forbids(_ request: Request, mayWait: Bool = false, into effects: inout ReplicaEffects) -> Bool {
         guard keyspace.isAuthOn || request.caller.isStranger else { return false }
-        let hasTime = !mayWait || readWork < limits.workPerTurn
+        let hasTime = !mayWait || budget.reads > 0
         var lookups = lookups(hasTime: hasTime)
         let refusal = keyspace.refusal(to: request.caller, lookups: &lookups, unless: request.body.allRights)
-        readWork += lookups.work
+        budget.reads -= lookups.work
         guard let refusal else { return false }
         if lookups.isOverLimit, !hasTime {
-            postpone(request)
+            postpone(request, in: .reads, into: &effects)
         } else {
             answer(request.id, size: 0, .failed(refusal.failure), into: &effects)
         }
@@ -57,8 +58,11 @@ extension Replica {
             }
             return false
         }
-        if !isJudged || !hasWaited && postponedWrites.holdsWrite(of: proposal.sessionID) {
-            postponedWrites.append(request, of: keyspace.auth.userID(of: proposal.caller))
+        // Judging a write costs as much as judging its entry later. So a leader that proposes only judged writes adds no more of that
+        // work to the log than it can apply.
+        if !isJudged || !hasWaited && !postponedSessions.isEmpty && postponedSessions[proposal.sessionID] != nil {
+            if proposal.sessionID != 0 { postponedSessions[proposal.sessionID, default: 0] += 1 }
+            postpone(request, in: .judging, into: &effects)
             return false
         }
         // A repeat needs no rights, so its command must not be compared with the store: that could tell a value's length.
@@ -71,32 +75,14 @@ extension Replica {
     /// What a proposal would come to because of its caller, if it were applied now. This turn may have no time to find out.
     mutating func judgeCaller(of proposal: Proposal) -> (refusal: Outcome?, isJudged: Bool) {
         guard keyspace.isAuthOn else { return (nil, true) }
-        let hasTime = judgingWork < limits.workPerTurn
+        let hasTime = budget.judging > 0
         var lookups = lookups(hasTime: hasTime)
         let refusal = keyspace.refusal(
             of: proposal.kind, proposal.data, version: proposal.version, session: proposal.sessionID, sequence: proposal.sequence,
             to: proposal.caller, lookups: &lookups)
-        judgingWork += lookups.work
+        budget.judging -= lookups.work
         return lookups.isOverLimit && !hasTime ? (nil, false) : (refusal, true)
     }
-
-    /// Goes on with the writes that earlier turns had no time to judge. Users take turns as in `answerPostponedReads`.
-    mutating func dispatchPostponedWrites(into effects: inout ReplicaEffects) {
-        guard judgingWork < limits.workPerTurn else { return }
-        defer { postponedWrites.endTurn() }
-        while judgingWork < limits.workPerTurn, let request = postponedWrites.popWithinTurn() {
-            let expiry = min(request.deadline, now + limits.leaderWait)
-            if request.deadline > now {
-                dispatchWrite(request, request.body.proposal, expiry, hasWaited: true, into: &effects)
-            } else {
-                refuse(HeldRequest(request: request, expiry: expiry), .tooManyWaiting, into: &effects)
-            }
-            judgingWork += limits.simpleLookups + request.body.size / Self.decodedBytesPerWork
-        }
-    }
-
-    /// Decoding so many bytes of a command takes about as long as one lookup.
-    private static let decodedBytesPerWork = 8
 
     /// A turn that has used up its budget still judges requests whose rights are simple.
     private func lookups(hasTime: Bool) -> Lookups { Lookups(upTo: hasTime ? Lookups.mostWork : limits.simpleLookups) }
@@ -113,6 +99,7 @@ extension Request.Body {
         case .lease(.timeToLive, _): isGranted(.signedIn)
         case .log: isGranted(.inspect)
         case .changeMembers, .transferLeadership: isGranted(.administer)
+        case .slot: true
         }
     }
 

@@ -1,3 +1,4 @@
+import Admission
 @_spi(Sabotage) import Base
 import Consensus
 import DequeModule
@@ -88,51 +89,44 @@ extension Replica {
         }
     }
 
-    mutating func postpone(_ read: Request) { postponedReads.append(read, of: keyspace.auth.userID(of: read.caller)) }
-
-    /// Reads for which the last turn had no time. That the state is newer by now does no harm to any of them.
-    /// A user keeps its turn until the budget is spent. Otherwise it would get one cheap read for each costly read of another user.
-    mutating func answerPostponedReads(into effects: inout ReplicaEffects) {
-        defer { postponedReads.endTurn() }
-        while max(readWork, lookupWork) < limits.workPerTurn, let request = postponedReads.popWithinTurn() {
-            guard request.deadline > now else {
-                answer(request.id, size: 0, .failed(.tooManyWaiting), into: &effects)
-                continue
-            }
-            switch request.body {
-            case .read(_, .local), .freeze(.local, _): answerRead(request, age: age, into: &effects)
-            default: answerRead(request, into: &effects)
-            }
-        }
+    /// Hands a request back to the scheduler, and gives its room back.
+    mutating func postpone(_ request: Request, in lane: Lane, into effects: inout ReplicaEffects) {
+        requestCount -= 1
+        requestBytes -= request.body.size
+        effects.postponed.append((request, lane))
     }
-
-    public func keys(seenBy command: Command, most: Int) -> Int { keyspace.keys(seenBy: command, most: most) }
-    public func work(ofRevoking lease: UInt64) -> Int { keyspace.work(ofRevoking: lease) }
-    public func work(ofWrite command: Command, most: Int) -> Int { keyspace.work(ofWrite: command, most: most) }
 
     /// What a local read tells beside its answer. A message that came in this turn is heard after it.
     var age: LocalAge { LocalAge(appliedIndex: keyspace.appliedIndex, leaderHeard: leaderHeard) }
 
+    /// Reads of one key have a lane of their own, so they do not wait behind scans. The size of the value is looked up only in a turn
+    /// that is out of time.
+    private func lane(of command: Command) -> Lane {
+        if command.isLookup, budget.lookups > 0 { return .lookups }
+        if case .transaction(let transaction) = command, transaction.stepCount >= limits.longRead { return .longReads }
+        return keyspace.keys(seenBy: command, most: limits.longRead) == limits.longRead ? .longReads : command.isLookup ? .lookups : .reads
+    }
+
     mutating func answerRead(_ request: Request, age: LocalAge? = nil, into effects: inout ReplicaEffects) {
-        // As of before its rights are judged: they may cost a whole turn's work, and the read would then wait for ever.
-        let hasTime = readWork < limits.workPerTurn
-        guard !forbids(request, mayWait: true, into: &effects) else { return }
         switch request.body {
         case .read(let command, _):
+            let lane = lane(of: command)
+            guard budget[lane] > 0 || request.isUrgent && lane != .longReads else { return postpone(request, in: lane, into: &effects) }
+            guard !forbids(request, mayWait: true, into: &effects) else { return }
             // A transaction of half a million reads would hold up the loop as long as an election takes.
             if let refusal = keyspace.refusal(for: command, limits: limits.keyspace) {
-                answer(request.id, size: 0, .failed(refusal), into: &effects)
-            } else if command.isLookup ? lookupWork >= limits.workPerTurn : !hasTime {
-                postpone(request)
-            } else {
-                let outcome = command.isLookup ? keyspace.read(command, work: &lookupWork) : keyspace.read(command, work: &readWork)
-                answer(request.id, size: 0, .outcome(outcome), age: age, into: &effects)
+                return answer(request.id, size: 0, .failed(refusal), into: &effects)
             }
+            var work = 0
+            answer(request.id, size: 0, .outcome(keyspace.read(command, work: &work)), age: age, into: &effects)
+            budget[lane] -= lane == .longReads ? max(work, limits.leastWorkOfLongRead) : work
         case .freeze:
+            guard !forbids(request, mayWait: true, into: &effects) else { return }
             answer(request.id, size: 0, .frozen(keyspace.frozen()), age: age, into: &effects)
         case .lease(let question, _):
+            guard !forbids(request, mayWait: true, into: &effects) else { return }
             answerLease(question, request, into: &effects)
-        case .propose, .log, .changeMembers, .transferLeadership:
+        case .propose, .log, .changeMembers, .transferLeadership, .slot:
             preconditionFailure("only reads are answered from the store")
         }
     }

@@ -69,6 +69,8 @@ package struct Glance: Sendable {
     /// Requests taken and not answered, and the bytes of their commands.
     package var requests: Int
     package var requestBytes: Int
+    /// Changes of members or of leadership among them.
+    package var changes: Int
     /// Of the keyspace.
     package var digest: UInt64
     /// Entries that wait for the disk, in bytes, and messages that wait for them.
@@ -98,6 +100,7 @@ extension Replica {
             featureLevel: keyspace.featureLevel, lastIndex: raft.lastIndex,
             baseIndex: raft.baseIndex, durableIndex: raft.durableIndex, firstIndexInMemory: raft.firstIndexInMemory,
             bytesInMemory: raft.bytesInMemory, requests: requestCount, requestBytes: requestBytes,
+            changes: changes.count + (transfer == nil ? 0 : 1),
             digest: keyspace.digested ?? 0,
             backlogBytes: storage.backlogBytes, waitingMessages: whenDurable.count)
     }

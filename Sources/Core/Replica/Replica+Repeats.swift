@@ -17,7 +17,7 @@ extension Replica {
 
     /// What a request was answered the first time; nil when it is no repeat, as far as this member has applied the log. A turn decodes
     /// only a few long answers: the other repeats stay in doubt, and their clients ask again.
-    mutating func firstAnswer(to body: Request.Body) -> Answer.Result? {
+    public mutating func firstAnswer(to body: Request.Body) -> Answer.Result? {
         guard case .propose(let proposal, _) = body, proposal.kind == .command, proposal.sessionID != 0, proposal.sequence > 0,
             judgeCaller(of: proposal).refusal == nil
         else { return nil }
@@ -26,8 +26,8 @@ extension Replica {
             let failure = OperationFailure(operation: 0, reason: .overAllowance(needed: UInt64(work)))
             return .outcome(Outcome(revision: keyspace.revision, result: .failed(failure)))
         }
-        guard work == 0 || readWork < limits.workPerTurn else { return .failed(.inDoubt("the member is too busy to repeat a long answer")) }
-        readWork += work
+        guard work == 0 || budget.reads > 0 else { return .failed(.inDoubt("the member is too busy to repeat a long answer")) }
+        budget.reads -= work
         return keyspace.answer(to: proposal.sequence, in: proposal.sessionID).map(Answer.Result.outcome)
     }
 

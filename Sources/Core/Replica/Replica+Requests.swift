@@ -8,14 +8,8 @@ import Storage
 // waiting room until there is one.
 extension Replica {
     mutating func take(_ request: Request, into effects: inout ReplicaEffects) {
-        let size = request.body.size
-        guard requestCount < limits.maxRequests, requestBytes + size <= limits.maxRequestBytes else {
-            let result = firstAnswer(to: request.body) ?? .failed(.tooManyWaiting)
-            effects.answers.append(Answer(id: request.id, result: result))
-            return
-        }
         requestCount += 1
-        requestBytes += size
+        requestBytes += request.body.size
         dispatch(request, expiry: min(request.deadline, now + limits.leaderWait), into: &effects)
     }
 
@@ -62,10 +56,11 @@ extension Replica {
         case .transferLeadership(let target):
             guard !forbids(request, into: &effects) else { return }
             beginTransfer(request.id, to: target, into: &effects)
+        case .slot: preconditionFailure("the scheduler grants slots")
         }
     }
 
-    /// `hasWaited`: it comes from `postponedWrites`.
+    /// `hasWaited`: it was postponed, and its turn has come.
     mutating func dispatchWrite(
         _ request: Request, _ proposal: Proposal, _ expiry: Instant, hasWaited: Bool = false, into effects: inout ReplicaEffects
     ) {
@@ -276,7 +271,7 @@ extension Request.Body {
     public var size: Int {
         switch self {
         case .propose(let proposal, _): proposal.data.count
-        case .read, .freeze, .lease, .log, .changeMembers, .transferLeadership: 0
+        case .read, .freeze, .lease, .log, .changeMembers, .transferLeadership, .slot: 0
         }
     }
 
@@ -284,14 +279,14 @@ extension Request.Body {
     var proposal: Proposal {
         switch self {
         case .propose(let proposal, _): proposal
-        case .read, .freeze, .lease, .log, .changeMembers, .transferLeadership: preconditionFailure("only writes are gathered")
+        case .read, .freeze, .lease, .log, .changeMembers, .transferLeadership, .slot: preconditionFailure("only writes are gathered")
         }
     }
 
-    var isForwarded: Bool {
+    public var isForwarded: Bool {
         switch self {
         case .propose(_, let isForwarded), .lease(_, let isForwarded): isForwarded
-        case .read, .freeze, .log, .changeMembers, .transferLeadership: false
+        case .read, .freeze, .log, .changeMembers, .transferLeadership, .slot: false
         }
     }
 

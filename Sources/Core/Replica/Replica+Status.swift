@@ -2,6 +2,7 @@ import Base
 import Consensus
 import Keyspace
 import Storage
+import Watch
 
 // What the node and the server may know about a replica.
 extension Replica {

@@ -1,4 +1,5 @@
 public import Keyspace
+import Watch
 
 // What the server may know about watchers between two turns.
 extension Replica {

@@ -3,6 +3,7 @@ import Consensus
 import DequeModule
 import Keyspace
 import Storage
+import Watch
 
 /// One whole member, deterministic: Raft, the keyspace, the log on disk, and the requests that wait on them. It
 /// takes a `Turn` and leaves `ReplicaEffects`; it knows no sockets, no threads and no clock. The server feeds one,
@@ -13,7 +14,7 @@ import Storage
 /// - An entry is applied once, in order, after it is committed (dissertation 3.5).
 /// - Every request is answered exactly once.
 public struct Replica: ~Copyable {
-    let limits: ReplicaLimits
+    public let limits: ReplicaLimits
     /// The first entry that the disk holds.
     public internal(set) var firstIndex: Index
 
@@ -58,16 +59,11 @@ public struct Replica: ~Copyable {
     /// Rounds that have their index and wait for it to be applied, in order of index.
     var confirmed = Deque<ConfirmedRound>()
     var lastReadToken: UInt64 = 0
-    /// Long reads that may be answered, and wait for a turn that has time for them. Users take turns.
-    var postponedReads = FairLine<Caller, Request>()
-    var postponedWrites = PostponedWrites()
-    /// What this turn's reads have cost so far, and `effort` when it began. Reads of one key have a budget of their own, so they do
-    /// not wait behind scans.
-    var readWork = 0
-    var lookupWork = 0
+    /// How many writes of each session are postponed.
+    var postponedSessions: [UInt64: Int] = [:]
+    var budget = TurnBudget(each: 0)
+    /// `effort` when this turn began.
     var workBefore = 0
-    /// Permissions looked up for this turn's writes, before they are proposed.
-    var judgingWork = 0
 
     /// Reads of the log that are under way on the disk.
     var diskReads: [UInt64: DiskRead] = [:]
@@ -241,9 +237,7 @@ public struct Replica: ~Copyable {
         input.now = now
         input.wallMs = turn.wallMs
         input.uncallable = turn.uncallable
-        (readWork, lookupWork, judgingWork) = (0, 0, 0)
         workBefore = effort
-        answerPostponedReads(into: &effects)
         hear(log, into: &effects)
         if exchange(&turn.hasLongEntryRun, with: false) { finishLongEntry(into: &effects) }
         if effects.failure != nil { return }
@@ -267,7 +261,6 @@ public struct Replica: ~Copyable {
         take(&turn.snapshotChunks, into: &effects)
         settle(&turn.forwardResults, into: &effects)
         redispatchHeld(into: &effects)
-        dispatchPostponedWrites(into: &effects)
         if limits.sabotage == .comparesOnArrival {
             for place in turn.requests.indices { turn.requests[place].body = compared(turn.requests[place].body) }
         }
@@ -337,7 +330,7 @@ public struct Replica: ~Copyable {
             || !gathered.isEmpty && issued == durable && writableAt <= now
             || hasWaste || watchers.hasMore || leases.isFilling
             || !gatheredReads.isEmpty && rounds.count < limits.maxReadRounds
-            || !postponedReads.isEmpty || !postponedWrites.isEmpty || hasUndecodedPiece
+            || hasUndecodedPiece
     }
 
     /// Whether somebody listens to `ReplicaEffects.events`; they are built only then.

@@ -4,7 +4,7 @@ import Keyspace
 
 /// What one member holds at most at a time, and what it then does.
 public struct ReplicaLimits: Sendable {
-    /// Writes and reads taken and not answered; one more is refused with RESOURCE_EXHAUSTED.
+    /// Writes and reads taken and not answered; more wait in the scheduler.
     public var maxRequests = 65_536
     /// Bytes of commands taken and not answered; likewise.
     public var maxRequestBytes = 64 << 20
@@ -21,9 +21,12 @@ public struct ReplicaLimits: Sendable {
     public var applyBytesPerTurn = 2 << 20
     /// With more committed entries than this, a follower starts its next write before it applies them.
     public var longApply = 64
-    /// What transactions may cost in one turn, in the unit of `Keyspace.work`: once for those that are applied, and once for those
-    /// that only read. The rest waits for the next turn. It is some 5 ms, and one transaction may go over it by 10.
+    /// What transactions may cost in one turn, in the unit of `Keyspace.work`: once for those that are applied, and once for each
+    /// lane of a `TurnBudget`. The rest waits for the next turn. It is some 5 ms, and one transaction may go over it by 10.
     public var workPerTurn = 50_000
+    /// A read is long from this many keys or steps on. A turn answers eight long reads at most.
+    public var longRead = 200
+    var leastWorkOfLongRead: Int { workPerTurn / 8 }
     /// Permissions that one request may still look up in a turn that has used up `workPerTurn`: enough to read and write a key,
     /// with any number of roles.
     public var simpleLookups = 200

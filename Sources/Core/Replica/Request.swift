@@ -45,6 +45,8 @@ public struct Request: Identifiable, Sendable {
         indirect case changeMembers(MemberChange)
         /// Hand leadership to this member, or to whoever is best (dissertation 3.10).
         case transferLeadership(to: MemberID?)
+        /// A place for one job on another thread. Answered with `granted`, and held until its id is in `NodeInput.released`.
+        case slot(Worker)
     }
 
     public init(id: RequestID, deadline: Instant = .never, caller: Caller = .anonymous, body: Body) {

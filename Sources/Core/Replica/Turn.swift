@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Consensus
 import Keyspace
@@ -64,6 +65,8 @@ public struct ReplicaEffects: Sendable {
     /// Writes to pass on to the leader. What becomes of each comes back as a `ForwardResult`.
     public var forwards: [(to: MemberID, write: Forward)] = []
     public var answers: [Answer] = []
+    /// Requests for which this turn had no time. The node takes them out for its scheduler.
+    public var postponed: [(request: Request, lane: Lane)] = []
     public var news: [WatchNews] = []
     /// What happened, for those who watch; filled only when `Replica.isWatched`.
     public var events: [Event] = []

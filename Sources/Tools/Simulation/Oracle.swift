@@ -47,6 +47,7 @@ struct Oracle {
         var operation: Int32
         /// The lowest sequence of its session whose answer the client awaits; 0: it does not say.
         var awaited: UInt64
+        var hasAllowance: Bool
         var next: Int32
         /// When it was first appended.
         var appendedAt: UInt64
@@ -109,7 +110,8 @@ struct Oracle {
         notes.append(
             Note(
                 term: entry.term.rawValue, previousTerm: previousTerm, content: content, command: command,
-                operation: command == 0 ? -1 : operations[command] ?? -1, awaited: awaited, next: firstNote[index], appendedAt: now))
+                operation: command == 0 ? -1 : operations[command] ?? -1, awaited: awaited,
+                hasAllowance: entry.version == Command.allowingVersion, next: firstNote[index], appendedAt: now))
         firstNote[index] = Int32(notes.count - 1)
         return true
     }
@@ -139,6 +141,8 @@ struct Oracle {
     }
 
     func operation(at index: Int, _ term: UInt64) -> Int? { request(at: index, term)?.operation }
+
+    func hasAllowance(at index: Int, _ term: UInt64) -> Bool { note(at: index, term)?.hasAllowance == true }
 
     /// When an entry was first appended, and whether it is a command.
     func appended(_ index: Int, _ term: UInt64) -> (at: UInt64, isCommand: Bool)? {

@@ -158,14 +158,14 @@ final class SimulatedMember {
         var localRevision: UInt64 = 0
     }
 
-    init(number: Int, isNewcomer: Bool, seed: UInt64) {
+    init(number: Int, isNewcomer: Bool, mayBeginOld: Bool, seed: UInt64) {
         self.number = number
         id = MemberID(UInt64(number))
         name = "n\(number)"
         address = "h:\(number)"
         self.isNewcomer = isNewcomer
         var versions = SplitMix64(seed: Stream.life.seed(of: seed, 100 + number))
-        beginsOld = !isNewcomer && versions.next(below: 8) == 0
+        beginsOld = mayBeginOld && !isNewcomer && versions.next(below: 8) == 0
         life = isNewcomer ? .absent : .down
         var clocks = SplitMix64(seed: Stream.clocks.seed(of: seed, number))
         clock = VirtualClock(
@@ -196,5 +196,7 @@ enum Waiter {
     case errand(Int)
     /// A newcomer that asks for itself, by the number of its call.
     case stranger(Int)
+    /// The two sides of a `Flood`.
+    case flooder, bystander
     case nobody
 }

@@ -42,6 +42,8 @@ public struct Plan: Sendable {
 
     /// Whether a member is reported that is sent one snapshot after the other and never an entry.
     var checksCatchUp = false
+    /// Whether one client overloads all members during the storm: see `Flood`.
+    var hasFlood = false
 
     /// Within this time of the calm's beginning a leader leads and a new write has succeeded.
     public var liveness: Interval { .seconds(syncsTake.map { $0 > .milliseconds(500) ? 11 : 7 } ?? 5) }
@@ -63,6 +65,10 @@ public struct Plan: Sendable {
         nodeLimits.pieceBytes = 700
         nodeLimits.repairPatience = .seconds(2)
         nodeLimits.comparisonPause = .seconds(2)
+        // Writes wait for room in the log, and many get too small an allowance at first: all members must fail the same entries.
+        nodeLimits.scheduler.workInLog = 2_000
+        nodeLimits.scheduler.leastWork = 10
+        nodeLimits.scheduler.allowancePercent = seed.isMultiple(of: 3) ? 200 : 40
         parameters = .small(&random)
         parameters.keepsBrokenLaws = true
         history = .small(&random)

@@ -72,6 +72,7 @@ extension Plan {
             workload.transferEvery = 0
         }
         if sabotage == .ownQuotaDecidesApply || sabotage == .readPassesLongEntry { addQuotas() }
+        if sabotage.isOfScheduler { addFlood() }
         if sabotage == .ownSilence {
             mixesTimeouts = true
             parameters.heartbeatInterval = .milliseconds(50)
@@ -109,12 +110,14 @@ extension Sabotage {
         switch self {
         case .singleNotDurable: 1
         case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum, .changeWithoutTrial: 3
-        default: 5
+        default: isOfScheduler ? 3 : 5
         }
     }
 
     /// What befalls them: changes of members only where the bug is in these.
-    fileprivate var groups: FaultGroups { isOfMembership ? .all : .storm }
+    fileprivate var groups: FaultGroups { isOfScheduler ? .none : isOfMembership ? .all : .storm }
+
+    fileprivate var isOfScheduler: Bool { [.noReservedShare, .firstComeFirstServed, .watchersNotByClient].contains(self) }
 
     private var isOfMembership: Bool {
         switch self {
@@ -136,7 +139,7 @@ extension Sabotage {
             .seconds(30)
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
-        default: .seconds(120)
+        default: .seconds(isOfScheduler ? 8 : 120)
         }
     }
 }

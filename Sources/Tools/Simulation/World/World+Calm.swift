@@ -70,6 +70,9 @@ extension World {
             guard glance.requests == 0 else {
                 return report("answers", member, "holds \(glance.requests) requests at the end of the calm")
             }
+            guard !process.node.hasScheduledRequests else {
+                return report("answers", member, "has requests in its scheduler at the end of the calm")
+            }
             let own = process.node.replica.digestOfEverything()
             guard own == oracle.lastDigest else {
                 return report("state-machine", member, "holds another keyspace than its entries made")

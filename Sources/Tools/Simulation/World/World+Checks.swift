@@ -103,7 +103,9 @@ extension World {
                         "commits entry \(index) of term \(term), which is durable on \(copies) of \(voters.count) voters")
                 }
                 if oracle.commit(index, term, in: glance.term.rawValue, by: voters) { publish(oracle.inForce) }
-                if let operation = oracle.operation(at: index, term) { checkOnce(operation, at: index) }
+                if let operation = oracle.operation(at: index, term), !oracle.hasAllowance(at: index, term) {
+                    checkOnce(operation, at: index)
+                }
             }
             index += 1
         }
@@ -147,6 +149,11 @@ extension World {
                 }
             } else {
                 checkSession(entry)
+                if entry.digest != oracle.lastDigest, oracle.hasAllowance(at: index, entry.term.rawValue),
+                    let operation = oracle.operation(at: index, entry.term.rawValue)
+                {
+                    checkOnce(operation, at: index)
+                }
                 let changes = member.record?.changes[entry.changes] ?? []
                 oracle.chronicle.note(entry, changes)
                 followLeases(entry, changes, member)
@@ -287,7 +294,9 @@ extension World {
     /// Law 11: everything that a member holds has a bound.
     private func checkBounds(_ glance: Glance, _ member: SimulatedMember) {
         let limits = plan.replicaLimits
-        if glance.requests > limits.maxRequests || glance.requestBytes > limits.maxRequestBytes || glance.requests < 0 {
+        // An eighth more is reserved for keep-alives, changes of members have their own limit, and the last request may overdraw.
+        let (most, mostBytes) = (limits.maxRequests * 9 / 8 + 3 + glance.changes, limits.maxRequestBytes * 9 / 8)
+        if glance.requests > most || glance.requestBytes > mostBytes || glance.requests < 0 {
             return report("memory-bounds", member, "holds \(glance.requests) requests of \(glance.requestBytes) bytes")
         }
         let needed = min(glance.appliedIndex, glance.durableIndex)

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Consensus
 import Keyspace
@@ -64,29 +65,19 @@ extension World {
             if command.isUnique { oracle.operations[Oracle.digest(of: data)] = Int32(number) }
             // A client has one operation at a time: what came before this one is answered, or given up.
             let sequence = clients.pending[number].sequence
-            let write = Request.Body.write(data, session: clients.pending[number].session, sequence: sequence, awaited: sequence)
-            body = allowance(of: number, at: member).map(write.allowing) ?? write
+            body = .write(data, session: clients.pending[number].session, sequence: sequence, awaited: sequence)
         } else {
             body = .read(command, clients.pending[number].freshness)
         }
-        ask(member, body, for: .client(number), until: deadline)
-    }
-
-    /// Every second write that needs an allowance gets one, and many get too little at first: all members must fail the same entries.
-    private func allowance(of number: Int, at member: SimulatedMember) -> Int? {
-        guard number.isMultiple(of: 2), member.process?.node.replica.featureLevel ?? .first >= .allowances,
-            history.operations[number].command.needsAllowance(inSession: clients.pending[number].session != 0)
-        else { return nil }
-        return (10 + number % 90) << (4 * min(clients.pending[number].attempts - 1, 4))
+        let slot = UInt64(clients.pending[number].slot)
+        ask(member, body, for: .client(number), until: deadline, from: Flow(tenant: 100 + slot % 4, connection: slot))
     }
 
     /// A member's answer leaves for its client.
     func give(_ result: Answer.Result, to number: Int, of member: SimulatedMember) {
         check(result, to: number, of: member)
         guard clients.pending[number].isOpen else { return }
-        // A write over its allowance is not applied, like one that was refused.
-        let isOverAllowance = if case .outcome(let outcome) = result { outcome.neededAllowance != nil } else { false }
-        clients.pending[number].result = isOverAllowance ? .failed(.tooManyWaiting) : result
+        clients.pending[number].result = result
         queue.add(.answer, at: now + 50_000 + clients.dice.next(below: 250_000), number: number)
     }
 
@@ -171,7 +162,8 @@ extension World {
         clients.seenRevision = max(clients.seenRevision, outcome.revision)
     }
 
-    /// A client asks once, so one entry at most carries what it asked for; and none when that was denied.
+    /// A client asks once, so one entry at most carries what it asked for; and none when that was denied. An attempt
+    /// that exceeds its allowance does not count, so an entry with an allowance is checked when it has changed the store.
     func checkOnce(_ number: Int, at index: Int) {
         guard clients.pending[number].session == 0 else { return }
         if clients.pending[number].isCommitted {

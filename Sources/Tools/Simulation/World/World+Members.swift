@@ -1,3 +1,4 @@
+import Admission
 @_spi(Sabotage) import Base
 import Consensus
 import DequeModule
@@ -122,8 +123,12 @@ extension World {
     // MARK: The loop
 
     /// Somebody asks for something, and waits for the answer.
-    func ask(_ member: SimulatedMember, _ body: Request.Body, for waiter: Waiter, until deadline: Instant = .never) {
-        member.input.turn.requests.append(Request(id: RequestID(member.calls.add(waiter)), deadline: deadline, body: body))
+    func ask(
+        _ member: SimulatedMember, _ body: Request.Body, for waiter: Waiter, until deadline: Instant = .never, from flow: Flow = .member
+    ) {
+        var request = Request(id: RequestID(member.calls.add(waiter)), deadline: deadline, body: body)
+        request.flow = flow
+        member.input.turn.requests.append(request)
         wake(member)
     }
 
@@ -189,8 +194,9 @@ extension World {
         }
         for news in member.effects.group.news {
             guard survives(member) else { return }
-            give(news, of: member)
+            if flood == nil { give(news, of: member) } else { hearInFlood(news, of: member) }
         }
+        if flood != nil { abandonSome(of: member) }
         encodeSnapshot(of: member)
         beginLongEntry(of: member)
         for reply in member.effects.group.snapshotReplies { give(reply, of: member) }
@@ -229,6 +235,8 @@ extension World {
         case .past(let revision, let key): give(answer.result, toReaderOf: key, at: revision, member)
         case .errand(let number): give(answer.result, toErrand: number)
         case .stranger(let number): give(answer.result, toStranger: number, of: member)
+        case .flooder: give(answer, toFlooderAt: member)
+        case .bystander: give(answer.result, toBystanderAt: member)
         case .nobody: break
         case nil: report("answers", member, "answered a request twice, or one that nobody made")
         }
@@ -291,7 +299,7 @@ extension World {
             case .errand(let number): errands[number].isAsked = false
             case .stranger(let number): answer(number, .failure(CallFailure("the connection broke", isUndone: false)))
             case .holder(let number, _, _): holders[number].lose()
-            case .session, .watcher, .past, .nobody: break
+            case .session, .watcher, .past, .flooder, .bystander, .nobody: break
             }
         }
         for other in members where other.number != member.number {

@@ -42,6 +42,7 @@ final class World {
     /// Clients beside those of the history: who watch, who hold leases, and who ask for the past.
     var watchers: [Watcher]
     var holders: [LeaseHolder]
+    var flood: Flood?
     var sideDice: SplitMix64
     /// The term of the last entry that was applied, and since when entries of it have been committed without a stop.
     var reign: (term: UInt64, since: UInt64) = (0, 0)
@@ -90,7 +91,7 @@ final class World {
             }
         }
         for number in 1...capacity {
-            members.append(SimulatedMember(number: number, isNewcomer: number > plan.members, seed: plan.seed))
+            members.append(SimulatedMember(number: number, isNewcomer: number > plan.members, mayBeginOld: !plan.hasFlood, seed: plan.seed))
         }
     }
 
@@ -106,6 +107,7 @@ final class World {
         }
         queue.add(.arrival, at: 1_000_000)
         if plan.workload.hasSideClients { beginSideWork() }
+        if plan.hasFlood { beginFlood() }
         let calm = plan.storm.nanoseconds
         queue.add(.calm, at: calm)
         queue.add(.deadline, at: calm + plan.liveness.nanoseconds)
@@ -161,6 +163,7 @@ final class World {
         case .request: requestArrives(Int(event.number))
         case .answer: answerArrives(Int(event.number))
         case .timeout: clientGivesUp(Int(event.number))
+        case .bulk where flood != nil: continueFlood()
         case .watcher, .holder, .past, .bulk: actBeside(event)
         case .calm: beginCalm()
         case .lastOrders: clients.haveStopped = true
