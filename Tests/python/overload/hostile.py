@@ -549,7 +549,7 @@ def check_a_host_with_hundreds_of_idle_connections_gives_way_before_another(worl
         from member import Member
         wait_until_ready([Member(endpoint) for endpoint in narrow.endpoints], 30)
         quietest, first = greeted("127.0.0.2"), greeted("127.0.0.66")
-        for _ in range(450):
+        for _ in range(850):
             greeted("127.0.0.66")
         until_closed(first)
         quietest.sendall(frame(PING, 0, 0, b"still up"))

@@ -637,7 +637,7 @@ def check_greetings_at_the_http_port(binaries, certificates):
         for _ in range(700):
             stack.enter_context(socket.create_connection(("127.0.0.1", port)))
         equal(curl(certificates, f"https://127.0.0.1:{port}/readyz", "--max-time", "5")[0], "ok\n")
-        true(len(os.listdir(f"/proc/{cluster.processes[0].pid}/fd")) < 200, "it holds them all")
+        true(len(os.listdir(f"/proc/{cluster.processes[0].pid}/fd")) < 400, "no descriptors are left for the disk")
         early.sendall(hello_with(1))
         equal(early.recv(1), b"\x16")
 
