@@ -44,6 +44,12 @@ import Testing
         #expect(failure("[" + String(repeating: "[],", count: JSONText.maxValues) + "1]")?.at == 3 * JSONText.maxValues - 2)
     }
 
+    @Test func `only the native API allows a byte order mark and trailing commas`() throws {
+        #expect(try JSONText(body: "\u{feff}{\"a\":[1, ],}").text == #"{"a":[1]}"#)
+        #expect(failure("[1,]") != nil)
+        for body: Bytes in ["[,]", "[1,,]", "{,}"] { #expect(throws: JSONText.Failure.self) { try JSONText(body: body) } }
+    }
+
     @Test func `an error names the path to its value`() {
         let body: Bytes = #"{"operations":[{"ping":{}},{"set":{"key":"a","value":{"list":["x",1]}}}]}"#
         let error = #expect(throws: BadRequest.self) { try OperationName.transact.decode(JSONText(body: body)) }

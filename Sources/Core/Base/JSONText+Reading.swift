@@ -24,9 +24,10 @@ extension JSONText {
 
     /// Reads one JSON value and nothing behind it but blanks (RFC 8259), strictly: no member twice, no unpaired surrogates,
     /// no bytes that are not UTF-8. Whole numbers that fit are `unsigned`, or `integer` when they are negative.
-    public init(reading bytes: Bytes) throws(Failure) {
+    public init(reading bytes: Bytes, allowsTrailingCommas: Bool = false) throws(Failure) {
         guard bytes.isValidUTF8 else { throw Failure("not UTF-8", at: 0) }
         var reader = JSONReader(bytes: bytes.array)
+        reader.allowsTrailingCommas = allowsTrailingCommas
         self = try reader.readValue(depth: 0)
         reader.skipBlanks()
         guard reader.isAtEnd else { throw Failure("something behind the value", at: reader.offset) }
@@ -60,6 +61,7 @@ extension String {
 private struct JSONReader {
     let bytes: [UInt8]
     var offset = 0
+    var allowsTrailingCommas = false
     private var valueCount = 0
 
     init(bytes: [UInt8]) { self.bytes = bytes }
@@ -77,6 +79,13 @@ private struct JSONReader {
         guard next == UInt8(ascii: character) else { return false }
         offset += 1
         return true
+    }
+
+    /// Whether another item follows.
+    private mutating func takeComma(before end: Unicode.Scalar) -> Bool {
+        guard take(",") else { return false }
+        skipBlanks()
+        return !allowsTrailingCommas || next != UInt8(ascii: end)
     }
 
     mutating func readValue(depth: Int) throws(JSONText.Failure) -> JSONText {
@@ -118,7 +127,7 @@ private struct JSONReader {
             guard take(":") else { throw failure("no colon behind a member's name") }
             members.append((name, try readValue(depth: depth + 1)))
             skipBlanks()
-        } while take(",")
+        } while takeComma(before: "}")
         guard take("}") else { throw failure("an object that does not end") }
         return .object(members)
     }
@@ -131,7 +140,7 @@ private struct JSONReader {
         repeat {
             values.append(try readValue(depth: depth + 1))
             skipBlanks()
-        } while take(",")
+        } while takeComma(before: "]")
         guard take("]") else { throw failure("an array that does not end") }
         return .array(values)
     }

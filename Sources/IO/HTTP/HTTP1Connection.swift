@@ -140,7 +140,7 @@ final class HTTP1Connection {
             tcp.finish()
         } else if hasInput {
             isAdvancing = true
-            server.loop.postpone(for: seat.flow, advance)
+            server.loop.slice.add(to: .input, for: seat.flow, advance)
         }
     }
 

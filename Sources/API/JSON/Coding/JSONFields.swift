@@ -81,9 +81,11 @@ protocol JSONReadable: Sendable {
 }
 
 extension JSONText {
-    /// Parses a request's body. Skips a byte order mark, which Windows tools write (RFC 8259, section 8.1).
+    /// Parses a body of the native API, which has always allowed trailing commas.
+    /// Skips a byte order mark, which Windows tools write (RFC 8259, section 8.1).
     init(body: Bytes) throws(Failure) {
-        try self.init(reading: body.hasPrefix(Self.byteOrderMark) ? body[Self.byteOrderMark.count..<body.count] : body)
+        try self.init(
+            reading: body.hasPrefix(Self.byteOrderMark) ? body[Self.byteOrderMark.count..<body.count] : body, allowsTrailingCommas: true)
     }
 
     private static let byteOrderMark: Bytes = [0xef, 0xbb, 0xbf]
