@@ -26,7 +26,7 @@ enum RefusalReason: String, CaseIterable {
         switch failure {
         case .noLeader: self = .noLeader
         case .behind: self = .behind
-        case .tooManyWaiting: self = .overloaded
+        case _ where failure.isOverload: self = .overloaded
         case .diskFull, .disksFull: self = .diskFull
         case .noSpace: self = .noSpace
         case _ where failure.code == .resourceExhausted: self = .limit

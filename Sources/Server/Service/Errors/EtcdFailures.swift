@@ -11,7 +11,7 @@ extension Status {
         case .removed, .unjudged: self = EtcdStatus.noConnection
         case .behind: self = EtcdStatus.timedOut
         case .tooManyWaiting, .overQuota, .tooManyAttempts: self = EtcdStatus.tooManyRequests
-        case .diskFull, .disksFull, .noSpace: self = EtcdStatus.noSpace
+        case _ where failure.isOutOfSpace: self = EtcdStatus.noSpace
         case .tooManyOperations: self = Status(.invalidArgument, Wire.Etcd.Objection.tooManyOperations.rawValue)
         case .tooLarge, .overRequestSize: self = EtcdStatus.requestTooLarge
         // A compaction that the leader refuses.
