@@ -17,7 +17,8 @@ LIBRARIES = SCRATCH / "libraries"
 
 # The name that a module map links: Debian's archives that stand for it.
 ARCHIVES = {"uv": ["uv_a"], "nghttp2": ["nghttp2"], "protobuf-c": ["protobuf-c"], "edit": ["edit", "bsd", "md"], "yaml": ["yaml"]}
-OPENSSL = {"ssl": ["ssl"], "crypto": ["crypto"]}
+# Base links libcrypto before TLS links libssl, whose archive needs more of it.
+OPENSSL = {"ssl": ["ssl", "crypto"], "crypto": ["crypto"]}
 LINKED_PACKAGES = ["libbsd-dev", "libedit-dev", "libisal-dev", "libjemalloc-dev", "libmd-dev", "libnghttp2-dev", "libprotobuf-c-dev",
                    "libssl-dev", "libuv1-dev", "libyaml-dev"]
 # Every Debian has these, because apt, bash and login need them.
