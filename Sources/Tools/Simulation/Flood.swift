@@ -37,7 +37,7 @@ extension Plan {
     mutating func addFlood() {
         hasFlood = true
         (workload.hasSideClients, workload.transferEvery) = (false, 0)
-        (syncsTake, history) = (.milliseconds(30), HistoryLimits())
+        (syncsTake, calm, history) = (.milliseconds(30), .seconds(16), HistoryLimits())
         storageLimits.maxFrameBytes = 8 << 10
         (replicaLimits.maxRequests, replicaLimits.maxRequestBytes, replicaLimits.proposeBytesPerTurn) = (32, 64 << 10, 16 << 10)
         (replicaLimits.workPerTurn, replicaLimits.longRead, replicaLimits.watch.bytesPerTurn) = (100, 10, 1 << 10)
