@@ -129,10 +129,10 @@ struct FullDiskTests {
         }
         for number in 0..<200 where !full.replica!.replica.isDiskFull { write(number) }
         cluster.run(for: .seconds(1))
-        let (wasHeard, roomBefore) = (leader.replica!.replica.raft.hearsOfFullDisk, leader.replica!.replica.raft.leastDiskRoom)
+        let (wasHeard, roomBefore) = (leader.replica!.replica.core.raft.hearsOfFullDisk, leader.replica!.replica.core.raft.leastDiskRoom)
         cluster.isolate(full.number)
         cluster.run(for: .seconds(5))
-        let (isHeard, room) = (leader.replica!.replica.raft.hearsOfFullDisk, leader.replica!.replica.raft.leastDiskRoom)
+        let (isHeard, room) = (leader.replica!.replica.core.raft.hearsOfFullDisk, leader.replica!.replica.core.raft.leastDiskRoom)
         #expect(wasHeard && !isHeard)
         #expect(room > roomBefore)
     }
@@ -149,7 +149,7 @@ struct FullDiskTests {
             write("v")
         }
         cluster.run(for: .seconds(1))
-        let (isHeard, earliest) = (leader.replica!.replica.raft.hearsOfFullDisk, leader.replica!.replica.earliestChange)
+        let (isHeard, earliest) = (leader.replica!.replica.core.raft.hearsOfFullDisk, leader.replica!.replica.earliestChange)
         let revision = leader.replica!.replica.revision
         #expect(isHeard && earliest <= revision - 2)
     }

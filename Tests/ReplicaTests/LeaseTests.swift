@@ -181,11 +181,11 @@ struct LeaseTests {
             #expect(cluster.answer(to: id, at: 1)?.outcome != nil)
         }
         let last = leader.replica!.replica.view.lastIndex
-        #expect(leader.replica!.replica.keyspace.leaseCount == 10_000)
+        #expect(leader.replica!.replica.core.keyspace.leaseCount == 10_000)
         cluster.run(for: began + .milliseconds(4_999) - cluster.now)
-        #expect(leader.replica!.replica.keyspace.leaseCount == 10_000)
-        #expect(cluster.run(for: .seconds(2)) { leader.replica!.replica.keyspace.leaseCount == 0 })
-        #expect(leader.replica!.replica.keyspace.count == 0)
+        #expect(leader.replica!.replica.core.keyspace.leaseCount == 10_000)
+        #expect(cluster.run(for: .seconds(2)) { leader.replica!.replica.core.keyspace.leaseCount == 0 })
+        #expect(leader.replica!.replica.core.keyspace.count == 0)
         #expect(leader.replica!.replica.view.lastIndex.rawValue - last.rawValue <= 60)
     }
 

@@ -122,7 +122,7 @@ struct MembershipTests {
         cluster.ask(leader.number, .changeMembers(.remove(name: "n\((leader.number + 1) % 3 + 1)")))
         cluster.ask(leader.number, .changeMembers(.add(member(4, .learner))))
         cluster.run(for: .seconds(2))
-        #expect(leader.replica!.replica.changes.count == 2 && leader.deadline > cluster.now)
+        #expect(leader.replica!.replica.membership.count == 2 && leader.deadline > cluster.now)
     }
 
     @Test("a dead member is removed though another disk takes six seconds")

@@ -110,9 +110,9 @@ struct ReplayTests {
     @Test("holds up the leader for half a minute at most")
     func patience() {
         restartSlowly(followers[0])
-        #expect(leader.replica!.replica.raft.hearsOfReplay == true)
+        #expect(leader.replica!.replica.core.raft.hearsOfReplay == true)
         cluster.run(for: .seconds(30))
-        #expect(leader.replica!.replica.raft.hearsOfReplay == false && followers[0].isReplaying)
+        #expect(leader.replica!.replica.core.raft.hearsOfReplay == false && followers[0].isReplaying)
     }
 
     @Test("has little work to repeat: costly entries start a snapshot, however short the log is")

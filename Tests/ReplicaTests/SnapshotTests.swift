@@ -63,7 +63,7 @@ struct SnapshotTests {
             cluster.restart(member.number, losing: .nothing)
         }
         _ = cluster.electLeader()
-        var indexes: [Index] { cluster.members.map { $0.replica!.replica.raft.snapshotIndex } }
+        var indexes: [Index] { cluster.members.map { $0.replica!.replica.core.raft.snapshotIndex } }
         fill(cluster, 400, for: .milliseconds(500))
         #expect(indexes == [0, 0, 0])
         cluster.run(for: .seconds(2))
@@ -158,16 +158,16 @@ struct SnapshotTests {
     @Test("a member that gave its own snapshot up for the leader's begins no other at once")
     func yieldingForAWhile() throws {
         let (cluster, follower) = slowSnapshots()
-        let began = cluster.run(for: .seconds(5)) { follower.replica!.replica.snapshotting != nil }
+        let began = cluster.run(for: .seconds(5)) { follower.replica!.replica.snapshotter.snapshotting != nil }
         #expect(began)
         let view = follower.replica!.replica.view
         follower.turn.snapshotChunks.append(
             SnapshotChunk(
                 call: 999, term: view.term, index: view.appliedIndex.advanced(by: 500), indexTerm: view.term, offset: 0, data: "SWsk",
                 isLast: false))
-        let gaveUp = cluster.run(for: .milliseconds(300)) { follower.replica!.replica.snapshotting == nil }
+        let gaveUp = cluster.run(for: .milliseconds(300)) { follower.replica!.replica.snapshotter.snapshotting == nil }
         #expect(gaveUp)
-        let again = cluster.run(for: .milliseconds(500)) { follower.replica!.replica.snapshotting != nil }
+        let again = cluster.run(for: .milliseconds(500)) { follower.replica!.replica.snapshotter.snapshotting != nil }
         #expect(!again, "the leader asks again, and must find nothing in its way")
     }
 
@@ -198,7 +198,7 @@ struct SnapshotTests {
         cluster.run(for: .seconds(1))
         fill(cluster, 60)
         let before = member.replica!.replica.view.snapshotIndex
-        member.replica!.replica.isSnapshotDemanded = true
+        member.replica!.replica.demandSnapshot()
         fill(cluster, 1, from: 60)
         let isTaken = cluster.run(for: .seconds(3)) { member.replica!.replica.view.snapshotIndex > before }
         #expect(isTaken, "nothing is written meanwhile")
@@ -214,7 +214,7 @@ struct SnapshotTests {
         var number = 0
         func part() -> Double {
             let replica = member.replica!
-            return Double(replica.replica.storage.logBytesSinceSnapshot) / Double(replica.replica.snapshotSpan.start)
+            return Double(replica.replica.core.storage.logBytesSinceSnapshot) / Double(replica.replica.snapshotSpan.start)
         }
         while member.replica!.replica.view.snapshotIndex == 0 || part() < 0.5 {
             fill(cluster, 1, from: number)
@@ -236,7 +236,7 @@ struct SnapshotTests {
         member.limits.applyBytesPerTurn = 500
         cluster.restart(member.number, losing: .nothing)
         cluster.run(for: .seconds(3))
-        let (begun, index) = (member.replica!.replica.snapshotNumber, member.replica!.replica.view.snapshotIndex)
+        let (begun, index) = (member.replica!.replica.snapshotter.snapshotNumber, member.replica!.replica.view.snapshotIndex)
         #expect(begun == 1 && index > 290, "\(begun) snapshots, the last at \(index)")
     }
 
@@ -248,8 +248,8 @@ struct SnapshotTests {
         (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.growingLogBytes) = (6_000, 0, 0)
         (member.limits.snapshotChunkBytes, member.limits.snapshotWorkBytes) = (700, 700)
         cluster.restart(member.number, losing: .nothing)
-        cluster.run(for: .seconds(3)) { member.replica!.replica.snapshotNumber > 0 }
-        let begun = member.replica!.replica.snapshotting?.pace
+        cluster.run(for: .seconds(3)) { member.replica!.replica.snapshotter.snapshotNumber > 0 }
+        let begun = member.replica!.replica.snapshotter.snapshotting?.pace
         let pace = try #require(begun)
         #expect(pace.isDue(bytesDone: pace.bytes, logBytes: pace.logBytes + 1))
     }
@@ -269,9 +269,9 @@ struct SnapshotTests {
         // What others have committed in the new term it has applied, and its disk knows neither.
         let view = slow.replica!.replica.view
         #expect(view.term == next.replica!.replica.view.term && view.appliedIndex == next.replica!.replica.view.appliedIndex)
-        slow.replica!.replica.isSnapshotDemanded = true
+        slow.replica!.replica.demandSnapshot()
         fill(cluster, 5, from: 40)
-        #expect(slow.replica!.replica.snapshotting == nil && slow.replica!.replica.isSnapshotDemanded)
+        #expect(slow.replica!.replica.snapshotter.snapshotting == nil && slow.replica!.replica.snapshotter.isSnapshotDemanded)
         slow.isDiskHung = false
         let taken = cluster.run { slow.replica!.replica.view.snapshotIndex > view.appliedIndex }
         #expect(taken)
@@ -400,4 +400,10 @@ struct SnapshotTests {
         #expect(cluster.members[0].replica!.replica.revision >= acknowledged && acknowledged > 0)
         #expect(cluster.members.allSatisfy { $0.replica!.replica.view.snapshotIndex > 0 })
     }
+}
+
+extension Replica {
+    var allowedLogBytes: Int { snapshotter.allowedLogBytes(core) }
+    var snapshotSpan: (start: Int, length: Int) { snapshotter.snapshotSpan(core) }
+    var isReplayLong: Bool { snapshotter.isReplayLong(core) }
 }

@@ -83,49 +83,42 @@ extension Replica {
     /// - Parameter history: how much of the past is kept, the same on all members.
     package mutating func startRecord(_ history: HistoryLimits = HistoryLimits()) {
         record = StepRecord()
-        keyspace.beginHistory(within: history)
-        keyspace.startDigest()
+        core.keyspace.beginHistory(within: history)
+        core.keyspace.startDigest()
     }
 
     /// The next turn begins a snapshot, however little there is to put in it.
-    package mutating func demandSnapshot() { isSnapshotDemanded = true }
-
+    package mutating func demandSnapshot() { snapshotter.demand() }
     /// What a command that reads finds in what is applied here.
-    package borrowing func found(_ command: Command) -> Outcome { keyspace.read(command) }
+    package borrowing func found(_ command: Command) -> Outcome { core.keyspace.read(command) }
 
     package borrowing func glance() -> Glance {
         Glance(
-            brokenLaw: raft.brokenLaw, role: raft.role, term: raft.term, votedFor: raft.votedFor, leader: raft.leader,
-            commitIndex: raft.commitIndex, configurationIndex: raft.configurationIndex, appliedIndex: keyspace.appliedIndex,
-            featureLevel: keyspace.featureLevel, lastIndex: raft.lastIndex,
-            baseIndex: raft.baseIndex, durableIndex: raft.durableIndex, firstIndexInMemory: raft.firstIndexInMemory,
-            bytesInMemory: raft.bytesInMemory, requests: requestCount, requestBytes: requestBytes,
-            changes: changes.count + (transfer == nil ? 0 : 1),
-            digest: keyspace.digested ?? 0,
-            backlogBytes: storage.backlogBytes, waitingMessages: whenDurable.count)
+            brokenLaw: core.raft.brokenLaw, role: core.raft.role, term: core.raft.term, votedFor: core.raft.votedFor,
+            leader: core.raft.leader,
+            commitIndex: core.raft.commitIndex, configurationIndex: core.raft.configurationIndex, appliedIndex: core.keyspace.appliedIndex,
+            featureLevel: core.keyspace.featureLevel, lastIndex: core.raft.lastIndex,
+            baseIndex: core.raft.baseIndex, durableIndex: core.raft.durableIndex, firstIndexInMemory: core.raft.firstIndexInMemory,
+            bytesInMemory: core.raft.bytesInMemory, requests: core.requestCount, requestBytes: core.requestBytes,
+            changes: membership.count + (transfer.isUnderWay ? 1 : 0),
+            digest: core.keyspace.digested ?? 0,
+            backlogBytes: core.storage.backlogBytes, waitingMessages: logWriter.waitingMessages)
     }
 
     /// The term of the entry at `index`; nil when it is not in the log.
-    package borrowing func term(at index: Index) -> Term? { raft.term(at: index) }
-
+    package borrowing func term(at index: Index) -> Term? { core.raft.term(at: index) }
     /// Nobody else can be elected, as far as this member's clock can be trusted.
-    package borrowing func holdsLease(at instant: Instant) -> Bool { raft.holdsLease(at: instant) }
-
+    package borrowing func holdsLease(at instant: Instant) -> Bool { core.raft.holdsLease(at: instant) }
     /// A snapshot of another member is on its way in.
-    package var isInstalling: Bool { incoming != nil }
-
+    package var isInstalling: Bool { installer.incomingIndex != nil }
     /// Its own configuration gives it a vote.
-    package var isVoter: Bool { raft.configuration[raft.id]?.isVoter == true }
-
+    package var isVoter: Bool { core.raft.configuration[core.raft.id]?.isVoter == true }
     /// Of the whole keyspace, key by key.
-    package borrowing func digestOfEverything() -> UInt64 { keyspace.digestOfEverything() }
-
+    package borrowing func digestOfEverything() -> UInt64 { core.keyspace.digestOfEverything() }
     /// The earliest revision that it can tell of; nil when it keeps no past.
-    package var earliestRevision: UInt64? { keyspace.earliestRevision }
-
+    package var earliestRevision: UInt64? { core.keyspace.earliestRevision }
     /// Of the whole keyspace as it was at a revision from `earliestRevision` on.
-    package borrowing func digestOfEverything(at revision: UInt64) -> UInt64 { keyspace.digestOfEverything(at: revision) }
-
+    package borrowing func digestOfEverything(at revision: UInt64) -> UInt64 { core.keyspace.digestOfEverything(at: revision) }
     /// Everything that can be checked on one member, O(log in memory).
-    package borrowing func checkEverything() { raft.checkEverything() }
+    package borrowing func checkEverything() { core.raft.checkEverything() }
 }

@@ -1,71 +1,118 @@
 import Base
 import Consensus
 import Keyspace
-import Storage
 import Watch
 
 // What the node and the server may know about a replica.
 extension Replica {
-    public var id: MemberID { raft.id }
+    public var id: MemberID { core.raft.id }
     /// The number of its group in the process.
-    public var group: Int { Int(raft.group) }
-    public var view: View { raft.view }
-    public var configuration: Configuration { raft.configuration }
-    public var configurationIndex: Index { raft.configurationIndex }
-    public var configurationChanges: Int { raft.configurationChanges }
-    public var role: Role { raft.role }
-    public var term: Term { raft.term }
-    public func leads(in term: Term) -> Bool { raft.role == .leader && raft.term == term }
-    public var leader: MemberID? { raft.leader }
-    public var heir: MemberID? { raft.heir }
-    public var revision: UInt64 { keyspace.revision }
+    public var group: Int { Int(core.raft.group) }
+    public var view: View { core.raft.view }
+    public var configuration: Configuration { core.raft.configuration }
+    public var configurationIndex: Index { core.raft.configurationIndex }
+    public var configurationChanges: Int { core.raft.configurationChanges }
+    public var role: Role { core.raft.role }
+    public var term: Term { core.raft.term }
+    public func leads(in term: Term) -> Bool { core.raft.role == .leader && core.raft.term == term }
+    public var leader: MemberID? { core.raft.leader }
+    public var heir: MemberID? { core.raft.heir }
+    public var revision: UInt64 { core.keyspace.revision }
     /// Whether the lease has ended and keys of it are left.
-    public func isEnding(lease id: UInt64) -> Bool { keyspace.timeToLive(of: id) == 0 }
-    public var space: StoreSpace { keyspace.space }
+    public func isEnding(lease id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) == 0 }
+    public var space: StoreSpace { core.keyspace.space }
     /// The quota that this member announces to the others.
-    public var ownQuota: Int? { limits.quota }
-    public var historyStatus: HistoryStatus { keyspace.historyStatus }
-    public var earliestChange: UInt64 { keyspace.earliestChange }
+    public var ownQuota: Int? { core.limits.quota }
+    public var historyStatus: HistoryStatus { core.keyspace.historyStatus }
+    public var earliestChange: UInt64 { core.keyspace.earliestChange }
     /// The earliest revision that can be read here.
-    public var compactedRevision: UInt64 { keyspace.compactedRevision }
-    public var appliedIndex: Index { keyspace.appliedIndex }
-    public var bytesWritten: Int { keyspace.bytesWritten }
+    public var compactedRevision: UInt64 { core.keyspace.compactedRevision }
+    public var appliedIndex: Index { core.keyspace.appliedIndex }
+    public var bytesWritten: Int { core.keyspace.bytesWritten }
     /// The cluster's, as far as this member has applied the log.
-    public var featureLevel: FeatureLevel { keyspace.featureLevel }
+    public var featureLevel: FeatureLevel { core.keyspace.featureLevel }
     /// What this member can follow.
-    public var highestFeatureLevel: FeatureLevel { limits.featureLevel }
-    public var electionTimeout: ClosedRange<Interval> { raft.parameters.electionTimeout }
+    public var highestFeatureLevel: FeatureLevel { core.limits.featureLevel }
+    public var electionTimeout: ClosedRange<Interval> { core.raft.parameters.electionTimeout }
     /// How many watch its keys.
     public var watcherCount: Int { watchers.count }
     /// How many sessions are open.
-    public var sessionCount: Int { keyspace.sessionCount }
-    /// The disk has no room for commands and nothing is left to give back, or it has none for the snapshot that this member needs.
-    public var isDiskFull: Bool { storage.isFull && !(now < makingRoomUntil && storage.hasRoomInHand) || lacksRoomToCatchUp }
-    var lacksRoomToCatchUp: Bool { keyspace.appliedIndex < unfitSnapshot }
-    /// The others have committed entries for which this disk has no room.
-    public var isLeftBehind: Bool { isDiskFull && raft.lastIndex < max(commitWhenRefused, unfitSnapshot) }
-    public var isStalled: Bool { raft.isStalled }
-    /// This member has not caught up since it started.
-    public var isWarmingUp: Bool { replayEnd != nil }
-    public var lagsByHungDisk: Bool { raft.isStalled && raft.isDiskHung }
-    /// This member lags because its disk hangs or is full, also while it still tries to make room.
-    public var lagsByDisk: Bool { isLeftBehind || raft.isStalled && (raft.isDiskHung || storage.isFull) }
-    /// Whether this member learns of changes: it knows a leader, and takes its entries.
-    var isFollowing: Bool { raft.leader != nil && !isLeftBehind && !isStalled }
+    public var sessionCount: Int { core.keyspace.sessionCount }
+    public var isStalled: Bool { core.raft.isStalled }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
-    public var leaderHeard: Interval? { raft.leaderHeard(before: now) }
-    public func leaderHeard(before now: Instant) -> Interval? { raft.leaderHeard(before: now) }
+    public var leaderHeard: Interval? { core.raft.leaderHeard(before: core.now) }
+    public func leaderHeard(before now: Instant) -> Interval? { core.raft.leaderHeard(before: now) }
     /// Its log ends before what it acknowledged, as its leader has said.
-    public var hasLostEntries: Bool { raft.hasLostEntries }
-    public var lostThrough: Index { raft.lostThrough }
+    public var hasLostEntries: Bool { core.raft.hasLostEntries }
+    public var lostThrough: Index { core.raft.lostThrough }
     /// Members that were removed and that this leader still speaks to.
-    public var departing: [MemberID] { raft.departing }
+    public var departing: [MemberID] { core.raft.departing }
     /// Whether a committed configuration has taken this member out.
-    public var isRemoved: Bool { raft.isRemoved }
+    public var isRemoved: Bool { core.raft.isRemoved }
     /// Whether a committed configuration has taken a member out for good.
-    public func hasRemoved(_ member: MemberID) -> Bool { raft.hasRemoved(member) }
-
+    public func hasRemoved(_ member: MemberID) -> Bool { core.raft.hasRemoved(member) }
     /// For metrics. Unlike `view`, these allocate nothing.
-    public var logEnds: (last: Index, committed: Index) { (raft.lastIndex, raft.commitIndex) }
-    public var storeCounts: (keys: Int, leases: Int) { (keyspace.count, keyspace.leaseCount) }
+    public var logEnds: (last: Index, committed: Index) { (core.raft.lastIndex, core.raft.commitIndex) }
+    public var storeCounts: (keys: Int, leases: Int) { (core.keyspace.count, core.keyspace.leaseCount) }
+    public var succession: Succession { core.successionRecord.committed }
+    /// The revision through which a watcher has been given all its changes; nil unless it is up to date.
+    public func progress(of id: WatchID) -> UInt64? { watchers.progress(of: id) }
+    /// See `Keyspace.hasOutgrown`.
+    public func hasOutgrown(_ reader: RevisionReader) -> Bool { core.keyspace.hasOutgrown(reader) }
+    /// As far as this member has applied the log.
+    public var auth: AuthTable { core.keyspace.auth }
+    public var isAuthOn: Bool { core.keyspace.isAuthOn }
+    public func refusal(of right: Right, to caller: Caller) -> AuthRefusal? { core.keyspace.refusal(of: right, to: caller) }
+
+    /// True when a few lookups show that the caller has the right. False does not mean a refusal.
+    public func plainlyGrants(_ right: Right, to caller: Caller) -> Bool {
+        core.keyspace.grants(right, to: caller, within: core.limits.simpleLookups)
+    }
+
+    public func work(ofJudgingLeasesIn body: Request.Body, to caller: Caller) -> Int {
+        guard case .propose(let proposal, _) = body else { return 0 }
+        return core.keyspace.work(ofJudgingLeasesIn: proposal.kind, proposal.data, version: proposal.version, to: caller)
+    }
+
+    public func needsRenewal(_ caller: Caller) -> Bool { core.keyspace.needsRenewal(caller) }
+
+    /// Authentication is off, but an entry that is not applied yet may turn it on.
+    public var mayTurnAuthOn: Bool {
+        guard !isAuthOn, appliedIndex < core.raft.lastIndex else { return false }
+        return core.raft.entries(from: appliedIndex.next, through: core.raft.lastIndex, maxBytes: .max)?.contains { $0.kind == .auth }
+            ?? true
+    }
+
+    /// Whether the listener wants the events that come with every write and read, too.
+    public var isRoutineWatched: Bool {
+        get { core.raftEffects.wantsRoutineEvents }
+        set { core.raftEffects.wantsRoutineEvents = newValue }
+    }
+
+    // MARK: Documented in the parts
+
+    public var snapshotBytes: Int { core.snapshotBytes }
+    public var isDiskFull: Bool { room.isDiskFull(core) }
+    public var isLeftBehind: Bool { room.isLeftBehind(core) }
+    public var isWarmingUp: Bool { applier.isWarmingUp }
+    public var lagsByHungDisk: Bool { core.lagsByHungDisk }
+    public var lagsByDisk: Bool { room.lagsByDisk(core) }
+    public var limits: ReplicaLimits { core.limits }
+    public var firstIndex: Index { core.firstIndex }
+    public var hasBacklog: Bool { applier.hasBacklog }
+    public var digest: StoreDigest? { snapshotter.digest }
+    public var diskHealth: DiskHealth { scrubber.health }
+    var isFollowing: Bool { room.isFollowing(core) }
+
+    public var isWatched: Bool {
+        get { core.isWatched }
+        set { core.isWatched = newValue }
+    }
+
+    public var installsFrom: Instant {
+        get { installer.installsFrom }
+        set { installer.installsFrom = newValue }
+    }
+
+    public func encoder(of frozen: FrozenKeyspace, chunkBytes: Int) -> SnapshotEncoder? { core.encoder(of: frozen, chunkBytes: chunkBytes) }
 }

@@ -88,6 +88,8 @@ public struct ReplicaLimits: Sendable {
     /// Everything on the disk is read and checked within this time, the log in pieces of this size.
     public var scrubPeriod = Interval.seconds(7 * 24 * 3600)
     public var scrubBytes = 256 << 10
+    /// A scrub begins twice in a period and is spread over half of it, so no byte stays unread for a whole one.
+    var scrubInterval: Interval { Interval(nanoseconds: scrubPeriod.nanoseconds / 2) }
     /// A snapshot is checked out of turn at most once in this time.
     public var suspicionPause = Interval.seconds(2)
     /// A snapshot stays on the disk for so long after a damaged member has asked for a piece of it.

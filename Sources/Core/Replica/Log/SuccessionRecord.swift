@@ -1,6 +1,5 @@
 import Base
 import Consensus
-import Keyspace
 
 /// Follows the applied entries, for snapshots to keep and for peers to compare.
 struct SuccessionRecord {
@@ -30,8 +29,4 @@ struct SuccessionRecord {
         all.through = max(all.through, recovered.committed)
         return all
     }
-}
-
-extension Replica {
-    public var succession: Succession { successionRecord.committed }
 }

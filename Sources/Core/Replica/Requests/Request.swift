@@ -168,6 +168,7 @@ public struct Answer: Sendable {
 extension Answer.Result {
     /// The answer to a proposal, or to a read of a command.
     public var outcome: Swift.Result<Outcome, Failure> { typed { if case .outcome(let outcome) = $0 { outcome } else { nil } } }
+
     /// As `outcome`, but a command that failed when it was applied is a failure, too. Any entry can fail: its caller may have lost a right.
     public func applied(inTransaction: Bool = false) -> Swift.Result<Outcome, Failure> {
         outcome.flatMap { outcome in
@@ -178,14 +179,18 @@ extension Answer.Result {
             }
         }
     }
+
     /// The id of a session that was opened.
     public var session: Swift.Result<UInt64, Failure> {
         applied().map { if case .session(let id) = $0.result { id } else { preconditionFailure("a session that was opened has an id") } }
     }
+
     public var frozen: Swift.Result<FrozenKeyspace, Failure> { typed { if case .frozen(let keyspace) = $0 { keyspace } else { nil } } }
+
     public var log: Swift.Result<(entries: [Entry], commitIndex: Index), Failure> {
         typed { if case .log(let entries, let commitIndex) = $0 { (entries, commitIndex) } else { nil } }
     }
+
     public var transfer: Swift.Result<Void, Failure> { typed { if case .leadershipTransferred = $0 { () } else { nil } } }
     public var members: Swift.Result<Configuration, Failure> { typed { if case .members(let members) = $0 { members } else { nil } } }
 

@@ -1,11 +1,12 @@
-@_spi(Sabotage) import Base
+import Base
 import Consensus
 import Keyspace
+import LogFormat
 import Storage
 
-// Snapshots from a leader (dissertation 5.3): checked and written as they come, and put in the place of the state when they
-// are durable; until then everything stays as it was.
-extension Replica {
+/// Snapshots from a leader (dissertation 5.3): checked and written as they come, and put in the place of the state when they
+/// are durable; until then everything stays as it was.
+struct SnapshotInstaller: ~Copyable {
     /// A snapshot on its way in. Its content is in `incomingDecoder`, and when all of it is in, in `incomingKeyspace`.
     struct Incoming {
         var senderTerm: Term
@@ -28,10 +29,21 @@ extension Replica {
         }
     }
 
-    mutating func take(_ chunks: inout [SnapshotChunk], into effects: inout ReplicaEffects) {
+    private var incoming: Incoming?
+    /// No leader's snapshot is taken in before this instant.
+    var installsFrom = Instant.zero
+    private var incomingDecoder: SnapshotDecoder?
+    private var incomingKeyspace: Keyspace?
+
+    var incomingIndex: Index? { if case .some = incoming { incoming?.index } else { nil } }
+
+    mutating func take(
+        _ chunks: inout [SnapshotChunk], _ room: borrowing DiskRoom, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore,
+        into effects: inout ReplicaEffects
+    ) {
         decodeLastPiece()
         for chunk in chunks {
-            if let result = take(chunk, into: &effects) {
+            if let result = take(chunk, room, &snapshotter, &core, into: &effects) {
                 effects.snapshotReplies.append(SnapshotReply(call: chunk.call, result: result))
             }
         }
@@ -39,23 +51,28 @@ extension Replica {
     }
 
     /// The answer; nil when it has to wait.
-    private mutating func take(_ chunk: SnapshotChunk, into effects: inout ReplicaEffects) -> SnapshotReply.Result? {
-        if chunk.term < raft.term || raft.role == .leader { return .refused("its term is over") }
+    mutating func take(
+        _ chunk: SnapshotChunk, _ room: borrowing DiskRoom, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore,
+        into effects: inout ReplicaEffects
+    ) -> SnapshotReply.Result? {
+        if chunk.term < core.raft.term || core.raft.role == .leader { return .refused("its term is over") }
         // The leader's heartbeats bring its term; nothing is installed before that is durable.
-        guard chunk.term == raft.term, raft.isTermDurable, chunk.indexTerm <= chunk.term, now >= installsFrom else { return .wait }
-        if chunk.index <= keyspace.appliedIndex { return .installed }
+        guard chunk.term == core.raft.term, core.raft.isTermDurable, chunk.indexTerm <= chunk.term, core.now >= installsFrom else {
+            return .wait
+        }
+        if chunk.index <= core.keyspace.appliedIndex { return .installed }
         if let current = incoming, current.index != chunk.index || current.term != chunk.indexTerm {
             if current.point != nil { return .wait }
-            giveUpInstalling("a newer snapshot came", into: &effects)
+            giveUp("a newer snapshot came", &core, into: &effects)
         }
         if incoming == nil {
             // What found no space is not written again and again as fast as it comes.
-            guard now >= snapshotRetryAt else { return .refused("the disk is full") }
+            guard core.now >= room.snapshotRetryAt else { return .refused("the disk is full") }
             guard chunk.offset == 0 else { return .next(offset: 0) }
-            guard makeRoomForSnapshot() else { return .wait }
+            guard snapshotter.yieldToLeader(&core) else { return .wait }
             incoming = Incoming(chunk)
             incomingDecoder = SnapshotDecoder()
-            storage.beginSnapshot(index: chunk.index, term: chunk.indexTerm)
+            core.storage.beginSnapshot(index: chunk.index, term: chunk.indexTerm)
         }
         guard let current = incoming else { return .next(offset: 0) }
         if current.point != nil {
@@ -65,10 +82,12 @@ extension Replica {
             return nil
         }
         guard chunk.offset == current.received else { return .next(offset: current.received) }
-        return takeIn(chunk, into: &effects)
+        return takeIn(chunk, &core, into: &effects)
     }
 
-    private mutating func takeIn(_ chunk: SnapshotChunk, into effects: inout ReplicaEffects) -> SnapshotReply.Result? {
+    private mutating func takeIn(_ chunk: SnapshotChunk, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) -> SnapshotReply
+        .Result?
+    {
         do throws(SnapshotFault) {
             decodeLastPiece()
             incoming.update {
@@ -80,11 +99,11 @@ extension Replica {
             if let fault = incoming?.fault { throw fault }
             if chunk.isLast { try complete() }
         } catch {
-            giveUpInstalling("", into: &effects)
+            giveUp("", &core, into: &effects)
             return .refused("\(error)")
         }
-        storage.appendToSnapshot(chunk.data)
-        if chunk.isLast { storage.finishSnapshot() }
+        core.storage.appendToSnapshot(chunk.data)
+        if chunk.isLast { core.storage.finishSnapshot() }
         incoming.update { $0.call = chunk.call }
         return nil
     }
@@ -116,42 +135,24 @@ extension Replica {
         incoming.update { $0.point = point }
     }
 
-    /// A leader's snapshot goes before one's own; and none is begun while what was written of that is taken away, or the
-    /// leader's would find the next one in its way each time that it asks again.
-    private mutating func makeRoomForSnapshot() -> Bool {
-        if snapshotting != nil {
-            snapshotting = nil
-            storage.abandonSnapshot()
-        }
-        ownSnapshotAt = now + limits.snapshotYield
-        return !storage.isWritingSnapshot
-    }
-
     /// Answers a chunk that was taken in, as soon as the disk has not too much to write.
-    mutating func continueInstalling(into effects: inout ReplicaEffects) {
+    mutating func step(_ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) {
         guard let current = incoming, current.point == nil, let call = current.call,
-            storage.snapshotBacklogBytes < limits.snapshotBacklogBytes
+            core.storage.snapshotBacklogBytes < core.limits.snapshotBacklogBytes
         else { return }
         incoming.update { $0.call = nil }
         effects.snapshotReplies.append(SnapshotReply(call: call, result: .next(offset: current.received)))
     }
 
     /// What entries have overtaken is of no use any more, and must not keep this member from taking its own.
-    mutating func dropOvertakenSnapshot(into effects: inout ReplicaEffects) {
-        guard let current = incoming, current.point == nil, current.index <= keyspace.appliedIndex else { return }
+    mutating func dropIfOvertaken(_ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
+        guard let current = incoming, current.point == nil, current.index <= core.keyspace.appliedIndex else { return }
         incoming.update { $0.call = nil }
         if let call = current.call { effects.snapshotReplies.append(SnapshotReply(call: call, result: .installed)) }
-        giveUpInstalling("", into: &effects)
+        giveUp("", &core, into: &effects)
     }
 
-    /// The member has caught up, by a snapshot or by entries, after a snapshot had found no room.
-    mutating func forgetUnfitSnapshot(into effects: inout ReplicaEffects) {
-        guard unfitSnapshot != 0, !lacksRoomToCatchUp else { return }
-        unfitSnapshot = 0
-        if isWatched, !isDiskFull { effects.events.append(.spaceReturned) }
-    }
-
-    mutating func giveUpInstalling(_ reason: String, into effects: inout ReplicaEffects) {
+    mutating func giveUp(_ reason: String, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         guard incoming != nil else { return }
         if let call = incoming?.call {
             effects.snapshotReplies.append(SnapshotReply(call: call, result: .refused(reason)))
@@ -159,39 +160,18 @@ extension Replica {
         incoming = nil
         incomingDecoder = nil
         incomingKeyspace = nil
-        storage.abandonSnapshot()
+        core.storage.abandonSnapshot()
     }
 
-    /// It is durable: now it takes the place of what was.
-    mutating func finishInstalling(_ index: Index, into effects: inout ReplicaEffects) {
-        guard let current = incoming, current.index == index, let point = current.point,
-            let installed = incomingKeyspace.take()
-        else { return }
-        incoming = nil
-        if let call = current.call { effects.snapshotReplies.append(SnapshotReply(call: call, result: .installed)) }
-        // It may have been overtaken by entries meanwhile.
-        if point.index > keyspace.appliedIndex || limits.sabotage == .olderSnapshotInstalled {
-            effects.released = keyspace.frozen()
-            let (isDigested, history) = (keyspace.digested != nil, keyspace.historyLimits)
-            (keysInSnapshot, pastInSnapshot) = (installed.count, installed.pastBytes)
-            keyspace = installed
-            effortInSnapshot = effort
-            successionRecord.begin(at: point)
-            // Writes of a leader that was, committed and not yet applied: they are in it, with what answer nobody can tell.
-            while let write = proposed.first, write.index <= point.index {
-                proposed.removeFirst()
-                answer(write.id, size: write.size, .failed(.leadershipLost), into: &effects)
-            }
-            if isDigested {
-                keyspace.beginHistory(within: history)
-                keyspace.startDigest()
-            }
-        }
-        if point.index > raft.commitIndex {
-            input.installed = InstalledSnapshot(point: point, senderTerm: current.senderTerm)
-        } else {
-            input.tookSnapshot = point
-        }
-        cutLog(behind: point)
+    /// Nil unless all of the snapshot at this index is in.
+    func arrived(_ index: Index) -> InstalledSnapshot? {
+        guard let current = incoming, current.index == index, let point = current.point else { return nil }
+        return InstalledSnapshot(point: point, senderTerm: current.senderTerm)
+    }
+
+    /// Tells the leader that its snapshot is durable, and hands over the store that it holds.
+    mutating func finish(into effects: inout ReplicaEffects) -> Keyspace? {
+        if let call = incoming.take()?.call { effects.snapshotReplies.append(SnapshotReply(call: call, result: .installed)) }
+        return incomingKeyspace.take()
     }
 }

@@ -2,9 +2,9 @@ import Base
 import Consensus
 import Keyspace
 
-// Changes of members, from the request to the commit (dissertation chapter 4). Raft takes one at a time; a newcomer may need
-// long to catch up, and meanwhile others go on.
-extension Replica {
+/// Changes of members, from the request to the commit (dissertation chapter 4). Raft takes one at a time; a newcomer may need
+/// long to catch up, and meanwhile others go on.
+struct MemberChanges: ~Copyable {
     /// A change that somebody waits for.
     struct PendingChange {
         let id: RequestID
@@ -24,19 +24,25 @@ extension Replica {
         var deadline: Instant { index == nil ? min(patience, expiry) : expiry }
     }
 
-    mutating func beginChange(_ request: Request, _ change: MemberChange, into effects: inout ReplicaEffects) {
-        guard raft.role == .leader else { return answer(request.id, size: 0, .failed(.notLeader), into: &effects) }
-        guard changes.count < limits.maxMemberChanges else {
-            return answer(request.id, size: 0, .failed(.tooManyWaiting), into: &effects)
+    /// Changes of members that somebody waits for, oldest first: at most `ReplicaLimits.maxMemberChanges`.
+    private var changes: [PendingChange] = []
+
+    var count: Int { changes.count }
+    var deadline: Instant { changes.reduce(.never) { min($0, $1.deadline) } }
+
+    mutating func begin(_ request: Request, _ change: MemberChange, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
+        guard core.raft.role == .leader else { return core.answer(request.id, size: 0, .failed(.notLeader), into: &effects) }
+        guard changes.count < core.limits.maxMemberChanges else {
+            return core.answer(request.id, size: 0, .failed(.tooManyWaiting), into: &effects)
         }
         changes.append(
             PendingChange(
-                id: request.id, change: change, check: QuorumCheck(asked: now, trial: raft.lastIndex.next),
-                expiry: min(request.deadline, now + limits.membershipTimeout)))
+                id: request.id, change: change, check: QuorumCheck(asked: core.now, trial: core.raft.lastIndex.next),
+                expiry: min(request.deadline, core.now + core.limits.membershipTimeout)))
     }
 
     /// Before a step of Raft: hands it the oldest change that is not in the log.
-    mutating func proposeChange(into effects: inout ReplicaEffects) {
+    mutating func propose(_ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         var place = 0
         while place < changes.count {
             guard changes[place].index == nil else {
@@ -44,81 +50,83 @@ extension Replica {
                 continue
             }
             do throws(Configuration.ChangeFailure) {
-                let next = try raft.configuration.after(changes[place].change)
+                let next = try core.raft.configuration.after(changes[place].change)
                 changes[place].newcomer = changes[place].change.newcomer(in: next)
-                guard next == raft.configuration else {
-                    input.configuration = next
-                    input.quorumCheck = changes[place].check
-                    if case .remove(_, isForced: true) = changes[place].change { input.quorumCheck = nil }
+                guard next == core.raft.configuration else {
+                    core.input.configuration = next
+                    core.input.quorumCheck = changes[place].check
+                    if case .remove(_, isForced: true) = changes[place].change { core.input.quorumCheck = nil }
                     // An idle cluster has no entry yet that would show a hung disk.
-                    if next.voters != raft.configuration.voters, raft.lastIndex < changes[place].check.trial, input.proposals.isEmpty {
-                        input.proposals.append(Proposal(kind: .noOperation, data: Bytes()))
+                    if next.voters != core.raft.configuration.voters, core.raft.lastIndex < changes[place].check.trial,
+                        core.input.proposals.isEmpty
+                    {
+                        core.input.proposals.append(Proposal(kind: .noOperation, data: Bytes()))
                     }
                     return
                 }
-                changes[place].index = raft.configurationIndex
+                changes[place].index = core.raft.configurationIndex
             } catch {
-                endChange(place, .failed(Failure(error)), into: &effects)
+                endChange(place, .failed(Failure(error)), &core, into: &effects)
             }
         }
     }
 
     /// After a step of Raft.
-    mutating func settleChanges(into effects: inout ReplicaEffects) {
+    mutating func settle(_ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         if let place = changes.firstIndex(where: { $0.index == nil }) {
-            if case .refused(.quorumBehind) = raftEffects.membership, !changes[place].waitsForDisks {
+            if case .refused(.quorumBehind) = core.raftEffects.membership, !changes[place].waitsForDisks {
                 changes[place].waitsForDisks = true
-                changes[place].patience = min(now + limits.trialPatience, changes[place].expiry)
+                changes[place].patience = min(core.now + core.limits.trialPatience, changes[place].expiry)
             }
-            switch raftEffects.membership {
+            switch core.raftEffects.membership {
             case .accepted(_, let index): changes[place].index = index
-            case .refused(let refusal) where !refusal.isPassing || now >= changes[place].patience:
-                endChange(place, .failed(Failure(refusal, raft.configuration)), into: &effects)
+            case .refused(let refusal) where !refusal.isPassing || core.now >= changes[place].patience:
+                endChange(place, .failed(Failure(refusal, core.raft.configuration)), &core, into: &effects)
             case .refused, nil: break
             }
         }
         var place = 0
         while place < changes.count {
-            if let result = ending(of: changes[place]) {
-                endChange(place, result, into: &effects)
+            if let result = ending(of: changes[place], core) {
+                endChange(place, result, &core, into: &effects)
             } else {
                 place += 1
             }
         }
         if let first = changes.firstIndex(where: { $0.index == nil }), changes[first].patience == .never {
-            changes[first].patience = now + limits.changePatience
+            changes[first].patience = core.now + core.limits.changePatience
         }
     }
 
-    private mutating func endChange(_ place: Int, _ result: Answer.Result, into effects: inout ReplicaEffects) {
+    private mutating func endChange(_ place: Int, _ result: Answer.Result, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         let change = changes.remove(at: place)
-        answer(change.id, size: 0, result, into: &effects)
+        core.answer(change.id, size: 0, result, into: &effects)
     }
 
     /// Nil as long as it goes on.
-    private func ending(of change: PendingChange) -> Answer.Result? {
+    private func ending(of change: PendingChange, _ core: borrowing ReplicaCore) -> Answer.Result? {
         guard let index = change.index else {
-            if raft.role != .leader { return .failed(.notLeader) }
-            return now >= change.expiry ? .failed(.changeNotBegun) : nil
+            if core.raft.role != .leader { return .failed(.notLeader) }
+            return core.now >= change.expiry ? .failed(.changeNotBegun) : nil
         }
-        let newcomer = change.newcomer.map { raft.configuration[$0]?.standing }
+        let newcomer = change.newcomer.map { core.raft.configuration[$0]?.standing }
         let isDone = newcomer.map { $0 == .voter } ?? true
-        if isDone, index <= raft.commitIndex, raft.configurationIndex <= raft.commitIndex {
-            return .members(raft.configuration)
+        if isDone, index <= core.raft.commitIndex, core.raft.configurationIndex <= core.raft.commitIndex {
+            return .members(core.raft.configuration)
         }
-        if raft.role != .leader { return .failed(.changeUnknown) }
+        if core.raft.role != .leader { return .failed(.changeUnknown) }
         if let newcomer, newcomer == nil || newcomer == .learner { return .failed(.newcomerRemoved) }
-        return now >= change.expiry ? .failed(lateness(of: change, isCommitted: index <= raft.commitIndex)) : nil
+        return core.now >= change.expiry ? .failed(lateness(of: change, isCommitted: index <= core.raft.commitIndex, core)) : nil
     }
 
     /// What held it back.
-    private func lateness(of change: PendingChange, isCommitted: Bool) -> Failure {
-        guard isCommitted, let newcomer = change.newcomer, let member = raft.configuration[newcomer] else {
+    private func lateness(of change: PendingChange, isCommitted: Bool, _ core: borrowing ReplicaCore) -> Failure {
+        guard isCommitted, let newcomer = change.newcomer, let member = core.raft.configuration[newcomer] else {
             return Failure(
                 .deadlineExceeded, "no majority has confirmed the change yet: it may still take effect", notApplied: false)
         }
-        let peer = raft.view.peers.first { $0.id == newcomer }
-        let place = "entry \(peer?.match ?? 0) of \(raft.lastIndex), in round \(peer?.catchUpRound ?? 1) of catching up"
+        let peer = core.raft.view.peers.first { $0.id == newcomer }
+        let place = "entry \(peer?.match ?? 0) of \(core.raft.lastIndex), in round \(peer?.catchUpRound ?? 1) of catching up"
         return Failure(
             .deadlineExceeded,
             "\(member.name) is a learner now and has not caught up yet: it has \(place). It becomes a voter as soon as it "

@@ -38,10 +38,10 @@ extension Replica {
         self.init(
             raft: Raft(restored, parameters: parameters), firstIndex: group.firstIndex,
             storage: Storage(recovered, group: number, on: log, limits: storageLimits), limits: limits, now: now)
-        (keysInSnapshot, pastInSnapshot) = (keyspace.count, keyspace.pastBytes)
-        self.keyspace = keyspace
-        if let point { successionRecord.begin(at: point) }
-        successionRecord.recovered = (group.termStarts, raft.commitIndex)
+        core.keyspace = keyspace
+        snapshotter.noteRestored(core)
+        if let point { core.successionRecord.begin(at: point) }
+        core.successionRecord.recovered = (group.termStarts, core.raft.commitIndex)
     }
 
     static func load(

@@ -1,0 +1,98 @@
+@_spi(Sabotage) import Base
+import Consensus
+import Keyspace
+import Storage
+
+/// Clients' leases (docs/decisions/leases.md). The leader watches their time and ends them with entries; to keep one alive writes
+/// nothing. It is answered as a linearizable read is, when a quorum has confirmed the leader and all is applied that was committed: so
+/// whatever an earlier leader left in the log to end a lease has ended it before, and a leader that was deposed promises nothing.
+struct LeaseKeeper: ~Copyable {
+    /// A leader's alone.
+    private var deadlines = LeaseDeadlines()
+
+    var isFilling: Bool { deadlines.isFilling }
+
+    /// Begins to watch the time when this leader has applied an entry of its term, and stops when it leads no more.
+    mutating func watch(_ core: borrowing ReplicaCore) {
+        guard core.raft.role == .leader || core.limits.sabotage == .oldLeaderEndsLeases && deadlines.term != 0,
+            core.keyspace.leaseCount > 0,
+            !core.keyspace.isMirror
+        else {
+            if deadlines.term != 0 { deadlines = LeaseDeadlines() }
+            return
+        }
+        if deadlines.term != core.raft.term || core.limits.sabotage == .leaseAlwaysRenewed {
+            guard core.raft.term(at: core.keyspace.appliedIndex) == core.raft.term else { return }
+            deadlines = LeaseDeadlines(term: core.raft.term, start: core.limits.sabotage == .leaseTimeNotRenewed ? .zero : core.now)
+        }
+        deadlines.fill(core.keyspace)
+    }
+
+    /// The last entry may have granted or ended leases.
+    mutating func noteTouched(_ core: borrowing ReplicaCore) {
+        if deadlines.term != 0, !core.keyspace.touchedLeases.isEmpty {
+            deadlines.note(core.keyspace.touchedLeases, core.keyspace, now: core.now)
+        }
+    }
+
+    /// When a leader may have leases to end. Not on a full disk, which takes no commands either.
+    func deadline(_ core: borrowing ReplicaCore) -> Instant {
+        deadlines.term == 0 || core.storage.isFull || core.raft.hasFullQuorum ? .never : deadlines.due(core.keyspace.appliedIndex)
+    }
+
+    /// Proposes the end of the leases whose time is over: these, and the place of the proposal in Raft's input.
+    mutating func proposeEnds(_ reads: borrowing Reads, _ core: inout ReplicaCore) -> (ids: [UInt64], place: Int)? {
+        guard core.raft.role == .leader || core.limits.sabotage == .oldLeaderEndsLeases, deadlines.term == core.raft.term,
+            core.now >= deadline(core)
+        else {
+            return nil
+        }
+        var ids = deadlines.takeDue(now: core.now, heldFor: core.keyspace.timeToLiveIfHeld)
+        if !ids.isEmpty {
+            let renewed = reads.leasesBeingRenewed
+            if ids.contains(where: renewed.contains) { deadlines.giveBack(ids.filter(renewed.contains), now: core.now) }
+            ids.removeAll(where: renewed.contains)
+        }
+        guard !ids.isEmpty else { return nil }
+        core.input.proposals.append(
+            Proposal(kind: .lease, version: LeaseChange.version, caller: .member, data: LeaseChange.end(ids).encode()))
+        return (ids, core.input.proposals.count - 1)
+    }
+
+    mutating func settleEnds(_ ending: (ids: [UInt64], place: Int)?, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) {
+        guard let ending else { return }
+        if case .accepted(_, let first, _) = core.raftEffects.proposals {
+            deadlines.ended(by: first.advanced(by: ending.place))
+        } else if core.limits.sabotage == .oldLeaderEndsLeases, let leader = core.raft.leader, leader != core.raft.id {
+            let end = Proposal(kind: .lease, version: LeaseChange.version, data: LeaseChange.end(ending.ids).encode())
+            effects.forwards.append((leader, Forward(id: RequestID(.max), deadlineLeft: nil, proposal: end)))
+        } else {
+            deadlines.giveBack(ending.ids, now: core.now)
+        }
+    }
+
+    /// The leader is confirmed, and has applied what was committed when it was asked.
+    mutating func answer(
+        _ question: LeaseQuestion, _ request: Request, _ forwarder: inout Forwarder, _ core: inout ReplicaCore,
+        into effects: inout ReplicaEffects
+    ) {
+        // Their time is not watched here.
+        guard !core.keyspace.isMirror else { return core.answer(request.id, size: 0, .failed(.mirrors), into: &effects) }
+        guard
+            core.keyspace.featureLevel < .leases
+                || core.raft.role == .leader && (core.keyspace.leaseCount == 0 || deadlines.term == core.raft.term)
+        else {
+            return forwarder.giveBack(
+                HeldRequest(request: request, expiry: min(request.deadline, core.now + core.limits.leaderWait)), &core, into: &effects)
+        }
+        var lease = Lease(id: question.id)
+        if let timeToLive = core.keyspace.timeToLive(of: lease.id), timeToLive > 0 {
+            var isAlive = true
+            if case .keepAlive = question { isAlive = deadlines.keepAlive(lease.id, timeToLive, now: core.now) }
+            if isAlive, let left = deadlines.left(of: lease.id, timeToLive, now: core.now) {
+                (lease.ttlMs, lease.leftMs) = (timeToLive, left.milliseconds)
+            }
+        }
+        core.answer(request.id, size: 0, .outcome(Outcome(revision: core.keyspace.revision, result: .lease(lease))), into: &effects)
+    }
+}

@@ -1,0 +1,157 @@
+@_spi(Sabotage) import Base
+import Consensus
+import Keyspace
+
+/// Committed entries enter the keyspace (dissertation 3.5), in slices, so that a long backlog after a restart does not
+/// keep heartbeats waiting.
+struct Applier: ~Copyable {
+    /// `effort` when this turn began.
+    private var workBefore = 0
+    /// Whether entries to be applied are being read from disk.
+    private var isLoadingToApply = false
+    /// The next entry, while another thread applies it. Invariant: no other entry is applied meanwhile.
+    private(set) var longEntry: LongEntry?
+    /// Whether the last turn left its committed entries to this one.
+    private var hasPostponedApply = false
+    /// The last entry of the log at the start. Nil once it is applied, with all that was committed meanwhile.
+    private var replayEnd: Index?
+    /// The commit index that the store is on its way to, and since when.
+    private var applying: (through: Index, since: Instant) = (0, .zero)
+    /// This member fell far behind in applying while it followed, and has not caught up since.
+    private(set) var hasBacklog = false
+    /// See `owesRest`: when the last costly turn began, and the end of the rest after it.
+    private var costlyTurnAt: Instant?
+    private var restsUntil = Instant.zero
+
+    init(replayEnd: Index) { self.replayEnd = replayEnd }
+
+    /// This member has not caught up since it started.
+    var isWarmingUp: Bool { replayEnd != nil }
+
+    func isReplaying(_ core: borrowing ReplicaCore) -> Bool {
+        hasBacklog || isWarmingUp && core.keyspace.appliedIndex < core.raft.knownCommit
+    }
+
+    /// A long entry's copy holds the same waste, so sweeping would free nothing.
+    func hasWaste(_ core: borrowing ReplicaCore) -> Bool { core.keyspace.hasWaste && longEntry == nil }
+
+    func deadline(_ core: borrowing ReplicaCore) -> Instant {
+        if hasWaste(core) { return core.now }
+        if core.now < restsUntil { return restsUntil }
+        return core.keyspace.appliedIndex < core.raft.commitIndex && !isLoadingToApply && longEntry == nil ? core.now : .never
+    }
+
+    mutating func beginTurn(_ core: borrowing ReplicaCore) { workBefore = core.effort }
+
+    /// The committed entries for this turn. `isWriting`: this turn has a write for the disk, which starts when the turn ends.
+    mutating func nextEntries(isWriting: Bool, _ diskReads: inout DiskReads, _ core: inout ReplicaCore) -> [Entry]? {
+        if let began = costlyTurnAt.take() { restsUntil = core.now + min(core.now - began, core.limits.longestRest) }
+        guard core.keyspace.appliedIndex < core.raft.commitIndex, !isLoadingToApply, longEntry == nil, core.now >= restsUntil else {
+            return nil
+        }
+        let from = core.keyspace.appliedIndex.next
+        let through = core.raft.commitIndex
+        // The leader waits for a follower's write, not for its store. So a follower applies a large batch in the next turn, during the sync.
+        hasPostponedApply =
+            !hasPostponedApply && isWriting && core.raft.role == .follower && from.distance(to: through) >= core.limits.longApply
+        guard !hasPostponedApply else { return nil }
+        let slice = min(through, Index(from.rawValue + UInt64(core.limits.applyEntriesPerTurn) - 1))
+        if let entries = core.raft.entries(from: from, through: slice, maxBytes: core.limits.applyBytesPerTurn) { return entries }
+        // Older than the tail in memory: a restart, or a follower that fell behind.
+        isLoadingToApply = true
+        diskReads.read(.apply, from: from, through: min(through, core.raft.durableIndex), maxBytes: core.limits.applyBytesPerTurn, &core)
+        return nil
+    }
+
+    mutating func noteLoaded() { isLoadingToApply = false }
+
+    /// Whether this turn may apply the entry. Watchers get a turn's changes before a compaction removes them.
+    func hasTime(for entry: Entry, hasWatchers: Bool, _ core: borrowing ReplicaCore) -> Bool {
+        longEntry == nil && core.effort - workBefore < core.limits.workPerTurn
+            && (entry.kind != .compaction || core.effort == workBefore || !hasWatchers)
+    }
+
+    /// Returns nil if the entry went to another thread, or cannot be applied.
+    mutating func apply(
+        _ entry: Entry, wantsResult: Bool, _ room: borrowing DiskRoom, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
+    ) -> Outcome? {
+        guard !core.keyspace.isLong(entry, leasedKeys: core.limits.leasedKeysPerTurn) else {
+            longEntry = LongEntry(entry, on: core.keyspace, wantsResult: wantsResult)
+            effects.longEntry = longEntry
+            return nil
+        }
+        do {
+            return if core.limits.sabotage == nil { try core.keyspace.apply(entry, wantsResult: wantsResult) } else {
+                try core.keyspace.apply(misread(entry, room, core), wantsResult: wantsResult)
+            }
+        } catch {
+            // It can be neither skipped nor guessed at: the member stops, its peers go on.
+            effects.failure = .unapplicable(error)
+            return nil
+        }
+    }
+
+    mutating func endLongEntry() -> LongEntry {
+        guard let long = longEntry.take() else { preconditionFailure("a long entry has run that nobody began") }
+        return long
+    }
+
+    mutating func planRest(_ core: borrowing ReplicaCore) { if owesRest(core) { costlyTurnAt = core.now } }
+
+    /// A follower applies no faster than its leader, so it never catches up with one that applies without a pause. While a follower
+    /// replays, the leader rests after a turn that used up its budget, for as long as that turn took.
+    private func owesRest(_ core: borrowing ReplicaCore) -> Bool {
+        core.effort - workBefore >= core.limits.workPerTurn && core.keyspace.appliedIndex < core.raft.commitIndex && !isWarmingUp
+            && !hasBacklog && core.raft.hearsOfReplay
+    }
+
+    /// A new leader may have cut the log short of `replayEnd`.
+    mutating func noteEndOfReplay(_ room: borrowing DiskRoom, _ core: borrowing ReplicaCore) {
+        guard let end = replayEnd, room.isFollowing(core),
+            core.keyspace.appliedIndex >= max(min(end, core.raft.lastIndex), core.raft.knownCommit)
+        else { return }
+        replayEnd = nil
+    }
+
+    /// A member that was cut off, or whose disk hung, has a backlog like one that restarts.
+    mutating func noteBacklog(_ core: borrowing ReplicaCore) {
+        if core.keyspace.appliedIndex >= applying.through || longEntry != nil { applying = (core.raft.commitIndex, core.now) }
+        if core.keyspace.appliedIndex >= core.raft.commitIndex {
+            hasBacklog = false
+        } else if core.raft.role != .leader, core.now - applying.since >= core.limits.backlogPatience {
+            hasBacklog = true
+        }
+    }
+
+    /// What is applied in place of an entry where a bug is planted that makes it do something else than the log says.
+    private func misread(_ entry: Entry, _ room: borrowing DiskRoom, _ core: borrowing ReplicaCore) -> Entry {
+        guard let sabotage = core.limits.sabotage, entry.kind == .command else { return entry }
+        return switch sabotage {
+        case .clockDecidesApply where entry.timeMs + 5_000 < core.input.wallMs: entry.emptied
+        case .fullDiskDecidesApply where room.isDiskFull(core): entry.emptied
+        case .ownQuotaDecidesApply where core.keyspace.space.usedBytes >= core.limits.quota ?? .max: entry.emptied
+        case .givenUpApplied: entry.awaitingNothing
+        default: entry
+        }
+    }
+}
+
+extension Entry {
+    /// Its place in the log, and nothing in it.
+    fileprivate var emptied: Entry {
+        Entry(term: term, index: index, kind: .noOperation, timeMs: timeMs, data: Bytes())
+    }
+
+    /// Without the word of its client on what it has given up.
+    fileprivate var awaitingNothing: Entry {
+        guard version > Command.version else { return self }
+        do {
+            let (_, allowance, command) = try Command.unfold(data, version: version)
+            return Entry(
+                term: term, index: index, kind: kind, timeMs: timeMs, sessionID: sessionID, sequence: sequence, version: version,
+                data: allowance.map { Command.fold(command, awaited: 0, allowance: $0) } ?? Command.fold(command, awaited: 0))
+        } catch {
+            return self
+        }
+    }
+}

@@ -1,0 +1,50 @@
+@_spi(Sabotage) import Base
+import Consensus
+import Keyspace
+import Watch
+
+// Applies the entries that the `Applier` has time for, and tells the other parts of each.
+extension Replica {
+    mutating func applyCommitted(isWriting: Bool, into effects: inout ReplicaEffects) {
+        guard effects.failure == nil, let entries = applier.nextEntries(isWriting: isWriting, &diskReads, &core) else { return }
+        apply(entries, into: &effects)
+        applier.planRest(core)
+    }
+
+    mutating func apply(_ entries: [Entry], into effects: inout ReplicaEffects) {
+        let hasWatchers = watchers.count > 0
+        var first = 0
+        while first < entries.count {
+            let group = entries[first..<min(first + Keyspace.touchAhead, entries.count)]
+            core.keyspace.touch(group)
+            for entry in group where entry.index > core.keyspace.appliedIndex {
+                // What is left is found again in the next turn.
+                guard effects.failure == nil, applier.hasTime(for: entry, hasWatchers: hasWatchers, core),
+                    let outcome = applier.apply(entry, wantsResult: writes.awaits(entry.index), room, &core, into: &effects)
+                else { return }
+                noteApplied(entry, outcome, into: &effects)
+            }
+            first = group.endIndex
+        }
+    }
+
+    mutating func finishLongEntry(into effects: inout ReplicaEffects) {
+        let long = applier.endLongEntry()
+        defer { effects.released = long.release() }
+        // The wait was no sign that this member lags.
+        reads.extendExpiries(core)
+        // A leader's snapshot may have overtaken it.
+        guard long.entry.index == core.keyspace.appliedIndex.next else { return }
+        do { noteApplied(long.entry, try long.commit(to: &core.keyspace), into: &effects) } catch { effects.failure = .unapplicable(error) }
+    }
+
+    private mutating func noteApplied(_ entry: Entry, _ outcome: Outcome, into effects: inout ReplicaEffects) {
+        if core.limits.sabotage == .historyByWallClock { core.keyspace.ageHistory(to: core.input.wallMs) }
+        record?.note(entry, core.keyspace)
+        core.successionRecord.note(entry)
+        snapshotter.noteApplied(entry, core)
+        leases.noteTouched(core)
+        if entry.kind == .featureLevel, core.isWatched { effects.events.append(.featureLevelRaised(core.keyspace.featureLevel)) }
+        writes.answer(entry, with: outcome, &core, into: &effects)
+    }
+}

@@ -1,0 +1,51 @@
+import Base
+import Consensus
+import Keyspace
+import Storage
+
+// One step of Raft, and obedience to its effects, in their order (house law: the order is part of the algorithm).
+extension Replica {
+    mutating func advanceRaft(into effects: inout ReplicaEffects) {
+        reads.beginRound(&core)
+        let proposing = logWriter.isSynced ? writes.propose(&core) : 0
+        features.raiseLevel(&core)
+        if applier.longEntry == nil { features.proposeSettings(&core) }
+        let ending = leases.proposeEnds(reads, &core)
+        ticker.tick(&core)
+        room.relieveDisks(&core)
+        snapshotter.proposeMark(room, &core)
+        if membership.count > 0 { membership.propose(&core, into: &effects) }
+        core.input.applied = core.keyspace.appliedIndex
+        core.input.isReplaying = applier.isReplaying(core)
+        core.input.isDiskFull = room.isDiskFull(core)
+        core.input.diskRoom = core.storage.diskRoomBytes
+        screen.filter(&room, snapshotter, &core, into: &effects)
+        let transferTarget = core.input.transferTo
+        core.raft.step(&core.input, into: &core.raftEffects)
+        core.input.removeAll()
+        // Only a simulator lives to see this.
+        if core.raft.brokenLaw != nil { return }
+        effects.send.append(contentsOf: core.raftEffects.sendNow)
+        if case .some = record, let write = core.raftEffects.write { record.update { $0.write = write } }
+        logWriter.write(&core)
+        logWriter.sendWhenDurable(core, into: &effects)
+        writes.settleDoubts(&core, into: &effects)
+        writes.settleProposals(proposing, &forwarder, &core, into: &effects)
+        leases.settleEnds(ending, core, into: &effects)
+        reads.settleRounds(&forwarder, &core, into: &effects)
+        for load in core.raftEffects.loads {
+            diskReads.read(.load(load.token), from: load.from, through: load.through, maxBytes: load.maxBytes, &core)
+        }
+        sender.send(&core, into: &effects)
+        if let index = core.raftEffects.compacted {
+            core.storage.compact(through: index)
+            core.firstIndex = core.storage.firstIndex
+        }
+        writes.noteLeadership(&forwarder, &core, into: &effects)
+        transfer.settle(to: transferTarget, &core, into: &effects)
+        if membership.count > 0 { membership.settle(&core, into: &effects) }
+        effects.events.append(contentsOf: core.raftEffects.events)
+        effects.isContradicted = core.raftEffects.isContradicted
+        core.raftEffects.removeAll()
+    }
+}

@@ -1,0 +1,39 @@
+import Base
+import Consensus
+import Keyspace
+import Storage
+
+// The log names the indexes of snapshots. So all members write the same bytes: they can repair each other's chunks, and compare their
+// stores by one checksum (docs/decisions/repair.md).
+extension Snapshotter {
+    mutating func proposeMark(_ room: borrowing DiskRoom, _ core: inout ReplicaCore) {
+        guard core.raft.role == .leader else { return }
+        // A member whose disk is full takes a snapshot of its own. When it has room again, all need a common one.
+        let hearsOfFullDisk = core.raft.hearsOfFullDisk
+        if hearsOfFullDisk { wantsSnapshotMark = true }
+        guard !isMarkUnderWay(core), case .none = snapshotting, case .none = marked, !core.storage.isFull, room.maySnapshot(core),
+            wantsSnapshotMark && !hearsOfFullDisk
+                || isMarkWorthwhile(core) && (core.storage.logBytesSinceSnapshot >= logBytesForMark(core) || isSnapshotDueByWork(core))
+                    && core.input.tookSnapshot == nil
+        else { return }
+        wantsSnapshotMark = false
+        core.input.proposals.append(
+            Proposal(kind: .noOperation, version: core.hasOtherMembers ? Entry.snapshotMarkVersion : 1, data: Bytes()))
+        lastMark = LogPosition(index: core.raft.lastIndex.advanced(by: core.input.proposals.count), term: core.raft.term)
+    }
+
+    /// When writers pause, a snapshot costs them nothing, and it spares a restart or a newcomer the long log.
+    private func logBytesForMark(_ core: borrowing ReplicaCore) -> Int {
+        guard core.now - writtenAt >= core.limits.idlePause else { return snapshotSpan(core).start }
+        return min(snapshotSpan(core).start, max(core.limits.idleLogBytes, core.limits.snapshotLogBytes, core.snapshotBytes / 8))
+    }
+
+    /// This leader has proposed a mark and not applied it yet.
+    func isMarkUnderWay(_ core: borrowing ReplicaCore) -> Bool {
+        lastMark.index > core.keyspace.appliedIndex && core.raft.role == .leader && core.raft.term == lastMark.term
+    }
+
+    func isMarkWorthwhile(_ core: borrowing ReplicaCore) -> Bool {
+        core.hasOtherMembers && core.keyspace.appliedIndex > core.raft.snapshotIndex
+    }
+}

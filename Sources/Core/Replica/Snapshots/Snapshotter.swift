@@ -1,0 +1,210 @@
+@_spi(Sabotage) import Base
+import Consensus
+import Keyspace
+import LogFormat
+import Storage
+
+/// Snapshots of one's own (dissertation 5.1): frozen in an instant, encoded elsewhere in pieces, written beside the log; the
+/// log is cut when they are durable, and not before.
+struct Snapshotter: ~Copyable {
+    /// A version of the store that is to become a snapshot.
+    struct FrozenSnapshot {
+        var point: SnapshotPoint
+        var encoder: SnapshotEncoder
+        /// The log asked for it.
+        var isMarked: Bool
+        var pastBytes: Int
+        var effort: Int
+    }
+
+    /// A snapshot that is being written.
+    struct Snapshotting {
+        /// Which of them; work that comes back for another is void.
+        var number: UInt64
+        var point: SnapshotPoint
+        var isMarked: Bool
+        var keyCount: Int
+        var pastBytes: Int
+        /// The entries before it take long to apply.
+        var coversMuchWork: Bool
+        /// What is left to encode, when nobody is at it.
+        var rest: Rest?
+        var pace: SnapshotPace
+
+        /// Boxed, since every turn copies the whole to look at the pace.
+        final class Rest: Sendable {
+            let encoder: SnapshotEncoder
+            init(_ encoder: SnapshotEncoder) { self.encoder = encoder }
+        }
+    }
+
+    /// How many keys the newest snapshot holds, and how many bytes of the past.
+    private(set) var keysInSnapshot = 0
+    private(set) var pastInSnapshot = 0
+    /// `effort` when the newest snapshot began.
+    private(set) var effortInSnapshot = 0
+    private(set) var snapshotting: Snapshotting?
+    /// The store as of the newest snapshot mark, until its snapshot can begin.
+    private(set) var marked: FrozenSnapshot?
+    /// The last mark that this member proposed, and whether it wants one however short the log is.
+    var lastMark = LogPosition.start
+    var wantsSnapshotMark = false
+    /// Of the newest marked snapshot that this process has encoded.
+    private(set) var digest: StoreDigest?
+    /// When a command was last applied.
+    private(set) var writtenAt = Instant.zero
+    private(set) var snapshotNumber: UInt64 = 0
+    /// A leader wants to send one: none of one's own is begun before.
+    private var ownSnapshotAt = Instant.zero
+    /// One is to be taken whatever the thresholds say: the simulator's wish.
+    private(set) var isSnapshotDemanded = false
+
+    func deadline(_ core: borrowing ReplicaCore) -> Instant {
+        core.storage.snapshotBacklogBytes < core.limits.snapshotBacklogBytes ? nextSnapshotPiece(core) : .never
+    }
+
+    mutating func demand() { isSnapshotDemanded = true }
+
+    /// The store was just loaded from a snapshot.
+    mutating func noteRestored(_ core: borrowing ReplicaCore) {
+        (keysInSnapshot, pastInSnapshot, effortInSnapshot) = (core.keyspace.count, core.keyspace.pastBytes, core.effort)
+    }
+
+    mutating func noteApplied(_ entry: Entry, _ core: borrowing ReplicaCore) {
+        if entry.kind == .command || entry.kind == .mirror { writtenAt = core.now }
+        if entry.isSnapshotMark { marked = freezeSnapshot(isMarked: true, core) }
+    }
+
+    /// Begins one early enough to be done when the log is as long as it may become. What others have committed may be applied before
+    /// this disk knows its term; a snapshot, which is written beside the log, may not be there sooner.
+    mutating func beginIfDue(
+        _ room: borrowing DiskRoom, _ scrubber: borrowing Scrubber, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
+    ) {
+        guard core.raft.isTermDurable, snapshotting == nil, core.now >= ownSnapshotAt, !core.storage.isWritingSnapshot,
+            effects.failure == nil, let frozen = nextSnapshot(room, scrubber, core)
+        else { return }
+        let index = frozen.point.index
+        snapshotNumber += 1
+        if frozen.isMarked {
+            if core.raft.role != .leader { wantsSnapshotMark = false }
+        } else if core.hasOtherMembers, !isSnapshotDemanded {
+            // No other member has this snapshot to repair it from. This member proposes a mark when it leads.
+            wantsSnapshotMark = true
+        }
+        isSnapshotDemanded = false
+        core.storage.beginSnapshot(index: index, term: frozen.point.term)
+        if core.limits.sabotage == .logCutBeforeSnapshot { core.storage.compact(through: index) }
+        // A snapshot that begins late has only the room that the log has left.
+        let span = min(snapshotSpan(core).length, allowedLogBytes(core) - core.storage.logBytesSinceSnapshot)
+        snapshotting = Snapshotting(
+            number: snapshotNumber, point: frozen.point, isMarked: frozen.isMarked, keyCount: frozen.encoder.head.keyCount,
+            pastBytes: frozen.pastBytes, coversMuchWork: isReplayLong(core),
+            rest: .init(frozen.encoder),
+            pace: SnapshotPace(bytes: nextSnapshotBytes(core), logBytes: core.storage.logBytesSinceSnapshot, span: span, now: core.now))
+        effortInSnapshot = frozen.effort
+    }
+
+    private mutating func nextSnapshot(_ room: borrowing DiskRoom, _ scrubber: borrowing Scrubber, _ core: borrowing ReplicaCore)
+        -> FrozenSnapshot?
+    {
+        // A snapshot from the middle of a replay lets little of the log go. With restarts in quick succession the log would fill the disk.
+        guard core.keyspace.appliedIndex >= core.successionRecord.recovered.committed || isSnapshotDemanded else { return nil }
+        let newest = max(core.raft.snapshotIndex, core.storage.snapshot?.index ?? 0)
+        // The log names each mark once. So a marked snapshot skips the pause after a failed one, unless the disk is still full.
+        if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, room.maySnapshot(core) || !core.storage.isFull {
+            return frozen
+        }
+        guard
+            room.maySnapshot(core)
+                && (core.storage.isFull && logWorthGivingBack(core) || isSnapshotDue(core) || scrubber.needsSnapshotToMend(core))
+                || isSnapshotDemanded,
+            core.keyspace.appliedIndex > newest || core.keyspace.appliedIndex == newest && scrubber.health.isSnapshotDamaged
+        else { return nil }
+        return freezeSnapshot(isMarked: false, core)
+    }
+
+    /// Nil when the log does not know the term or the configuration of the applied entry any more. A member that joined later
+    /// never learns the first configuration, and so skips the marks under it.
+    private func freezeSnapshot(isMarked: Bool, _ core: borrowing ReplicaCore) -> FrozenSnapshot? {
+        guard let placed = core.raft.configuration(asOf: core.keyspace.appliedIndex), !isMarked || !placed.configuration.members.isEmpty,
+            let encoder = core.encoder(
+                of: core.keyspace.frozen(), chunkBytes: core.limits.snapshotChunkBytes,
+                succession: core.successionRecord.forSnapshot(at: core.keyspace.featureLevel))
+        else { return nil }
+        let point = SnapshotPoint(index: encoder.head.index, term: encoder.head.term, configuration: placed, timeMs: encoder.head.timeMs)
+        return FrozenSnapshot(point: point, encoder: encoder, isMarked: isMarked, pastBytes: core.keyspace.pastBytes, effort: core.effort)
+    }
+
+    /// Hands out the next piece of work, unless the disk is behind or it is too early for it.
+    mutating func step(_ scrubber: borrowing Scrubber, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) {
+        guard let current = snapshotting, let rest = current.rest,
+            core.storage.snapshotBacklogBytes < core.limits.snapshotBacklogBytes,
+            core.storage.isFull || isShortOfRoom(core) || marked != nil || scrubber.health.isDamaged || core.now >= nextSnapshotPiece(core)
+                || current.pace.isDue(bytesDone: Int(rest.encoder.byteCount), logBytes: core.storage.logBytesSinceSnapshot)
+        else { return }
+        let logBytes = core.storage.logBytesSinceSnapshot
+        snapshotting.update {
+            $0.rest = nil
+            $0.pace.notePiece(logBytes: logBytes, now: core.now)
+        }
+        effects.snapshotWork = SnapshotWork(number: current.number, encoder: rest.encoder, bytes: core.limits.snapshotWorkBytes)
+    }
+
+    mutating func finish(_ work: SnapshotWork.Done, _ core: inout ReplicaCore) {
+        guard snapshotting?.number == work.number else { return }
+        for chunk in work.chunks { core.storage.appendToSnapshot(chunk) }
+        snapshotting.update { $0.rest = work.rest.map { .init($0) } }
+        guard work.rest == nil, let current = snapshotting else { return }
+        core.storage.finishSnapshot()
+        if current.isMarked { digest = StoreDigest(index: current.point.index, checksum: work.checksum) }
+    }
+
+    /// Returns false if the snapshot is a leader's.
+    mutating func noteDurable(_ index: Index, _ core: inout ReplicaCore) -> Bool {
+        guard let current = snapshotting, current.point.index == index else { return false }
+        snapshotting = nil
+        (keysInSnapshot, pastInSnapshot) = (current.keyCount, current.pastBytes)
+        core.input.tookSnapshot = current.point
+        cutLog(behind: current.point, keepsEntries: !current.coversMuchWork, &core)
+        return true
+    }
+
+    /// Returns false if the snapshot is a leader's.
+    mutating func noteFailed(_ index: Index, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) -> Bool {
+        guard snapshotting?.point.index == index else { return false }
+        if core.isWatched { effects.events.append(.snapshotLacksSpace(index: index)) }
+        snapshotting = nil
+        return true
+    }
+
+    /// Slow followers get entries as long as the log has them: some stay, and within a bound all that somebody still needs.
+    /// `keepsEntries`: false where a member that was away for long is better served by the snapshot.
+    func cutLog(behind point: SnapshotPoint, keepsEntries: Bool = true, _ core: inout ReplicaCore) {
+        // On a full disk nobody is served by entries that keep the next ones out.
+        guard !core.storage.isFull else {
+            core.input.compactThrough = point.index
+            return
+        }
+        let kept = keepsEntries ? min(point.index.rawValue, UInt64(core.limits.keptEntries)) : 0
+        var through = max(Index(point.index.rawValue - kept), core.storage.firstIndex(ofLast: keptLogBytes(core)).previous)
+        if let limit = core.raft.compactionLimit, core.storage.neededLogBytes < keptLogBytesForOthers(core),
+            core.limits.sabotage != .logNotKept
+        {
+            through = min(through, limit)
+        }
+        core.input.compactThrough = min(through, point.index)
+        // As if no more keys were new: a store that has grown, and stops, has no use for more, and its disk no room.
+        core.storage.logRoomBytes = usualLogBytes(core)
+    }
+
+    /// A leader's snapshot goes before one's own; and none is begun while what was written of that is taken away, or the
+    /// leader's would find the next one in its way each time that it asks again.
+    mutating func yieldToLeader(_ core: inout ReplicaCore) -> Bool {
+        if snapshotting != nil {
+            snapshotting = nil
+            core.storage.abandonSnapshot()
+        }
+        ownSnapshotAt = core.now + core.limits.snapshotYield
+        return !core.storage.isWritingSnapshot
+    }
+}
