@@ -272,7 +272,7 @@ class Swiftwater(Store):
                                  *(self.certificates.flags(f"n{i}") if self.certificates else [])])
 
     def sign_in(self, program):
-        words = [program, "--endpoints", f"127.0.0.1:{self.wait_for_leader()}", *self.certificates.flags("root")]
+        words = [program, "--timeout", "60s", "--endpoints", f"127.0.0.1:{self.wait_for_leader()}", *self.certificates.flags("root")]
         for line in ("user add root", "user grant root root", "auth enable", "login root --print"):
             token = subprocess.run(words + line.split(), input="password", capture_output=True, text=True, check=True).stdout.strip()
         self.metadata = ("-H", f"token: {token}")
