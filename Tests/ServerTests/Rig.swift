@@ -37,7 +37,7 @@ import VirtualDisk
     private var now = Loop.now
     private var connections: UInt64 = 0
 
-    init(limits: [Ledger.Account: Int] = [:]) async throws {
+    init(limits: [Ledger.Account: Int] = [:], isFounded: Bool = true) async throws {
         let members = Configuration(members: [Configuration.Member(id: 1, name: "n1", address: "h:1")])
         let identity = Identity(member: 1, name: "n1", cluster: members.clusterID, configuration: members.encode())
         var small = StorageLimits()
@@ -50,7 +50,7 @@ import VirtualDisk
             Engine(Node(replica, on: log, identity: identity, address: "h:1", now: now)), on: OnLoop.thread.loop, options: MemberOptions(),
             ledger: Ledger(limits: limits), audit: try AuditTrail(MemberOptions(), log: Self.log), log: Self.log)
         Self.all.append(self)
-        try await run { store.featureLevel == .newest }
+        if isFounded { try await run { store.featureLevel == .newest } }
     }
 
     /// A call on a connection of its own.

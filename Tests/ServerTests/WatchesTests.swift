@@ -44,6 +44,18 @@ import Watch
         #expect(call.fake.messages == ["a", "b", "c", "d"])
     }
 
+    @Test("The first clients of a new cluster get a watch and a revision")
+    func founding() async throws {
+        let rig = try await Rig(isFounded: false)
+        let call = rig.call()
+        var (revisions, hasBegun) = ([UInt64](), false)
+        rig.store.watch(call, WatchRequest(.prefix("")), from: 2, began: { hasBegun = true }, send: { _ in })
+        rig.store.latestRevision(rig.call(.etcd)) { revisions.append($0) }
+        rig.store.read(rig.call(.etcd), .single(.get(key: "a")), .linearizable) { outcome, _ in revisions.append(outcome.revision) }
+        try await rig.run { revisions.count == 2 && (hasBegun || call.isClosed) }
+        #expect(revisions == [1, 1] && call.fake.status == nil)
+    }
+
     @Test("At the limit the newcomer is refused, and a watcher that leaves frees its place")
     func limit() async throws {
         let rig = try await Rig(limits: [.watchers: 2])
@@ -54,5 +66,6 @@ import Watch
         #expect(!watch(rig).isClosed)
         rig.store.endStreams(.stopping)
         #expect(calls[1].fake.status?.code == .unavailable && rig.store.ledger.used(.watchers) == 0)
+        #expect(watch(rig).fake.status?.code == .unavailable)
     }
 }

@@ -24,8 +24,11 @@ extension Store {
                 return call.fail(failed, inTransaction: command.isTransaction)
             }
             guard !call.isClosed else { return }
-            if call.exchange.hasRoom(forBytes: outcome.size) { return then(outcome, freshness == .local ? answer.age : nil) }
-            call.exchange.whenRoom { call.store.read(call, command, freshness, mayBeLong: mayBeLong, then: then) }
+            func again() { call.store.read(call, command, freshness, mayBeLong: mayBeLong, then: then) }
+            // To etcd's clients no store has revision 0.
+            if outcome.revision == 0, call.dialect != .native, call.store.cluster.isFounding { return call.store.afterFounding(again) }
+            guard call.exchange.hasRoom(forBytes: outcome.size) else { return call.exchange.whenRoom(again) }
+            then(outcome, freshness == .local ? answer.age : nil)
         }
         requests.submit(.read(command, freshness), for: call, waiter)
     }
@@ -36,7 +39,14 @@ extension Store {
     /// The same, but it never fails: without a leader it gives this member's own revision.
     public func latestRevision(_ call: Call, then: @escaping (UInt64) -> Void) {
         guard !cluster.hasLostLeader else { return then(revision) }
-        requests.submitAsMember(.presentRevision, for: call) { [self] in then((try? $0.result.outcome.get().revision) ?? revision) }
+        requests.submitAsMember(.presentRevision, for: call) { [self] in
+            guard !cluster.isFounding else { return afterFounding { self.latestRevision(call, then: then) } }
+            then((try? $0.result.outcome.get().revision) ?? revision)
+        }
+    }
+
+    private func afterFounding(_ then: @escaping () -> Void) {
+        if cluster.isFounding { OneShot(loop).start(after: .milliseconds(10)) { self.afterFounding(then) } } else { then() }
     }
 
     /// Gives the handler one version of the store in slices, as fast as the client reads. Ending the call ends the listing.

@@ -30,6 +30,8 @@ public final class Store {
     let requests: Requests
     let workers: Workers
     let pinned: PinnedVersions
+    /// Set by `endStreams`. A client may open its stream again at once, so each turn ends those, too.
+    private var streamsEnd: Failure?
 
     init(_ engine: Engine, on loop: Loop, options: MemberOptions, ledger: Ledger, audit: AuditTrail, log: Logger) {
         (self.engine, self.loop, self.options, self.ledger) = (engine, loop, options, ledger)
@@ -59,13 +61,18 @@ public final class Store {
     func deliver(_ effects: borrowing NodeEffects) {
         for id in effects.queued { requests.noteQueued(id) }
         cluster.noteLeader()
-        if cluster.leader == nil, cluster.isRemoved { endStreams(.removed) }
+        if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }
         for answer in effects.groups[0].answers { requests.give(answer) }
         watches.deliver(effects.groups[0].news)
     }
 
     /// A member that stops, or was removed, says so at once: its clients go on with another.
     func endStreams(_ failure: Failure) {
+        streamsEnd = failure
+        endOpenStreams(failure)
+    }
+
+    private func endOpenStreams(_ failure: Failure) {
         leases.endStreams(failure)
         watches.endAll(failure)
     }

@@ -22,6 +22,7 @@ public final class Cluster {
     public private(set) var isRemoved: Bool
     public private(set) var leaderChanges: UInt64 = 0
     private var leaderlessSince: Instant?
+    private var firstLeaderAt: Instant?
 
     init(_ loop: Loop, _ engine: Engine, options: MemberOptions) {
         (self.loop, self.engine, self.options, startedAt) = (loop, engine, options, loop.now)
@@ -32,10 +33,14 @@ public final class Cluster {
     /// After each turn.
     func noteLeader() {
         let present = engine.node.replica.leader
-        if present != nil, present != leader { leaderChanges += 1 }
+        if present != nil, present != leader { (leaderChanges, firstLeaderAt) = (leaderChanges + 1, firstLeaderAt ?? loop.now) }
         (leader, term, isRemoved) = (present, engine.node.replica.term, engine.node.replica.isRemoved)
         leaderlessSince = leader == nil ? leaderlessSince ?? loop.now : nil
     }
+
+    /// A new cluster has no history and no revisions until its first leader has raised the feature level. One that stays below that
+    /// level has members of an older version.
+    var isFounding: Bool { engine.node.replica.featureLevel < .history && firstLeaderAt.map { loop.now - $0 < .seconds(3) } == true }
 
     public var configuration: Configuration { engine.node.replica.configuration }
     public var isLeader: Bool { engine.node.replica.role == .leader }

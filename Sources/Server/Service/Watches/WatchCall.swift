@@ -28,7 +28,9 @@ extension Store {
                 if !call.isClosed { began() }
             }
         }
-        if from == 0 { presentRevision(call) { begin(from: $0 + 1) } } else { begin(from: from) }
+        func start() { if from == 0 { presentRevision(call) { begin(from: $0 + 1) } } else { begin(from: from) } }
+        // The cluster may be new, or this member may be replaying its log.
+        if featureLevel < .history { latestRevision(call) { _ in start() } } else { start() }
     }
 }
 
