@@ -26,6 +26,12 @@ struct UploadsTests {
         #expect(uploads.isEmpty && ledger.used(.uploads) == 0)
     }
 
+    @Test("A slow commit lets no more requests in")
+    func slowCommit() {
+        for ticket in begin("abc")[..<2] { #expect(uploads.receive(100, of: ticket)) }
+        #expect(advance(seconds: 4) == "")
+    }
+
     @Test("A request above the limit is received alone")
     func oversized() { #expect(begin("ab", bytes: 500).map(\.state) == [.granted, .waiting]) }
 
@@ -42,5 +48,6 @@ struct UploadsTests {
         let tickets = begin("abc")
         ledger.add(.inbound, 601)
         #expect(tickets.map { uploads.receive(10, of: $0) } == [true, true, false])
+        #expect([100, 200].map(uploads.admitsFromPeer) == [true, false])
     }
 }

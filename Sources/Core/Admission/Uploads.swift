@@ -21,17 +21,17 @@ public final class Uploads<Request> {
         fileprivate var receivedBytes = 0
         fileprivate var since: Instant
         fileprivate var handle: FairQueue<Ticket>.Handle?
+        fileprivate var hasArrived: Bool { receivedBytes >= bytes }
 
         fileprivate init(_ request: Request, bytes: Int, at now: Instant) { (self.request, self.bytes, since) = (request, bytes, now) }
     }
 
-    /// A slow sender, or a request that waits for a lock, delays others for no longer than this.
-    static var longestGrant: Interval { .seconds(1) }
+    /// A slow sender delays others for no longer than this. A request that has arrived counts for up to `longestWait`.
+    static var longestTransfer: Interval { .seconds(1) }
     static var longestWait: Interval { .seconds(5) }
 
     private let ledger: Ledger
     private var waiting = FairQueue<Ticket>()
-    /// Oldest first.
     private var granted: [Ticket] = []
     private var nextSweep = Instant.zero
 
@@ -47,11 +47,18 @@ public final class Uploads<Request> {
     /// Notes that `bytes` more have arrived. False: refuse the request, before the inbound buffer fills and connections are evicted.
     public func receive(_ bytes: Int, of ticket: Ticket) -> Bool {
         ticket.receivedBytes += bytes
-        if ticket.receivedBytes >= ticket.bytes {
+        if ticket.hasArrived {
             if ticket.state == .waiting { end(ticket) }
             return true
         }
-        if ticket.state == .granted || ledger.used(.inbound) <= ledger.limit(.inbound) / 3 * 2 { return true }
+        return ticket.state == .granted || admitsUnpaced()
+    }
+
+    /// The same for a request of a peer, which does not wait. `holding`: the inbound bytes of its connection's other requests.
+    public func admitsFromPeer(holding: Int) -> Bool { holding <= ledger.limit(.inbound) / 8 || admitsUnpaced() }
+
+    private func admitsUnpaced() -> Bool {
+        if ledger.used(.inbound) <= ledger.limit(.inbound) / 3 * 2 { return true }
         ledger.countRefusal(.uploads)
         return false
     }
@@ -68,8 +75,7 @@ public final class Uploads<Request> {
 
     /// Returns the tickets whose wait is over. Call it after `end`, and a few times a second.
     public func advance(to now: Instant) -> [Ticket] {
-        var ready = now >= nextSweep ? takeOverdue(at: now) : []
-        while let oldest = granted.first, now >= oldest.since + Self.longestGrant { end(oldest) }
+        var ready = now >= nextSweep ? sweep(at: now) : []
         while waiting.first.map(fits) == true, let next = waiting.popFirst() {
             grant(next, at: now)
             ready.append(next)
@@ -79,7 +85,8 @@ public final class Uploads<Request> {
 
     public var isEmpty: Bool { granted.isEmpty && waiting.isEmpty }
 
-    private func takeOverdue(at now: Instant) -> [Ticket] {
+    /// Ends grants that have lapsed, and returns the tickets that have waited too long.
+    private func sweep(at now: Instant) -> [Ticket] {
         nextSweep = now + .milliseconds(200)
         let overdue = waiting.removeAll { now >= $0.since + Self.longestWait }
         // Clients that announce requests and do not send them must not get others refused.
@@ -88,6 +95,7 @@ public final class Uploads<Request> {
             ticket.state = isOverloaded ? .refused : .unpaced
             if isOverloaded { ledger.countRefusal(.uploads) }
         }
+        for ticket in granted where now >= ticket.since + (ticket.hasArrived ? Self.longestWait : Self.longestTransfer) { end(ticket) }
         return overdue
     }
 

@@ -52,6 +52,7 @@ extension ServerCall {
     public func countAsLongLived() {
         guard !isLongLived, let session else { return }
         isLongLived = true
+        endUpload(session)
         move(to: .prompt)
         session.addLongLivedCall()
     }

@@ -6,12 +6,13 @@ import CNGHTTP2
 extension ServerCall {
     /// Called after each piece of a request that comes in several.
     func paceUpload(received count: Int, _ session: ServerSession) {
-        guard phase == .running, !session.isPreferred else { return }
+        guard phase == .running else { return }
         let core = session.core
         if upload == nil {
             guard assembler.expectedBytes > core.initialWindowBytes else { return }
-            // Some methods for peers are called on connections of their own.
-            guard policy.access == .client else { return widenWindow() }
+            guard policy.access == .client else {
+                return core.uploads.admitsFromPeer(holding: session.inboundBytes - heldBytes) ? widenWindow() : refuse(at: .inbound)
+            }
             upload = core.uploads.begin(self, bytes: assembler.expectedBytes - assembler.partialBytes + count, for: flow, at: core.now)
             obeyUpload()
         }
