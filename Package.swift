@@ -94,7 +94,7 @@ let package = Package(
         room("Core/Consensus", ["Base"]),
         room("Core/Keyspace", ["Base"]),
         room("Core/LogFormat", ["Base"]),
-        room("Core/Admission", ["Base", deque]),
+        busyRoom("Core/Admission", ["Base", deque]),
         room("Core/Watch", ["Base", "Keyspace", "Admission", deque, heap]),
         room("Core/Storage", ["Base", "Consensus", "LogFormat", deque]),
         room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", deque, heap]),

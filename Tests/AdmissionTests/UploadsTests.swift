@@ -23,7 +23,7 @@ struct UploadsTests {
         #expect(advance(seconds: 0) == "d")
         #expect(advance(seconds: 1) == "xe")
         tickets.forEach(uploads.end)
-        #expect(uploads.isEmpty && ledger.used(.uploads) == 0)
+        #expect(advance(seconds: 1) == "" && uploads.isIdle && ledger.used(.uploads) == 0)
     }
 
     @Test("A slow commit lets no more requests in")

@@ -113,9 +113,9 @@ public final class ConnectionTable {
     @usableFromInline
     func didChangeOverLimit(_ account: Ledger.Account, by more: Int, at now: Instant) {
         let (total, limit) = (ledger.used(account), ledger.limit(account))
-        growth[account.rawValue] = max(0, growth[account.rawValue] + more)
-        guard more > 0, growth[account.rawValue] > limit / 32 else { return }
-        growth[account.rawValue] = 0
+        growth[account.index] = max(0, growth[account.index] + more)
+        guard more > 0, growth[account.index] > limit / 32 else { return }
+        growth[account.index] = 0
         var left = seats.reduce(total) { $1.state == .evicted ? $0 - $1.held(account).bytes : $0 }
         guard left > limit else { return }
         let what = account == .inbound ? "bytes of unfinished requests are held" : "bytes of answers wait for clients"

@@ -1,6 +1,6 @@
 extension Ledger {
     /// docs/MEMORY.md lists the limits and what happens at each.
-    public enum Account: Int, CaseIterable, Sendable {
+    public enum Account: CaseIterable, Sendable {
         /// gRPC and HTTP/1.1 together; see `ConnectionTable`.
         case connections
         /// See `Ledger.isPinned`. Fewer than `connections`, so that watchers cannot lock out writers, nor lock waiters the unlock.
@@ -59,6 +59,9 @@ extension Ledger.Account {
         case .connections, .pinnedConnections, .inbound, .outbound, .uploads, .abandonedBytes, .fetches, .callsOut, .backups: 0
         }
     }
+
+    /// The position in `allCases`. A synthesized `rawValue` is not inlined into other modules.
+    @inlinable var index: Int { Int(unsafeBitCast(self, to: UInt8.self)) }
 
     var pinsConnection: Bool { self == .watchers || self == .lockWaiters }
 

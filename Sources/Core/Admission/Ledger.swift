@@ -13,20 +13,23 @@ public final class Ledger: @unchecked Sendable {
         var connection: UInt64
     }
 
-    @usableFromInline var balances: [Balance]
+    /// One for each account. Inline, because every request changes several.
+    @usableFromInline var balances: InlineArray<15, Balance>
     /// What each connection has taken with `take`. Invariant: no value is zero.
     private var holdings: [Holding: Int] = [:]
 
     /// `limits` replaces the derived limits of some accounts.
     public init(memory: Int = 4 << 30, descriptors: Int = 1 << 20, maxMessageBytes: Int = 4 << 20, limits: [Account: Int] = [:]) {
-        balances = Account.allCases.map {
-            Balance(limit: limits[$0] ?? $0.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes))
+        balances = InlineArray { index in
+            let account = Account.allCases[index]
+            let derived = account.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes)
+            return Balance(limit: limits[account] ?? derived)
         }
     }
 
-    @inlinable public func used(_ account: Account) -> Int { balances[account.rawValue].used }
-    @inlinable public func limit(_ account: Account) -> Int { balances[account.rawValue].limit }
-    public func refusals(_ account: Account) -> UInt64 { balances[account.rawValue].refusals }
+    @inlinable public func used(_ account: Account) -> Int { balances[account.index].used }
+    @inlinable public func limit(_ account: Account) -> Int { balances[account.index].limit }
+    public func refusals(_ account: Account) -> UInt64 { balances[account.index].refusals }
 
     // MARK: For callers that know what their connection holds
 
@@ -45,9 +48,9 @@ public final class Ledger: @unchecked Sendable {
     }
 
     /// Counts `amount` regardless of the limit. A negative amount is released.
-    @inlinable public func add(_ account: Account, _ amount: Int) { balances[account.rawValue].used += amount }
+    @inlinable public func add(_ account: Account, _ amount: Int) { balances[account.index].used += amount }
 
-    public func countRefusal(_ account: Account) { balances[account.rawValue].refusals += 1 }
+    public func countRefusal(_ account: Account) { balances[account.index].refusals += 1 }
 
     // MARK: By flow
 

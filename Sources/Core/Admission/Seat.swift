@@ -57,7 +57,7 @@ public final class Seat {
     /// Counts more bytes of requests, or fewer when negative. Beyond the limit, connections are evicted, possibly this one.
     @inlinable
     public func hold(inbound more: Int, at now: Instant) {
-        guard state != .left else { return }
+        guard more != 0, state != .left else { return }
         if inbound.bytes <= Self.fewBytes { inbound.since = now }
         inbound.bytes += more
         table.add(.inbound, more, at: now)
@@ -66,7 +66,7 @@ public final class Seat {
     /// The same for bytes of responses.
     @inlinable
     public func hold(outbound more: Int, at now: Instant) {
-        guard state != .left else { return }
+        guard more != 0, state != .left else { return }
         if outbound.bytes <= Self.fewBytes { outbound.since = now }
         outbound.bytes += more
         table.add(.outbound, more, at: now)

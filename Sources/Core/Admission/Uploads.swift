@@ -30,6 +30,8 @@ public final class Uploads<Request> {
     static var longestTransfer: Interval { .seconds(1) }
     static var longestWait: Interval { .seconds(5) }
 
+    /// True when `advance` has nothing to do. Stored, because it is read in every turn.
+    public private(set) var isIdle = true
     private let ledger: Ledger
     private var waiting = FairQueue<Ticket>()
     private var granted: [Ticket] = []
@@ -41,6 +43,7 @@ public final class Uploads<Request> {
     public func begin(_ request: Request, bytes: Int, for flow: Flow, at now: Instant) -> Ticket {
         let ticket = Ticket(request, bytes: bytes, at: now)
         if waiting.isEmpty, fits(ticket) { grant(ticket, at: now) } else { ticket.handle = waiting.append(ticket, for: flow) }
+        isIdle = false
         return ticket
     }
 
@@ -80,10 +83,9 @@ public final class Uploads<Request> {
             grant(next, at: now)
             ready.append(next)
         }
+        isIdle = granted.isEmpty
         return ready
     }
-
-    public var isEmpty: Bool { granted.isEmpty && waiting.isEmpty }
 
     /// Ends grants that have lapsed, and returns the tickets that have waited too long.
     private func sweep(at now: Instant) -> [Ticket] {

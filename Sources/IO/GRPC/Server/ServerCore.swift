@@ -158,7 +158,7 @@ final class ServerCore {
     func account(unsent more: Int, of session: ServerSession) { session.seat.hold(outbound: more, at: now) }
 
     func advanceUploads() {
-        guard !uploads.isEmpty else { return }
+        guard !uploads.isIdle else { return }
         for ticket in uploads.advance(to: now) { ticket.request.obeyUpload() }
     }
 }
