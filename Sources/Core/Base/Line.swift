@@ -1,34 +1,34 @@
 /// A queue that anybody may leave from the middle, in amortised O(1).
 public struct Line<Element: Identifiable & Sendable>: Sendable where Element.ID: Sendable {
-    private var present: [Element.ID: (ticket: Int, element: Element)] = [:]
+    @usableFromInline var present: [Element.ID: (ticket: Int, element: Element)] = [:]
     /// With those who have left: their tickets are void.
-    private var order = ArraySlice<(ticket: Int, id: Element.ID)>()
-    private var tickets = 0
+    @usableFromInline var order = ArraySlice<(ticket: Int, id: Element.ID)>()
+    @usableFromInline var tickets = 0
 
-    public init() {}
+    @inlinable public init() {}
 
-    public var count: Int { present.count }
-    public var isEmpty: Bool { present.isEmpty }
+    @inlinable public var count: Int { present.count }
+    @inlinable public var isEmpty: Bool { present.isEmpty }
     /// In order.
-    public var all: [Element] { order.filter(isValid).compactMap { present[$0.id]?.element } }
+    @inlinable public var all: [Element] { order.filter(isValid).compactMap { present[$0.id]?.element } }
 
-    public func contains(_ id: Element.ID) -> Bool { present[id] != nil }
+    @inlinable public func contains(_ id: Element.ID) -> Bool { present[id] != nil }
 
-    public mutating func append(_ element: Element) {
+    @inlinable public mutating func append(_ element: Element) {
         tickets += 1
         present[element.id] = (tickets, element)
         order.append((tickets, element.id))
     }
 
-    public mutating func popFirst() -> Element? {
+    @inlinable public mutating func popFirst() -> Element? {
         while let first = order.popFirst() { if isValid(first) { return remove(first.id) } }
         return nil
     }
 
-    public mutating func remove(_ id: Element.ID) -> Element? {
+    @inlinable public mutating func remove(_ id: Element.ID) -> Element? {
         if order.count > 2 * present.count + 16 { order = ArraySlice(order.lazy.filter(isValid)) }
         return present.removeValue(forKey: id)?.element
     }
 
-    private func isValid(_ place: (ticket: Int, id: Element.ID)) -> Bool { present[place.id]?.ticket == place.ticket }
+    @inlinable func isValid(_ place: (ticket: Int, id: Element.ID)) -> Bool { present[place.id]?.ticket == place.ticket }
 }

@@ -28,7 +28,7 @@ public struct Replica: ~Copyable {
     var reads = Reads()
     var forwarder = Forwarder()
     var applier: Applier
-    var watchers: Watches
+    var watchers: WatchSet
     var leases = LeaseKeeper()
     var membership = MemberChanges()
     var transfer = LeadershipTransfer()
@@ -56,7 +56,7 @@ public struct Replica: ~Copyable {
         features = SharedFeatures(isFounder: raft.lastIndex == 0 && !raft.configuration.members.isEmpty)
         // The start has read everything.
         scrubber = Scrubber(firstScrub: now + limits.scrubInterval)
-        watchers = Watches(limits.watch)
+        watchers = WatchSet(limits.watch)
         core = ReplicaCore(raft: raft, firstIndex: firstIndex, storage: storage, limits: limits, now: now)
         deadline = findDeadline()
     }

@@ -176,7 +176,7 @@ extension Watchers {
             if !found.isEmpty { outbox.add(found) }
         }
         if !outbox.isEmpty { outbox.send(most: limits.messagesPerTurn, into: &news) }
-        while outbox.isEmpty, let question = questions.popFirst() { answer(question.watchers, keyspace, &news) }
+        while !questions.isEmpty, outbox.isEmpty, let question = questions.popFirst() { answer(question.watchers, keyspace, &news) }
     }
 
     private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {

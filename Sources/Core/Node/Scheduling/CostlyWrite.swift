@@ -50,7 +50,7 @@ struct CostlyWrite {
         if let lease = request.body.revokedLease { expected += replica.work(ofRevoking: lease) }
         if let command { expected += replica.work(ofWrite: command, most: Self.mostWork) }
         // Comparing a value costs as much as sending it.
-        if grantsAllowance { expected = (expected + request.body.size / Keyspace.bytesPerWork) * limits.allowancePercent / 100 }
+        if grantsAllowance { expected = (expected + request.size / Keyspace.bytesPerWork) * limits.allowancePercent / 100 }
         work = min(max(work, expected), Self.mostWork)
     }
 

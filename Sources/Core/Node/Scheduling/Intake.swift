@@ -89,11 +89,10 @@ struct Intake: ~Copyable {
 
     private func fitInline(_ requests: [Request], _ replica: borrowing Replica) -> Bool {
         guard !requests.isEmpty else { return true }
-        let (requests, isAuthOn) = (requests.span, replica.isAuthOn)
         var used = load(of: replica)
         for place in requests.indices {
-            guard requests[place].isPlain(isAuthOn: isAuthOn) else { return false }
-            used += bytesPerRequest + requests[place].body.size
+            guard requests[place].isPlain, !requests[place].isUrgent else { return false }
+            used += bytesPerRequest + requests[place].size
         }
         return used <= maxRequestBytes
     }
@@ -108,10 +107,10 @@ struct Intake: ~Copyable {
         // The replica refuses it at once.
         if request.body.isForwarded, replica.role != .leader { return admitted.append(request) }
         var write: CostlyWrite?
-        if case .propose(let proposal, _) = request.body { write = CostlyWrite(request, proposal, on: replica, limits) }
+        if !request.isPlain, case .propose(let proposal, _) = request.body { write = CostlyWrite(request, proposal, on: replica, limits) }
         let lane = firstLane(of: request, write)
         if lane == .requests, request.isOfSystem || write == nil && scheduler.room(in: lane) > 0 {
-            scheduler.take(bytesPerRequest + request.body.size, in: lane)
+            scheduler.take(bytesPerRequest + request.size, in: lane)
             return admitted.append(request)
         }
         let job = Job(request, write: write, arrival: now)
@@ -130,7 +129,7 @@ struct Intake: ~Copyable {
             if scheduler.holds(session, in: .largeWrites) { return .largeWrites }
             if scheduler.holds(session, in: .smallWrites) { return .smallWrites }
         }
-        return write?.lane(bytes: request.body.size, isUrgent: request.isUrgent)
+        return write?.lane(bytes: request.size, isUrgent: request.isUrgent)
             ?? (request.isOfLiveness && sabotage != .noReservedShare ? .liveness : .requests)
     }
 
@@ -145,7 +144,7 @@ struct Intake: ~Copyable {
         var flow = replica.user(of: request.caller).map(request.flow.of) ?? request.flow
         if sabotage == .firstComeFirstServed { flow = .member }
         let ticket = Scheduler.Ticket(
-            request.id, flow: flow, session: request.session, bytes: request.body.size, isForwarded: request.body.isForwarded, since: now)
+            request.id, flow: flow, session: request.session, bytes: request.size, isForwarded: request.body.isForwarded, since: now)
         job.place = scheduler.enqueue(ticket, in: lane)
         guard job.place != nil else { return failed.append((job, .tooManyWaiting)) }
         if !request.body.isForwarded { queued.append(request.id) }
@@ -172,7 +171,7 @@ struct Intake: ~Copyable {
     private mutating func start(_ job: Job, in lane: Lane, for flow: Flow? = nil, _ replica: borrowing Replica) {
         let cost =
             switch lane {
-            case .liveness, .requests: bytesPerRequest + job.request.body.size
+            case .liveness, .requests: bytesPerRequest + job.request.size
             case .smallWrites, .largeWrites: job.write?.cost ?? 1
             default: 1
             }

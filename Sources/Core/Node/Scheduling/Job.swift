@@ -28,17 +28,6 @@ final class Job {
 }
 
 extension Request {
-    /// Whether it needs nothing but a place among the requests in flight. O(1).
-    func isPlain(isAuthOn: Bool) -> Bool {
-        switch body {
-        case .read, .freeze: !isUrgent
-        case .propose(let proposal, _):
-            !isUrgent && proposal.kind == .command && !(isAuthOn && proposal.version >= Command.leasingVersion)
-                && Command.isPlainWrite(proposal.data, version: proposal.version)
-        default: false
-        }
-    }
-
     var isOfSystem: Bool {
         switch body {
         // The replica bounds these, and an operator needs them most under overload.

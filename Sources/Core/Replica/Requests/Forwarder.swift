@@ -41,7 +41,7 @@ struct Forwarder: ~Copyable {
     mutating func settle(_ results: inout [ForwardResult], _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         for result in results {
             guard let waiting = forwarded.removeValue(forKey: result.id) else { continue }
-            let size = waiting.request.body.size
+            let size = waiting.request.size
             switch result.result {
             case .success(let outcome):
                 core.answer(result.id, size: size, .outcome(outcome), into: &effects)
@@ -83,7 +83,7 @@ struct Forwarder: ~Copyable {
     /// A write that was gathered by a leader that is none any more, and so was never proposed.
     mutating func giveBack(_ write: HeldRequest, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         guard !write.request.body.isForwarded, write.expiry > core.now else {
-            core.answer(write.request.id, size: write.request.body.size, .failed(.notLeader), into: &effects)
+            core.answer(write.request.id, size: write.request.size, .failed(.notLeader), into: &effects)
             return
         }
         pauseDispatch(core)

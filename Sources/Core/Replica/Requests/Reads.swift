@@ -80,7 +80,7 @@ struct Reads: ~Copyable {
                 forwarder.pauseDispatch(core)
                 for waiting in round.requests {
                     if waiting.request.body.isForwarded {
-                        core.answer(waiting.request.id, size: waiting.request.body.size, .failed(.notLeader), into: &effects)
+                        core.answer(waiting.request.id, size: waiting.request.size, .failed(.notLeader), into: &effects)
                     } else {
                         forwarder.hold(waiting.request, until: waiting.expiry)
                     }

@@ -7,7 +7,7 @@ import Keyspace
 extension Replica {
     mutating func take(_ request: Request, into effects: inout ReplicaEffects) {
         core.requestCount += 1
-        core.requestBytes += request.body.size
+        core.requestBytes += request.size
         dispatch(request, expiry: min(request.deadline, core.now + core.limits.leaderWait), into: &effects)
     }
 
@@ -60,7 +60,7 @@ extension Replica {
         // A member that has just started or joined may not have applied the cluster's feature level: it catches up as for a read.
         if isAwaitedUnknown(proposal) { return reads.gather(request, expiry, &forwarder, core) }
         if proposal.kind == .featureLevel, let result = features.answerWithoutFinalizing(proposal, core) {
-            return core.answer(request.id, size: request.body.size, result, into: &effects)
+            return core.answer(request.id, size: request.size, result, into: &effects)
         }
         // Not passed on either: a leader of an older version could only say that it cannot read it.
         if let level = Entry.neededLevel(proposal.kind, version: proposal.version), level >= .history, level > core.keyspace.featureLevel {
@@ -76,14 +76,14 @@ extension Replica {
                 case .quotas: .needsFinalizing("this request")
                 default: .rangesUnknown
                 }
-            return core.answer(request.id, size: request.body.size, .failed(failure), into: &effects)
+            return core.answer(request.id, size: request.size, .failed(failure), into: &effects)
         }
         if core.raft.role == .leader {
             guard writes.authorize(request, proposal, expiry, hasWaited: hasWaited, &forwarder, &core, into: &effects) else { return }
             if snapshotter.isShortOfRoom(core) { return forwarder.retry(request, until: expiry, core) }
             writes.gather(request, proposal, expiry, room, &core, into: &effects)
         } else if request.body.isForwarded {
-            core.answer(request.id, size: request.body.size, .failed(.notLeader), into: &effects)
+            core.answer(request.id, size: request.size, .failed(.notLeader), into: &effects)
         } else {
             forwarder.forward(proposal, of: request, expiry, core, into: &effects)
         }
@@ -100,7 +100,7 @@ extension Replica {
             // What cannot be unfolded stays as it is, and the leader refuses it.
             proposal.data = (try? Command.unfold(proposal.data, version: proposal.version).command) ?? proposal.data
             proposal.version = Command.version
-            core.requestBytes -= request.body.size - proposal.data.count
+            core.requestBytes -= request.size - proposal.data.count
             request.body = .propose(proposal, isForwarded: request.body.isForwarded)
         }
         dispatch(request, expiry: waiting.expiry, into: &effects)
@@ -113,7 +113,7 @@ extension Replica {
                 writes.refuse(first, .diskFull, &core, into: &effects)
             } else {
                 core.answer(
-                    first.request.id, size: first.request.body.size, .failed(forwarder.waitsInVain(core) ? .removed : .noLeader),
+                    first.request.id, size: first.request.size, .failed(forwarder.waitsInVain(core) ? .removed : .noLeader),
                     into: &effects)
             }
         }
@@ -136,7 +136,7 @@ extension Replica {
         while let (round, isApplied) = reads.popDueRound(awaitsLongEntry: applier.longEntry != nil, room, core) {
             for waiting in round.requests {
                 if !isApplied {
-                    core.answer(waiting.request.id, size: waiting.request.body.size, .failed(.behind), into: &effects)
+                    core.answer(waiting.request.id, size: waiting.request.size, .failed(.behind), into: &effects)
                 } else if case .propose = waiting.request.body {
                     resumeWrite(waiting, into: &effects)
                 } else {
@@ -176,14 +176,6 @@ extension Replica {
 }
 
 extension Request.Body {
-    /// What the request counts in bytes against `ReplicaLimits.maxRequestBytes`.
-    public var size: Int {
-        switch self {
-        case .propose(let proposal, _): proposal.data.count
-        case .read, .freeze, .lease, .log, .changeMembers, .transferLeadership, .slot: 0
-        }
-    }
-
     /// What is to be proposed.
     var proposal: Proposal {
         switch self {

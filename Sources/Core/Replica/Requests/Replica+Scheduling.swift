@@ -18,12 +18,12 @@ extension Replica {
         let unlimited = TurnBudget(each: .max / 8)
         (core.now, core.budget) = (max(core.now, instant), unlimited)
         core.requestCount += 1
-        core.requestBytes += request.body.size
+        core.requestBytes += request.size
         switch request.body {
         case .propose(let proposal, _):
             forget(postponed: request)
             dispatchWrite(request, proposal, min(request.deadline, core.now + core.limits.leaderWait), hasWaited: true, into: &effects)
-            core.budget.judging -= core.limits.simpleLookups + request.body.size / Self.decodedBytesPerWork
+            core.budget.judging -= core.limits.simpleLookups + request.size / Self.decodedBytesPerWork
         case .read(_, .local), .freeze(.local, _): answerRead(request, age: core.age, into: &effects)
         default: answerRead(request, into: &effects)
         }

@@ -17,7 +17,7 @@ extension ReplicaCore {
     /// Hands a request back to the scheduler, and gives its room back.
     mutating func postpone(_ request: Request, in lane: Lane, into effects: inout ReplicaEffects) {
         requestCount -= 1
-        requestBytes -= request.body.size
+        requestBytes -= request.size
         effects.postponed.append((request, lane))
     }
 

@@ -11,7 +11,11 @@ public struct Request: Identifiable, Sendable {
     public let caller: Caller
     public var flow = Flow.member
     private var decoded = Decoded.none
-    public var body: Body
+    public var body: Body { didSet { (size, isPlain) = body.traits } }
+    /// The bytes of a write; 0 for other requests. This and `isPlain` are stored, because each look into `body` copies it.
+    public private(set) var size: Int
+    /// A read, or a write of one key without a lease or a returned value. It needs only a place among the requests in flight.
+    public private(set) var isPlain: Bool
     /// The write becomes a `LongEntry` where it would otherwise fail at a ceiling: etcd has no such ceilings.
     public var mayRunLong = false
     /// An unlock or a probe. It uses the share that is reserved for these and for keep-alives.
@@ -53,6 +57,7 @@ public struct Request: Identifiable, Sendable {
         self.id = id
         self.deadline = deadline
         self.caller = caller
+        (size, isPlain) = body.traits
         self.body = body
         if caller != .anonymous, case .propose(var proposal, let isForwarded) = body {
             proposal.caller = caller
@@ -62,6 +67,16 @@ public struct Request: Identifiable, Sendable {
 }
 
 extension Request.Body {
+    fileprivate var traits: (size: Int, isPlain: Bool) {
+        switch self {
+        case .read, .freeze: return (0, true)
+        case .propose(let write, _):
+            let isUnleased = write.kind == .command && write.version < Command.leasingVersion
+            return (write.data.count, isUnleased && Command.isPlainWrite(write.data, version: write.version))
+        default: return (0, false)
+        }
+    }
+
     /// A client's write: `data` is its command's encoding. With a session it is applied once however often it is sent,
     /// and each time gets the first answer (dissertation 6.3).
     public static func write(

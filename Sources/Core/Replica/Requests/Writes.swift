@@ -58,7 +58,7 @@ struct Writes: ~Copyable {
         if let refusal {
             // It stays out of the log. But a new leader may not have applied a right that was granted: then the write waits.
             if core.raft.term(at: core.keyspace.appliedIndex) == core.raft.term {
-                core.answer(request.id, size: request.body.size, .outcome(refusal), into: &effects)
+                core.answer(request.id, size: request.size, .outcome(refusal), into: &effects)
             } else {
                 forwarder.retry(request, until: expiry, core)
             }
@@ -75,7 +75,7 @@ struct Writes: ~Copyable {
         guard core.keyspace.isAuthOn, core.keyspace.remembers(proposal.sequence, in: proposal.sessionID),
             let first = core.firstAnswer(to: request.body)
         else { return true }
-        core.answer(request.id, size: request.body.size, first, into: &effects)
+        core.answer(request.id, size: request.size, first, into: &effects)
         return false
     }
 
@@ -122,12 +122,12 @@ struct Writes: ~Copyable {
             let request = gathered.removeFirst().request
             if core.limits.sabotage == .answeredBeforeCommit {
                 let outcome = Outcome(revision: core.keyspace.revision + 1, result: .none)
-                core.answer(request.id, size: request.body.size, .outcome(outcome), into: &effects)
+                core.answer(request.id, size: request.size, .outcome(outcome), into: &effects)
                 continue
             }
             proposed.append(
                 ProposedWrite(
-                    id: request.id, index: first.advanced(by: offset), term: term, size: request.body.size))
+                    id: request.id, index: first.advanced(by: offset), term: term, size: request.size))
         }
     }
 
@@ -190,7 +190,7 @@ struct Writes: ~Copyable {
     /// responds immediately without re-executing the request" (dissertation 6.3): so no limit and no full disk makes "not applied" of
     /// what was applied.
     mutating func refuse(_ write: HeldRequest, _ failure: Failure, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
-        let (id, size) = (write.request.id, write.request.body.size)
+        let (id, size) = (write.request.id, write.request.size)
         if let first = core.firstAnswer(to: write.request.body) {
             core.answer(id, size: size, first, into: &effects)
         } else if write.request.body.isInSession, core.keyspace.appliedIndex < core.raft.lastIndex {
@@ -207,7 +207,7 @@ struct Writes: ~Copyable {
             core.raft.role != .leader || first.index <= core.keyspace.appliedIndex || first.request.expiry <= core.now
         {
             refusals.removeFirst()
-            let (id, size) = (first.request.request.id, first.request.request.body.size)
+            let (id, size) = (first.request.request.id, first.request.request.size)
             if let earlier = core.firstAnswer(to: first.request.request.body) {
                 core.answer(id, size: size, earlier, into: &effects)
             } else if core.raft.role == .leader {

@@ -2,7 +2,7 @@ public import Base
 public import Keyspace
 
 /// The watches of one store: finds their changes, and passes on only those that their callers may read.
-public struct Watches: Sendable {
+public struct WatchSet: Sendable {
     private var watchers: Watchers
     private var rights: WatchRights
     private let workPerTurn: Int
