@@ -1,4 +1,5 @@
 import Base
+import Keyspace
 import Testing
 import Wire
 
@@ -20,6 +21,14 @@ import Wire
         let expected = #"{"a":{},"bytes":{"base64":"\#(base64(binary))"},"empty":[],"text":\#(JSONText.string(long).text),"z":[1,2]}"#
         #expect(text.elementsEqual(expected.utf8))
         #expect(value.length == text.count)
+    }
+
+    @Test(arguments: [1, 1_000, 64 << 10])
+    func `a list of short and long strings is resumed where it stopped`(limit: Int) {
+        let items = (0..<900).map { String(repeating: "\"\($0)", count: $0 % 300 == 0 ? 9_000 : $0 % 3) }
+        var (stream, text) = (JSONStream(ItemList(items.map(Bytes.init(utf8:))).json), [UInt8]())
+        while !stream.isFinished { text += stream.next(upTo: limit).array }
+        #expect(text.elementsEqual(JSONText.array(items.map(JSONText.string)).text.utf8))
     }
 
     @Test(arguments: [1, 1_000, 64 << 10])

@@ -7,12 +7,14 @@ final class HTTP2Stream: HTTPTransport {
 
     private init(_ stream: ServerCall) { self.stream = stream }
 
-    static func call(on stream: ServerCall, _ request: WebRequest, of server: HTTPServer) -> HTTPCall {
-        func text(_ bytes: Bytes) -> String { bytes.withUnsafeBytes { String(decoding: $0, as: UTF8.self) } }
+    static func serve(_ stream: ServerCall, _ request: WebRequest, on server: HTTPServer) {
+        let values = [request.path, request.authority] + request.fields.map(\.value)
+        let isReadable = values.reduce(0) { $0 + $1.withUnsafeBytes { $0.countBeyondASCII } } <= HTTPLimits.fieldBytesBeyondASCII
+        func text(_ bytes: Bytes) -> String { isReadable ? bytes.withUnsafeBytes { String(decoding: $0, as: UTF8.self) } : "" }
         var fields: HTTPFields = request.fields.map { (text($0.name), text($0.value)) }
         if !request.authority.isEmpty { fields = [("host", text(request.authority))] + fields.filter { $0.name != "host" } }
         let call = HTTPCall(
-            HTTPHead(method: text(request.method), target: text(request.path), fields: fields),
+            HTTPHead(method: request.method.utf8String ?? "", target: text(request.path), fields: fields),
             from: HTTPClient(
                 flow: stream.flow, address: stream.peerAddress, certificate: stream.certificate, isStranger: stream.isStranger),
             over: HTTP2Stream(stream), of: server)
@@ -25,7 +27,7 @@ final class HTTP2Stream: HTTPTransport {
         }
         stream.onCancel = call.cancel
         stream.onWritable = { call.onWritable?() }
-        return call
+        if isReadable { server.dispatch(call) } else { call.refuse(400, HTTPHead.notASCII) }
     }
 
     var isWritable: Bool { stream.isWritable && !stream.isClosed }

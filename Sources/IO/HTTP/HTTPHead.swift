@@ -45,6 +45,13 @@ public struct HTTPHead: Sendable {
         guard target.utf8.allSatisfy({ $0 < 0x80 }) else { return (400, "the request target is not percent-encoded\n") }
         let most = HTTPLimits.fieldBytesBeyondASCII
         guard bytes > most, fields.reduce(0, { $0 + $1.value.utf8.count { $0 >= 0x80 } }) > most else { return nil }
-        return (400, "the headers have over \(most >> 10) KiB that are not ASCII\n")
+        return (400, Self.notASCII)
     }
+
+    static let notASCII = "the headers have over \(HTTPLimits.fieldBytesBeyondASCII >> 10) KiB that are not ASCII\n"
+}
+
+extension UnsafeRawBufferPointer {
+    /// Counted before any `String` is made, because repairing invalid UTF-8 is slow.
+    var countBeyondASCII: Int { reduce(0) { $0 &+ Int($1 >> 7) } }
 }

@@ -43,7 +43,7 @@ public final class HTTPServer {
         room = OutputRoom(loop, limit: ledger.limit(.outbound) / 4)
         ticker = Timer(loop, tick)
         grpc.onOtherProtocol = { tcp, said in said.withSpan { self.adopt(tcp).receive($0) } }
-        grpc.onWebRequest = { self.dispatch(HTTP2Stream.call(on: $0, $1, of: self)) }
+        grpc.onWebRequest = { HTTP2Stream.serve($0, $1, on: self) }
     }
 
     public var connectionCount: Int { connections.count }

@@ -54,6 +54,7 @@ final class RequestParser {
     private var backlog = ByteBuffer()
     /// Bytes that the decoder got since its last part. Its own limits do not count spaces.
     private var unparsedBytes = 0
+    private var unparsedBeyondASCII = 0
 
     init() {
         var limits = NIOHTTPDecoderLimitConfiguration()
@@ -82,7 +83,8 @@ final class RequestParser {
             if backlogBytes == 0 { backlog = ByteBuffer() }
             channel.pipeline.syncOperations.fireChannelRead(NIOAny(slice))
             unparsedBytes = collector.parts.isEmpty ? unparsedBytes + slice.readableBytes : 0
-            if unparsedBytes > 2 * HTTPLimits.lineBytes { return .malformed(status: 431) }
+            unparsedBeyondASCII = unparsedBytes > 0 ? unparsedBeyondASCII + slice.withUnsafeReadableBytes(\.countBeyondASCII) : 0
+            if unparsedBytes > 2 * HTTPLimits.lineBytes || unparsedBeyondASCII > HTTPLimits.fieldBytes { return .malformed(status: 431) }
         }
         return collector.parts.popFirst()
     }

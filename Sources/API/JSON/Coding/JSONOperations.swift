@@ -23,7 +23,7 @@ extension ItemList: JSONReadable, JSONWritable {
     init(json: JSONText) throws { self.init(try json.items { Bytes(utf8: try String(json: $0)) }) }
 
     /// Each item was checked to be UTF-8 when it came in.
-    var json: JSONOutput { .each(self) { JSONOutput.string($0) } }
+    var json: JSONOutput { .list(self) }
 }
 
 /// What a read or a write asks, with what stands beside the operation.

@@ -1,4 +1,5 @@
 import Base
+import Keyspace
 
 /// A response body that is not text yet. It shares the store's bytes, and its arrays make their items on demand.
 enum JSONOutput: Sendable {
@@ -8,6 +9,8 @@ enum JSONOutput: Sendable {
     case string(Bytes)
     case base64(Bytes)
     case array(@Sendable () -> AnyIterator<JSONOutput>)
+    /// An array of strings. A list may have a million, so it has a faster path.
+    case list(ItemList)
     case object(JSONObject)
 
     static func each<Items: Sequence & Sendable>(_ items: Items, _ item: @escaping @Sendable (Items.Element) -> some JSONWritable) -> Self {

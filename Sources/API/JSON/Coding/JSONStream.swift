@@ -1,4 +1,5 @@
 import Base
+import Keyspace
 
 /// Writes a `JSONOutput` a bounded piece at a time.
 struct JSONStream {
@@ -7,6 +8,7 @@ struct JSONStream {
         case punctuation(String)
         case name(String, isFirst: Bool)
         case items(AnyIterator<JSONOutput>, isFirst: Bool)
+        case strings(ItemList.Iterator, isFirst: Bool)
         /// The rest of a string whose opening quote is written.
         case characters(Bytes, asBase64: Bool)
     }
@@ -40,6 +42,7 @@ struct JSONStream {
                 if !isFirst { text.write(UInt8(ascii: ",")) }
                 steps.append(.items(items, isFirst: false))
                 begin(item, &text)
+            case .strings(let items, let isFirst): write(items, isFirst: isFirst, &text, upTo: limit)
             case .characters(let rest, let asBase64): write(rest, asBase64: asBase64, &text)
             }
         }
@@ -58,6 +61,9 @@ struct JSONStream {
         case .array(let items):
             text.write(UInt8(ascii: "["))
             steps += [.punctuation("]"), .items(items(), isFirst: true)]
+        case .list(let items):
+            text.write(UInt8(ascii: "["))
+            steps += [.punctuation("]"), .strings(items.makeIterator(), isFirst: true)]
         case .object(let object):
             text.write(UInt8(ascii: "{"))
             steps.append(.punctuation("}"))
@@ -65,6 +71,17 @@ struct JSONStream {
                 steps.append(.value(member.value))
                 steps.append(.name(member.name, isFirst: place == object.members.count - 1))
             }
+        }
+    }
+
+    private mutating func write(_ items: ItemList.Iterator, isFirst: Bool, _ text: inout ByteWriter, upTo limit: Int) {
+        var (items, isFirst) = (items, isFirst)
+        while let item = items.next() {
+            if !exchange(&isFirst, with: false) { text.write(UInt8(ascii: ",")) }
+            guard item.count <= Self.sliceBytes, text.count < limit else {
+                return steps += [.strings(items, isFirst: false), .value(.string(item))]
+            }
+            item.withSpan { JSONText.write(string: $0, into: &text) }
         }
     }
 
