@@ -98,7 +98,7 @@ def check_watchers_are_bounded_and_let_go(cluster, members):
     def opened():
         open_streams = []
         try:
-            for _ in range(70):
+            for _ in range(100):
                 open_streams.append(Events(members[0]))
             statuses = [stream.answer.status_code for stream in open_streams]
             return statuses.count(200), statuses.count(429)
@@ -106,7 +106,7 @@ def check_watchers_are_bounded_and_let_go(cluster, members):
             for stream in open_streams:
                 stream.__exit__()
     # A watcher of the check before may not be forgotten yet.
-    eventually(lambda: opened() == (64, 6), "64 may watch, and no more")
+    eventually(lambda: opened() == (96, 4), "96 may watch, and no more")
 
     def free():
         with Events(members[0]) as events:

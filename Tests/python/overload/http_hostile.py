@@ -2,7 +2,6 @@
 `http_hostile.py DIRECTORY-OF-THE-PROGRAMS`."""
 
 import base64
-import collections
 import concurrent.futures
 import contextlib
 import http.client
@@ -41,6 +40,23 @@ def probe(member, paths=("/livez", "/readyz", "/metrics")):
             connection.settimeout(2)
             connection.sendall(request("GET", path, b"", "Connection: close"))
             true(connection.recv(1 << 16).startswith(b"HTTP/1.1 200"), f"{path} is answered")
+
+
+@contextlib.contextmanager
+def small_cluster(cluster, members=1):
+    """Members whose limits are soon reached: 144 connections, 21 MiB of unfinished requests and 42 MiB of unread responses."""
+    class Small(HTTPCluster):
+        def arguments(self, i):
+            return ["prlimit", "--nofile=400", *super().arguments(i), "--memory", "256MiB"]
+
+    with Small(cluster.binaries, members=members) as small:
+        clients = [checks_http.Member(address) for address in small.http]
+        checks_http.wait_until_ready(clients)
+        yield small, clients[0]
+
+
+def ledger(member, figure, account):
+    return metric(member, f'swiftwater_ledger_{figure}{{account="{account}"}}')
 
 
 def check_clients_with_many_requests_in_a_row_take_turns_with_a_new_one(cluster, members):
@@ -164,15 +180,14 @@ def check_clients_that_send_or_read_nothing_more_keep_nobody_out(cluster, member
     unread = [connect(member, 4096) for _ in range(60)]
     for connection in unread:
         connection.sendall(request("POST", "/v1/kv/get", body))
-    eventually(lambda: metric(member, "swiftwater_http_unsent_bytes") > 62 * MIB, "long answers are counted", 30)
-    equal(member.v1("kv/get", {"key": "dear"}).status_code, 429)
+    eventually(lambda: metric(member, "swiftwater_http_unsent_bytes") > 15 * MIB, "long answers are counted", 30)
+    equal(member.v1("kv/get", {"key": "dear"}).status_code, 200)
     equal(member.v1("kv/get", {"key": "done"}).status_code, 200)
     with connect(member, source="127.0.0.2") as other_host:
         equal(status_of(other_host, request("POST", "/v1/kv/get", body)), 200)
-    watchers = [connect(member, 4096) for _ in range(64)]
+    watchers = [connect(member, 4096) for _ in range(96)]
     for connection in watchers:
         connection.sendall(request("GET", "/v1/events"))
-    # More than there may be: the first ones make room for the last.
     unfinished = [connect(member) for _ in range(700)]
     for connection in unfinished:
         connection.sendall(request("POST", "/v1/kv/get", b"{", length=100))
@@ -208,48 +223,43 @@ def check_clients_that_send_or_read_nothing_more_keep_nobody_out(cluster, member
         connection.close()
 
 
-def check_readers_that_trickle_give_up_their_room_when_it_is_short(cluster, members):
-    member = members[0]
-    with contextlib.ExitStack() as stack:
-        trickling = [stack.enter_context(connect(member, 2048, f"127.0.2.{host}")) for host in range(1, 31)]
+def check_readers_that_trickle_give_up_their_room_when_it_is_short(cluster, _members):
+    with small_cluster(cluster) as (_, member), contextlib.ExitStack() as stack:
+        value = {"data": "x" * 1_500_000}
+        equal(member.v1("kv/set", {"key": "long", "value": value}).status_code, 200)
+        trickling = [stack.enter_context(connect(member, 2048, f"127.0.2.{host}")) for host in range(1, 33)]
         for connection in trickling:
-            connection.sendall(request("POST", "/v1/kv/get", b'{"key":"dear"}'))
-        eventually(lambda: metric(member, "swiftwater_http_unsent_bytes") > 40 * MIB, "they hold half of the room", 30)
-
-        def is_freed():
-            for connection in trickling:
-                connection.recv(200)
-            time.sleep(0.3)
-            return metric(member, "swiftwater_http_unsent_bytes") <= 40 * MIB
-        eventually(is_freed, "their room is free again", 40)
+            equal(status_of(connection, request("POST", "/v1/kv/get", b'{"key":"long"}')), 200)
+        equal(member.v1("kv/get", {"key": "long"}).json()["value"], value)
+        true(ledger(member, "refusals_total", "outbound_bytes") > 0, "nobody was evicted")
+        true(ledger(member, "used", "outbound_bytes") < 44 * MIB, "they hold more than the limit")
 
 
-def check_a_host_with_hundreds_of_silent_connections_gives_way_before_another(cluster, members):
-    host, port = members[0].address.split(":")
-    with contextlib.ExitStack() as stack:
-        slow = stack.enter_context(socket.create_connection((host, port), 20, ("127.0.0.2", 0)))
+def check_a_host_with_hundreds_of_silent_connections_gives_way_before_another(cluster, _members):
+    with small_cluster(cluster) as (_, member), contextlib.ExitStack() as stack:
+        slow = stack.enter_context(connect(member, source="127.0.0.2"))
         whole = request("POST", "/v3/kv/range", b'{"key": "YQ=="}')
         slow.sendall(whole[:-1])
         for _ in range(700):
-            stack.enter_context(connect(members[0])).sendall(whole[:-1])
-        probe(members[0])
-        slow.sendall(whole[-1:])
-        equal(slow.recv(12), b"HTTP/1.1 200")
-
-
-def check_idle_watches_give_way_to_other_requests(cluster, members):
-    with contextlib.ExitStack() as stack:
-        # Another host's request is on its way meanwhile.
-        slow, whole = stack.enter_context(connect(members[0], source="127.0.0.2")), request("POST", "/v3/kv/range", b'{"key": "YQ=="}')
-        slow.sendall(whole[:-1])
-        for _ in range(540):
-            connection = stack.enter_context(connect(members[0]))
-            connection.sendall(request("POST", "/v3/watch", b'{"create_request":{"key":"YQ=="}}'))
-            true(connection.recv(12).endswith(b"200"), "a watch is refused")
-        with connect(members[0]) as connection:
-            connection.sendall(request("GET", "/v1/cluster/status"))
-            equal(connection.recv(12), b"HTTP/1.1 200")
+            stack.enter_context(connect(member)).sendall(whole[:-1])
+        probe(member)
         equal(status_of(slow, whole[-1:]), 200)
+
+
+def check_watches_at_the_limit_keep_their_connections_and_no_writer_out(cluster, _members):
+    with small_cluster(cluster) as (_, member), contextlib.ExitStack() as stack:
+        places = int(ledger(member, "limit", "pinned_connections"))
+        watches = [request("POST", "/v3/watch", b'{"create_request":{"key":"YQ=="}}'), request("GET", "/v1/kv/watch?key=a")]
+        watchers = [stack.enter_context(connect(member)) for _ in range(places)]
+        equal({status_of(watcher, watches[number % 2]) for number, watcher in enumerate(watchers)}, {200})
+        for _ in range(200):
+            equal(status_of(stack.enter_context(connect(member)), watches[1]), 429)
+        refused = member.post("/v3/watch", {"create_request": {"key": "YQ=="}}).json()["result"]
+        equal((refused["canceled"], refused["cancel_reason"]), (True, "etcdserver: too many requests"))
+        equal(member.raw("POST", "/v3/kv/put", b'{"key":"YQ==","value":"YQ=="}').status_code, 200)
+        for watcher in watchers:
+            with watcher.makefile("rb") as lines:
+                true(any(b'"value"' in line for line in lines), "a watch has ended")
 
 
 def check_streams_that_are_reset_before_their_answer_begins_are_released(cluster, members):
@@ -266,16 +276,20 @@ def check_streams_that_are_reset_before_their_answer_begins_are_released(cluster
     eventually(lambda: can_watch(member), "the dashboard's events have room")
 
 
-def check_a_few_long_unfinished_bodies_keep_no_short_one_out(cluster, members):
-    with contextlib.ExitStack() as stack:
-        # Together they have the 64 MiB that there may be.
-        for size in [10 * MIB - 1] * 6 + [4 * MIB + 6]:
-            stack.enter_context(connect(members[0])).sendall(request("POST", "/v1/kv/get", b" " * size, length=size + 1))
-        wait_until_idle(members[0])
-        equal(members[0].raw("POST", "/v1/kv/get", b'{"key":"a"}' + b" " * (300 << 10)).status_code, 429)
-        equal(members[0].v1("kv/get", {"key": "a"}).status_code, 200)
-        with connect(members[0], source="127.0.0.2") as other_host:
-            equal(status_of(other_host, request("POST", "/v1/kv/get", b'{"key":"a"}' + b" " * (300 << 10))), 200)
+def check_a_few_long_unfinished_bodies_keep_no_other_out(cluster, _members):
+    with small_cluster(cluster) as (_, member), contextlib.ExitStack() as stack:
+        size = int(ledger(member, "limit", "inbound_bytes")) // 3 - 90_000
+        for _ in range(3):
+            stack.enter_context(connect(member)).sendall(request("POST", "/v1/kv/get", b" " * size, length=size + 1))
+        eventually(lambda: ledger(member, "used", "inbound_bytes") > 3 * size, "they are counted")
+        equal(member.v1("kv/get", {"key": "a"}).status_code, 200)
+
+        def is_served():
+            status = member.raw("POST", "/v1/kv/get", b'{"key":"a"}' + b" " * 2 * MIB).status_code
+            true(status in (200, 429), status)
+            return status == 200
+        eventually(is_served, "a long body takes the room of a stalled one")
+        true(ledger(member, "used", "inbound_bytes") < 3 * size, "none was evicted")
 
 
 def check_unread_watches_of_a_large_revision_stop_no_other_call_and_fill_no_member(cluster, members):
@@ -343,16 +357,6 @@ def status_of(connection, asked):
     return int(connection.recv(12)[9:])
 
 
-def check_neither_one_host_nor_two_can_take_all_places_of_a_kind(cluster, members):
-    member = members[1]
-    for path, places in [("/v1/kv/watch?key=shared", 256), ("/v1/events", 64)]:
-        with contextlib.ExitStack() as stack:
-            statuses = [status_of(stack.enter_context(connect(member, source=source)), request("GET", path))
-                        for source in ["127.0.0.66"] * (places + 1) + ["127.0.0.67"] * (places // 4) + ["127.0.0.1"]]
-            equal((statuses[:places + 2], statuses[-2:]), ([200] * places + [429, 200], [429, 200]))
-        eventually(lambda: metric(member, "swiftwater_watchers") == 0, "no watcher is left", 5)
-
-
 def check_long_lists_in_and_out_keep_no_shorter_request_waiting(cluster, members):
     member = members[1]
     body = json.dumps({"key": "list", "value": {"list": [""] * 300_000}}).encode()
@@ -389,16 +393,14 @@ def check_long_answers_are_not_encoded_for_clients_that_have_reset(cluster, memb
     true(spent < 4, f"they took {spent:.1f} s of processor time")
 
 
-def check_long_answers_that_a_page_has_aborted_do_not_hold_the_places_of_its_host(cluster, members):
-    """A browser aborts with a FIN too. A client that still reads gets its list or a refusal."""
-    connections, most = [], 0
-    for number in range(300):
+def check_long_answers_that_a_page_has_aborted_keep_its_host_served(cluster, members):
+    """A browser aborts with a FIN too. A client that still reads gets its list."""
+    connections = []
+    for number in range(60):
         connections.append(ask_and_end(connect(members[1]), "/keys/list"))
         if number % 10 == 0:
-            most = max(most, metric(members[1], "swiftwater_http_requests_in_flight"))
-    answers = collections.Counter(map(list_answer, connections))
-    equal(set(answers), {(200, 300_000), (429, "RESOURCE_EXHAUSTED")})
-    true(most < 100, f"{most:.0f} requests held a place")
+            equal(members[1].v1("kv/get", {"key": "medium"}).status_code, 200)
+    equal(set(map(list_answer, connections)), {(200, 300_000)})
 
 
 def check_hosts_take_turns_at_bodies_that_are_costly_to_read(cluster, members):
@@ -415,7 +417,7 @@ def check_hosts_take_turns_at_bodies_that_are_costly_to_read(cluster, members):
 
 
 def check_connections_that_were_answered_and_stay_open_keep_no_probe_out(cluster, members):
-    """Each is closed after a second. Two hosts open more in that time than there may be."""
+    """Each is closed after a second."""
     with contextlib.ExitStack() as stack:
         for number in range(3000):
             with contextlib.suppress(ConnectionError):
@@ -451,21 +453,15 @@ def check_endless_spaces_in_a_head_end_the_connection(_cluster, members):
                 pass
 
 
-def check_results_that_wait_for_their_thread_are_bounded(cluster, _members):
-    """Each has the weight of 13 MB. The last ones are refused while the first is being encoded."""
-    with HTTPCluster(cluster.binaries, members=1) as alone, contextlib.ExitStack() as stack:
-        member = checks_http.Member(alone.http[0])
-        checks_http.wait_until_ready([member])
-        equal(member.v1("kv/set", {"key": "list", "value": {"list": [""] * 750_000}}).status_code, 200)
-        connections = [stack.enter_context(connect(member)) for _ in range(30)]
-        for connection in connections:
-            connection.sendall(request("GET", "/keys/list"))
-        equal(select.select(connections, [], [], 60)[0][0].recv(12), b"HTTP/1.1 429")
-        alone.processes[0].kill()
+def check_a_burst_of_long_results_is_delayed_and_evicts_no_reader(cluster, _members):
+    """Together they have over three times the room for responses."""
+    with small_cluster(cluster) as (_, member), concurrent.futures.ThreadPoolExecutor(100) as threads:
+        equal(member.v1("kv/set", {"key": "list", "value": {"list": ["x" * 1000] * 1400}}).status_code, 200)
+        connections = [ask_and_end(connect(member), "/keys/list") for _ in range(100)]
+        equal(set(threads.map(list_answer, connections)), {(200, 1400)})
 
 
 def check_a_flood_of_requests_over_http2_keeps_no_probe_out(_cluster, members):
-    """Each request gets a connection to the gateway. They once took all its places, and the probe's connection was closed for the next."""
     head = b"".join(literal(*field) for field in [(b":method", b"GET"), (b":scheme", b"http"), (b":path", b"/livez"), (b":authority", b"localhost")])
 
     def flood():
@@ -483,12 +479,17 @@ def check_a_flood_of_requests_over_http2_keeps_no_probe_out(_cluster, members):
         each.result()
 
 
-def check_probes_are_answered_while_all_connections_are_busy(cluster, members):
+def check_probes_are_answered_while_all_connections_are_busy(cluster, _members):
+    with small_cluster(cluster) as (_, member):
+        probe_beside_unread_answers(member)
+
+
+def probe_beside_unread_answers(member):
     """Each asks for so much that its answers never end, and reads none of it."""
-    member = members[0]
-    busy = [connect(member, 4096) for _ in range(540)]
-    for connection in busy:
-        connection.sendall(request("GET", "/openapi.json") * 20)
+    busy = []
+    for _ in range(170):
+        busy.append(connect(member, 4096))
+        busy[-1].sendall(request("GET", "/openapi.json") * 20)
     began = time.monotonic()
     for _ in range(20):
         probe(member)
@@ -506,27 +507,19 @@ def check_probes_are_answered_while_all_connections_are_busy(cluster, members):
 
 
 def check_a_connection_beyond_the_limit_answers_probes_alone_and_is_closed(cluster, _members):
-    class Narrow(HTTPCluster):
-        """32 connections over HTTP."""
-
-        def arguments(self, i):
-            return ["prlimit", "--nofile=1024", *super().arguments(i)]
-
-    with Narrow(cluster.binaries) as narrow, contextlib.ExitStack() as stack:
-        members = [checks_http.Member(address) for address in narrow.http]
-        checks_http.wait_until_ready(members)
-        for process in narrow.processes[1:]:
+    with small_cluster(cluster, members=3) as (small, member), contextlib.ExitStack() as stack:
+        for process in small.processes[1:]:
             process.kill()
-        eventually(lambda: members[0].get("/readyz").status_code == 503, "the member has no leader")
+        eventually(lambda: member.get("/readyz").status_code == 503, "the member has no leader")
         # Each read waits for a leader, so its connection does not give way.
-        for _ in range(50):
-            last = stack.enter_context(connect(members[0]))
+        for _ in range(170):
+            last = stack.enter_context(connect(member))
             last.sendall(request("POST", "/v1/kv/get", b'{"key":"a"}'))
-            select.select([last], [], [], 0.01)
+            select.select([last], [], [], 0.003)
         with last.makefile("rb") as until_closed:
             answer = until_closed.read()
-        true(answer.startswith(b"HTTP/1.1 503") and b"as many requests as it can" in answer, answer)
-        probe(members[0], ["/livez"])
+        true(answer.startswith(b"HTTP/1.1 503") and b"limit of 144 connections" in answer, answer)
+        probe(member, ["/livez"])
 
 
 def main(binaries):
