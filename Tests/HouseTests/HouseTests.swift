@@ -29,7 +29,11 @@ import Testing
     @Test("No server, client or tool can plant a bug")
     func sabotage() {
         expectNone(files.flatMap(sabotageFindings))
-        let setters = files.filter { !$0.isTest && $0.code.contains("sabotage = ") && !$0.code.contains("let sabotage = ") }
+        // Limits may hand their own switch on to a part.
+        let setters = files.filter { file in
+            !file.isTest
+                && file.codeLines.contains { $0.contains("sabotage = ") && !$0.contains("let sabotage = ") && !$0.contains("didSet") }
+        }
         #expect(setters.map(\.room).allSatisfy { $0 == "Simulation" })
     }
 

@@ -16,7 +16,7 @@ enum Rooms {
     /// A sealed border: the only room that sees a C library.
     static let seals = [
         "CProto": "Wire", "CProtobufC": "Wire", "CUV": "EventLoop", "CNGHTTP2": "GRPC", "COpenSSL": "TLS", "CEdit": "Tools",
-        "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CSHA256": "Base", "CCrypt": "TLS", "NIOCore": "HTTP",
+        "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CSHA256": "Base", "CCrypt": "TLS",
         "NIOHTTP1": "HTTP", "NIOEmbedded": "HTTP",
     ]
 
