@@ -150,10 +150,13 @@ def check_many_watches_on_one_stream_keep_nobody_waiting(cluster, store):
         next(answer for answer in stream if not answer.created)
         stream.cancel()
         other.put(b"honest")
-    try:
-        raise AssertionError(len(list(store.watches.Watch(requests(1_000, key=b"a" * 60_000, range_end=b"b" * 60_000), timeout=30))))
-    except grpc.RpcError as error:
-        equal(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
+    stream = store.watches.Watch(requests(1_000, key=b"a" * 60_000, range_end=b"b" * 60_000), timeout=30)
+    refused = next(answer for answer in stream if answer.canceled)
+    true(refused.created and "too many requests" in refused.cancel_reason, refused.cancel_reason)
+    # The watches that were established go on.
+    other.kv.Put(rpc.PutRequest(key=b"ab"), timeout=20)
+    next(answer for answer in stream if answer.events)
+    stream.cancel()
     equal(long_turns(cluster), before)
 
 
