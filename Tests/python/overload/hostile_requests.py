@@ -336,8 +336,10 @@ def check_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
                 client.request("POST", "/v1/kv/transact", body)
             counts = []
             while not select.select([clients[-1].sock], [], [], 0)[0]:
-                clients[0].request("GET", "/v1/cluster/status")
-                counts.append(json.load(clients[0].getresponse())["requests_in_flight"])
+                clients[0].request("GET", "/metrics")
+                metrics = dict(line.rsplit(" ", 1) for line in clients[0].getresponse().read().decode().splitlines() if line)
+                queued = int(metrics['swiftwater_scheduler_queue_depth{class="bulk"}'])
+                counts.append(int(metrics["swiftwater_requests_in_flight"]) - queued)
             equal({client.getresponse().status for client in clients[1:]}, {200})
         return counts if len(counts) >= 5 else []
     fill(cluster, 5_000)
