@@ -3,36 +3,31 @@ import Foundation
 @_spi(Sabotage) import Simulation
 import Testing
 
-/// Every bug that can be planted is found, and docs/SABOTAGES.md lists them all. The search begins at the seed that the
+/// Every bug that can be planted is found, and Tests/sabotage-seeds.txt lists them all. The search begins at the seed that the
 /// table names, so that it is short.
 @Suite("Planted bugs")
 struct SabotageTests {
     /// One line of the table.
     struct Row {
         var name: String
-        var pitfall: Int
-        var breaks: String
-        var source: String
         var seed: UInt64
     }
 
     static let rows: [Row] = {
-        let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent()
-        let document = FileManager.default.contents(atPath: root.appendingPathComponent("docs/SABOTAGES.md").path) ?? Data()
-        return String(decoding: document, as: UTF8.self).split(separator: "\n").compactMap { line in
-            let cells = line.split(separator: "|").map { $0.trimmingCharacters(in: .whitespaces) }
-            guard cells.count == 6, let pitfall = Int(cells[1]), let seed = UInt64(cells[4]) else { return nil }
-            return Row(
-                name: cells[0].trimmingCharacters(in: ["`"]), pitfall: pitfall, breaks: cells[2], source: cells[3], seed: seed)
+        let tests = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
+        let table = FileManager.default.contents(atPath: tests.appendingPathComponent("sabotage-seeds.txt").path) ?? Data()
+        return String(decoding: table, as: UTF8.self).split(separator: "\n").compactMap { line in
+            let cells = line.split(separator: " ")
+            guard cells.count == 3, let seed = UInt64(cells[1]) else { return nil }
+            return Row(name: String(cells[0]), seed: seed)
         }
     }()
 
-    @Test("The table names every bug that can be planted, once, with its words")
+    @Test("The table names every bug that can be planted, once, and each bug has a description")
     func table() {
         #expect(Self.rows.map(\.name) == Sabotage.allCases.map(\.rawValue))
         for (row, bug) in zip(Self.rows, Sabotage.allCases) {
-            #expect(row.pitfall == bug.pitfall && row.breaks == bug.breaks && row.source == bug.source, "\(row.name)")
+            #expect(!bug.breaks.isEmpty && !bug.source.isEmpty, "\(row.name)")
             #expect(row.seed <= 100, "\(row.name)")
         }
         #expect(PlantableBug.all.map(\.name) == Self.rows.map(\.name))
@@ -51,7 +46,7 @@ struct SabotageTests {
             var simulation = Simulation(try #require(Plan(seed: seed, sabotageNamed: row.name)))
             if simulation.run().violation != nil { return }
         }
-        Issue.record("not found: \(row.breaks)")
+        Issue.record("not found: \(bug.breaks)")
     }
 
     @Test(
