@@ -3,7 +3,7 @@
 
 data-dir: /var/lib/swiftwater/data
 
-# For one of three members, set these before the first start: /usr/share/doc/swiftwater/README.md has the steps.
+# For one of three members, set these before the first start: /usr/share/doc/swiftwater/docs/start/cluster.md has the steps.
 #name: n1
 #listen: 0.0.0.0:7401
 #advertise: n1.example.net:7401

@@ -1,15 +1,17 @@
-"""The README and the pages on conditions, the past, watching, leases and locks keep their word: their sessions at the prompt are typed in a
-terminal and must read as printed, and their Python clients and shell commands are run as they stand.
+"""Runs the examples of the README, docs/start and docs/use: every `console` block must print what it shows, and every Python
+program must run.
 
     readme.py .build/release
 """
 
+import contextlib
 import json
 import os
 import pathlib
 import pty
 import re
 import select
+import signal
 import subprocess
 import sys
 import tempfile
@@ -19,22 +21,25 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import cluster as clusters  # noqa: E402
+from etcd_stores import ETCDCTL  # noqa: E402
+from expect import equal  # noqa: E402
 from http_api import HTTPCluster  # noqa: E402
+from manual_pages import blocks, page  # noqa: E402
 from runner import Runner  # noqa: E402
 
 README = (clusters.ROOT / "README.md").read_text()
-CONDITIONS = (clusters.ROOT / "docs/CONDITIONS.md").read_text()
-HISTORY = (clusters.ROOT / "docs/HISTORY.md").read_text()
-WATCHING = (clusters.ROOT / "docs/WATCHING.md").read_text()
-LEASES = (clusters.ROOT / "docs/LEASES.md").read_text()
-LOCKS = (clusters.ROOT / "docs/LOCKS.md").read_text()
+# In the order in which they run: the tutorial lists all keys, and "history" compacts the revisions that "watches" reads.
+PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/clients", "use/export"]
+PYTHON_OUTPUT = {
+    "start/tutorial": "b'green'\n",
+    "use/transactions": "b'3'\n",
+    "use/watches": "SET b'jobs/2' b'mop'\nDELETE b'jobs/2' b''\n",
+    "use/leases": "10000\n" * 3 + "False\n",
+    "use/clients": "1\n",
+}
 # The addresses that the reader has; the tests' members listen elsewhere.
 ADDRESSES = ["127.0.0.1:7401", "127.0.0.1:7402", "127.0.0.1:7403"]
 HTTP = "localhost:7401"
-
-
-def blocks(document):
-    return [text for language, text in re.findall(r"^```(\w*)\n(.*?)^```", document, re.M | re.S) if not language]
 
 
 def without_revisions(text):
@@ -47,9 +52,8 @@ def later(command, revisions):
     return re.sub(r'(--at |revision": )(\d+)', lambda found: found[1] + str(int(found[2]) + revisions), command)
 
 
-def session(document):
-    """The document's prompt session: [(command, what it prints)]."""
-    block = next(block for block in blocks(document) if re.match(r"\$ \S*swiftwater\n", block))
+def session(block):
+    """A session at the prompt: [(command, what it prints)]."""
     prompt = re.search(r"^(\S+> )", block, re.M)[1]
     steps = block.split(prompt)[1:]
     return prompt, [(step.split("\n", 1)[0], step.split("\n", 1)[1].rstrip("\n")) for step in steps]
@@ -89,8 +93,8 @@ class Terminal:
         os.waitpid(self.pid, 0)
 
 
-def check_session(own, document, revisions=0):
-    prompt, steps = session(document)
+def check_session(own, block, revisions):
+    prompt, steps = session(block)
     prompt = prompt.replace(ADDRESSES[0], own.endpoints[0])
     terminal = Terminal([str(own.binaries / "swiftwater"), "--endpoints", own.endpoints[0]])
     try:
@@ -111,53 +115,21 @@ def check_session(own, document, revisions=0):
         raise AssertionError("the document's session has shrunk to nothing")
 
 
-def run_python_client(own, document, *protocols):
-    """What the document's program prints. It needs these .proto files beside those that the README names."""
-    program = re.search(r"^```python\n(.*?)^```", document, re.M | re.S)[1]
+def check_python(own, program, wanted):
     for address, endpoint in zip(ADDRESSES, own.endpoints, strict=True):
         if address not in program:
             raise AssertionError(f"the document's client does not name {address}")
         program = program.replace(address, endpoint)
     with tempfile.TemporaryDirectory() as directory:
-        command = re.search(r"^python -m grpc_tools.protoc (.*)$", README, re.M)[1].replace("-Iproto", f"-I{clusters.ROOT / 'proto'}")
-        subprocess.run([sys.executable, "-m", "grpc_tools.protoc", *command.split(), *protocols], cwd=directory, check=True)
+        command = re.search(r"^python (-m grpc_tools.protoc .*)$", page("start/tutorial"), re.M)[1]
+        pathlib.Path(directory, "proto").symlink_to(clusters.ROOT / "proto")
+        subprocess.run(["bash", "-c", f'"$0" {command}', sys.executable], cwd=directory, check=True)
         path = pathlib.Path(directory) / "client.py"
         path.write_text(program)
         done = subprocess.run([sys.executable, path], cwd=directory, capture_output=True, text=True, timeout=30, check=False)
     if done.returncode != 0:
         raise AssertionError(f"exit code {done.returncode}: {done.stdout}{done.stderr}")
-    return done.stdout
-
-
-def check_python_client(own):
-    printed = run_python_client(own, README)
-    if not printed.startswith("b'green'\n") or "b'pets'" not in printed:
-        raise AssertionError(f"it prints {printed}")
-
-
-def check_compare_and_set(own):
-    printed = run_python_client(own, CONDITIONS)
-    if printed != "b'3'\n":
-        raise AssertionError(f"it prints {printed}")
-
-
-def check_worker(own):
-    printed = run_python_client(own, LEASES, "swiftwater/v1/lease.proto")
-    if printed != "10000\n" * 3 + "False\n":
-        raise AssertionError(f"it prints {printed}")
-
-
-def check_curl(own, document, revisions=0):
-    """Each command and the JSON below it, whatever the order of its members."""
-    found = re.findall(r"^\$ (curl .*)\n(\{.*\})$", document, re.M)
-    for command, wanted in found:
-        command = later(command, revisions)
-        done = subprocess.run(["bash", "-c", command.replace(HTTP, own.http[0])], capture_output=True, text=True, timeout=30, check=True)
-        answer = json.dumps(json.loads(done.stdout), sort_keys=True)
-        if without_revisions(answer) != without_revisions(json.dumps(json.loads(wanted), sort_keys=True)):
-            raise AssertionError(f"after {command!r} the document has\n{wanted}\nand the member answers\n{answer}")
-    if len(found) < 2:
-        raise AssertionError("the document's commands have shrunk to nothing")
+    equal(done.stdout, wanted)
 
 
 def revisions_seen(own):
@@ -167,29 +139,71 @@ def revisions_seen(own):
     return json.loads(told.stdout)["revision"] - 1
 
 
-def check_shell(own, document):
-    """Each command of the document, and what it prints first: some go on."""
-    environment = {**os.environ, "PATH": f"{own.binaries}:{os.environ['PATH']}", "SWIFTWATER_ENDPOINTS": ",".join(own.endpoints)}
-    steps = [step.split("\n", 1) for block in blocks(document) for step in re.split(r"^\$ ", block, flags=re.M)[1:]]
-    for command, wanted in steps:
-        words = ["bash", "-c", command.replace(HTTP, own.http[0])]
-        with subprocess.Popen(words, env=environment, stdout=subprocess.PIPE, text=True) as process:
-            stop = threading.Timer(20, process.kill)
-            stop.start()
-            printed = "".join(process.stdout.readline() for _ in wanted.splitlines())
-            stop.cancel()
-            process.kill()
-        # What the store has done before decides the numbers.
-        if re.sub(r"\b\d+\b", "0", printed) != re.sub(r"\b\d+\b", "0", wanted):
-            raise AssertionError(f"after {command!r} the document has\n{wanted}\nand the shell\n{printed}")
-    if len(steps) < 4:
-        raise AssertionError("the document's commands have shrunk to nothing")
+@contextlib.contextmanager
+def shell(own, command, directory):
+    """Starts a command against the test's cluster, and kills it with its children afterwards, or after 30 seconds."""
+    path = f"{pathlib.Path(own.binaries).resolve()}:{directory}:{os.environ['PATH']}"
+    environment = {**os.environ, "PATH": path, "SWIFTWATER_ENDPOINTS": ",".join(own.endpoints)}
+    command = command.replace(HTTP, own.http[0]).replace("etcdctl ", f"{ETCDCTL} ").replace("curl ", "curl --silent --fail ")
+    with subprocess.Popen(
+            ["bash", "-c", command], cwd=directory, env=environment, stdout=subprocess.PIPE, text=True, start_new_session=True) as process:
+        def kill():
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+        timer = threading.Timer(30, kill)
+        timer.start()
+        try:
+            yield process
+        finally:
+            timer.cancel()
+            kill()
 
 
-def check_watching_from_python(own):
-    printed = run_python_client(own, WATCHING)
-    if printed != "SET b'jobs/2' b'mop'\nDELETE b'jobs/2' b''\n":
-        raise AssertionError(f"it prints {printed}")
+def comparable(output):
+    """Ignores revisions, and the layout of JSON."""
+    with contextlib.suppress(ValueError):
+        output = json.dumps(json.loads(output), sort_keys=True)
+    return re.sub(r'^\d+(?= set | del )|(?:(?<=^id: )|(?<="created":)|(?<="revision":))\d+', "0", without_revisions(output), flags=re.M)
+
+
+def check_shell(own, block, revisions):
+    with tempfile.TemporaryDirectory() as directory:
+        for step in re.split(r"^\$ ", block, flags=re.M)[1:]:
+            command, wanted = step.split("\n", 1)
+            with shell(own, later(command, revisions), directory) as process:
+                if re.search(r"\b(watch|elect)\b", command):  # These run until they are interrupted.
+                    printed = "".join(process.stdout.readline() for _ in wanted.splitlines())
+                else:
+                    printed = process.stdout.read()
+                    equal((command, process.wait()), (command, 0))
+            equal((command, comparable(printed)), (command, comparable(wanted)))
+
+
+def check_nginx_example(own):
+    """A stand-in for systemctl prints the file at each reload."""
+    start = revisions_seen(own) + 2
+    changes = "(swiftwater set site.conf one; swiftwater del site.conf; swiftwater set site.conf two) > /dev/null"
+    example = blocks(page("use/watches"), "sh")[0].strip()
+    with tempfile.TemporaryDirectory() as directory:
+        systemctl = pathlib.Path(directory, "systemctl")
+        systemctl.write_text('#!/bin/sh\necho "$(cat site.conf)"\n')
+        systemctl.chmod(0o755)
+        with shell(own, f"{changes}; {example} --from {start}", directory) as process:
+            equal([process.stdout.readline(), process.stdout.readline()], ["one\n", "two\n"])
+
+
+def check_no_page_is_left_out():
+    names = [f"{folder}/{path.stem}" for folder in ("start", "use") for path in (clusters.ROOT / "docs" / folder).glob("*.md")]
+    equal({name for name in names if blocks(page(name), "console") or blocks(page(name), "python")}, set(PAGES))
+
+
+def run_examples(runner, own, name, text):
+    revisions = revisions_seen(own)
+    for number, block in enumerate(blocks(text, "console"), 1):
+        check = check_session if block.startswith("$ swiftwater\n") else check_shell
+        runner.check(f"{name}: console example {number}", check, own, block, revisions)
+    for program in blocks(text, "python"):
+        runner.check(f"{name}: Python example", check_python, own, program, PYTHON_OUTPUT[name])
 
 
 def wait_until_ready(own, seconds=30):
@@ -206,21 +220,11 @@ def main():
     with HTTPCluster(sys.argv[1]) as own:
         wait_until_ready(own)
         runner = Runner()
-        runner.check("the README's session at the prompt reads as printed", check_session, own, README)
-        runner.check("the README's Python client runs as it stands", check_python_client, own)
-        runner.check("the session with conditions reads as printed", check_session, own, CONDITIONS)
-        runner.check("compare and set in Python counts to three", check_compare_and_set, own)
-        runner.check("curl's transactions are answered as printed", check_curl, own, CONDITIONS)
-        # Before the past is compacted.
-        runner.check("the commands that watch print what the document has", check_shell, own, WATCHING)
-        revisions = revisions_seen(own)
-        runner.check("the session about the past reads as printed", check_session, own, HISTORY, revisions)
-        runner.check("curl reads the past as printed", check_curl, own, HISTORY, revisions)
-        runner.check("the commands that lock print what the document has", check_shell, own, LOCKS)
-        runner.check("the Python client that watches runs as it stands", check_watching_from_python, own)
-        runner.check("the session with leases reads as printed", check_session, own, LEASES)
-        runner.check("a worker in Python keeps its lease alive, and is gone after it", check_worker, own)
-        runner.check("curl's leases are answered as printed", check_curl, own, LEASES)
+        runner.check("every page with examples is run", check_no_page_is_left_out)
+        for name in PAGES:
+            run_examples(runner, own, name, page(name))
+        run_examples(runner, own, "README", README)
+        runner.check("the nginx example keeps its file when the key is deleted", check_nginx_example, own)
         return runner.finish()
 
 

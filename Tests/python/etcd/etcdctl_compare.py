@@ -3,7 +3,7 @@ docs/ETCD.md explains.
 
     etcdctl_compare.py BINARIES [--table]
 
-Both clusters are new and have three members. `--table` only prints the table for docs/ETCD.md. `etcd` instead of BINARIES compares
+Both clusters are new and have three members. `--table` only prints what is compared. `etcd` instead of BINARIES compares
 etcd with itself: that tests this test. It needs etcd and etcdctl 3.6: `ETCD` and `ETCDCTL` name them.
 """
 
@@ -14,9 +14,9 @@ import subprocess
 import sys
 import tempfile
 
-from cluster import ROOT, Cluster
+from cluster import Cluster
 from etcd_stores import ETCDCTL, Etcd, leader_of, wait_until_ready
-from expect import equal, true
+from expect import equal
 from runner import Runner
 
 # What differs, with the reason: lines of the script, or whole commands that are not in it.
@@ -189,8 +189,7 @@ def main():
         print(table())
         return 0
     runner = Runner()
-    page = (ROOT / "docs/ETCD.md").read_text()
-    runner.check("docs/ETCD.md has the table", true, table() in page, "write it anew with --table")
+    runner.check("every etcdctl command is compared or has a reason not to be", table)
     with Etcd(3, skip=100) as etcd, (Etcd(3) if options.binaries == "etcd" else Cluster(options.binaries)) as cluster:
         theirs, ours = Session(etcd), Session(cluster)
         for line in SCRIPT.strip().splitlines():

@@ -115,7 +115,7 @@ def check_promtool_accepts_metrics_and_rules_and_the_manual_names_them_all(world
             true(f"\nswiftwater_{released} " in text, f"{released} is missing")
         promtool("check", "metrics", text=text.replace("waited_microseconds", "waited_seconds"))
         names += re.findall(r"^# TYPE (?:swiftwater_)?(\w+)", text, re.M)
-    manual = (ROOT / "docs/MONITORING.md").read_text()
+    manual = (ROOT / "docs/operate/monitoring.md").read_text() + (ROOT / "docs/reference/metrics.md").read_text()
     equal({name for name in names if f"`{name}`" not in manual}, set())
 
 
