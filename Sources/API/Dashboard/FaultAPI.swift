@@ -53,7 +53,7 @@ extension Wire.Drop: JSONReadable, JSONWritable {
         let fields = try Fields(json, ["message", "peer", "count"])
         let name = try fields.get("message", as: String.self)
         guard let kind = Wire.MessageKind.allCases.first(where: { $0.name == name }) else {
-            throw fields.fail("message", "there is no message '\(name)'")
+            throw fields.fail("message", "unknown message type '\(name)'")
         }
         self.init(kind: kind, peer: try fields.find("peer") ?? "", count: try fields.find("count") ?? 1)
         guard count > 0 else { throw fields.fail("count", "at least 1") }

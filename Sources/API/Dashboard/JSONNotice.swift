@@ -11,9 +11,9 @@ struct JSONNotice: JSONWritable {
     var json: JSONOutput {
         let details: JSONObject =
             switch notice.what {
-            case .skipped(let count): ["kind": "skipped", "text": "\(count) more, not told one by one", "skipped": count]
+            case .skipped(let count): ["kind": "skipped", "text": "\(count) more events omitted", "skipped": count]
             case .sent(let message): facts("sent", message, "sends \(message.kind.name) to \(name(message.peer))")
-            case .received(let message): facts("received", message, "receives \(message.kind.name) of \(name(message.peer))")
+            case .received(let message): facts("received", message, "receives \(message.kind.name) from \(name(message.peer))")
             case .event(let event): facts(of: event) + ["text": event.text(naming: name)]
             }
         return .object(details + ["sequence": notice.sequence, "time_ms": notice.wallMs])

@@ -25,7 +25,7 @@ struct Laboratory: Sendable {
                 token = String(decoding: try Data(contentsOf: URL(filePath: path)), as: UTF8.self).filter { !$0.isWhitespace }
             } catch {
                 log.warning(
-                    "the dashboard's laboratory stays closed: its token cannot be read",
+                    "the dashboard's lab is disabled: cannot read its token",
                     metadata: ["file": "\(path)", "reason": "\(error)"])
             }
         }
@@ -37,7 +37,7 @@ struct Laboratory: Sendable {
     func enter(_ asked: Asked, at address: String?) throws -> String {
         guard let directory else {
             throw Reply.unimplemented(
-                "this member takes no such orders over HTTP: only members that `swiftwater up --enable-faults` started do")
+                "lab requests over HTTP require a member started by `swiftwater up --enable-faults`")
         }
         let accepted = [token, address.map(ticket)].compactMap(\.self)
         guard let given = asked.token, accepted.contains(where: { Self.isEqual(given, $0) }) else { throw Self.locked }

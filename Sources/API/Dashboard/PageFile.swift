@@ -1,4 +1,5 @@
 import Base
+import GRPC
 
 /// A file that is built into the program: the OpenAPI document, and the page.
 struct PageFile: Sendable {
@@ -28,22 +29,39 @@ struct PageFile: Sendable {
         module("dom", PackageResources.dom_js),
         module("editor", PackageResources.editor_js),
         module("feed", PackageResources.feed_js),
+        module("fields", PackageResources.fields_js),
+        module("folder", PackageResources.folder_js),
         module("health", PackageResources.health_js),
         module("history", PackageResources.history_js),
         module("keys", PackageResources.keys_js),
+        module("kubernetes", PackageResources.kubernetes_js),
         module("lab", PackageResources.lab_js),
         module("lease", PackageResources.lease_js),
+        module("leases", PackageResources.leases_js),
+        module("listing", PackageResources.listing_js),
         module("load", PackageResources.load_js),
         module("log", PackageResources.log_js),
         module("members", PackageResources.members_js),
+        module("pager", PackageResources.pager_js),
+        module("preview", PackageResources.preview_js),
         module("processes", PackageResources.processes_js),
         module("ring", PackageResources.ring_js),
+        module("route", PackageResources.route_js),
         module("sides", PackageResources.sides_js),
         module("story", PackageResources.story_js),
+        module("users", PackageResources.users_js),
         module("value", PackageResources.value_js),
         module("versions", PackageResources.versions_js),
         module("watch", PackageResources.watch_js),
     ]
+
+    /// Replaces the page for a browser that has no client certificate and cannot sign in.
+    static let certificateRequired = Reply(
+        401, contentType: "text/html; charset=utf-8", body: Bytes(PackageResources.certificate_html),
+        fields: [
+            ("Cache-Control", "no-store"), ("WWW-Authenticate", "Bearer"),
+            ("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'"),
+        ], cause: .unauthenticated)
 
     private static func module(_ name: String, _ bytes: [UInt8]) -> PageFile {
         PageFile(path: "/\(name).js", contentType: "text/javascript; charset=utf-8", bytes: bytes)

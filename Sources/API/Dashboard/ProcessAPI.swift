@@ -40,7 +40,7 @@ enum ProcessAPI {
                 if answer.hasPrefix("ok") { then(said) } else { call.fail(Failure(.failedPrecondition, said)) }
             case .failure(let error):
                 call.fail(
-                    Failure(.unavailable, "the `swiftwater up` that started this member does not answer: \(error)", notApplied: false))
+                    Failure(.unavailable, "the `swiftwater up` that started this member is not responding: \(error)", notApplied: false))
             }
         }
     }
@@ -56,7 +56,7 @@ private struct JSONName: JSONReadable {
             (0x30...0x39).contains(byte) || (0x61...0x7a).contains(byte | 0x20) || "._-".utf8.contains(byte)
         }
         guard isName, (1...64).contains(name.utf8.count) else {
-            throw fields.fail("name", "letters, digits, dots and dashes, 64 at most")
+            throw fields.fail("name", "must be at most 64 letters, digits, dots and dashes")
         }
     }
 }

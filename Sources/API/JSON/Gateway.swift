@@ -70,7 +70,8 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
     }
 
     private var whyNotStarted: String {
-        isRepairing ? "this member repairs its damaged disk" : "this member has not met all members of its new cluster yet"
+        isRepairing
+            ? "this member is repairing its damaged data directory" : "this member is waiting for the other members of its new cluster"
     }
 
     private func condition() -> Probes.Condition {

@@ -22,7 +22,7 @@ final class Responder {
         guard !store.isStopping else { return exchange.refuse(.stopping) }
         let most = Accounts.maxMessageBytes
         if route.clearance == .signIn, client.isStranger, asked.method == "POST", asked.head.contentLength ?? .max > most {
-            return exchange.respond(.refusal(Failure(.invalidArgument, "a request to sign in has a Content-Length of at most \(most)")))
+            return exchange.respond(.refusal(Failure(.invalidArgument, "a sign-in request needs a Content-Length of at most \(most)")))
         }
         let visit = Visit(asked, by: client, route.clearance)
         services.telemetry.begin(visit, traceparent: asked.head["traceparent"])
@@ -32,6 +32,7 @@ final class Responder {
         }
         store.gate.judge(visit) { [self] dismissal in
             if let dismissal {
+                if asked.path == "/", dismissal.failure.code == .unauthenticated { return exchange.respond(PageFile.certificateRequired) }
                 let reply: Reply = route.style.isEtcd ? .etcdError(Status(etcd: dismissal.failure)) : .refusal(dismissal.failure)
                 return exchange.respond(dismissal.retryAfter.map { reply.setting("Retry-After", "\($0)") } ?? reply)
             }

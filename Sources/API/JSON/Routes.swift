@@ -16,6 +16,7 @@ struct Routes {
         add("POST", "/v1/auth/sign-in", for: .signIn, AuthAPI.signIn)
         add("POST", "/v1/auth/sign-out", for: .signIn) { call, _ in AuthAPI.signOut(call) }
         add("GET", "/v1/auth/whoami", for: .user) { call, _ in AuthAPI.whoAmI(call) }
+        add("GET", "/v1/auth/describe", for: .root) { call, _ in UsersAPI.describe(call) }
         for (name, path) in EtcdRoute.paths {
             guard let etcd = EtcdRoute(path, services) else { continue }
             for prefix in EtcdRoute.prefixes { table[prefix + name] = etcd.route(named: prefix + name) }
@@ -47,6 +48,8 @@ struct Routes {
     private mutating func addKeys() {
         for name in OperationName.allCases { add("POST", "/v1/kv/\(name.rawValue)", for: .data) { KVAPI.answer(name, $0, $1) } }
         add("POST", "/v1/kv/range", for: .data, RangeAPI.answer)
+        add("POST", "/v1/kv/usage", for: .data, within: GatewayLimits.bulkPatience, BrowseAPI.usage)
+        add("POST", "/v1/kv/search", for: .data, within: GatewayLimits.bulkPatience, BrowseAPI.search)
         add("POST", "/v1/kv/compact", for: .administer, HistoryAPI.compact)
         add("GET", "/v1/kv/watch", for: .data) { call, _ in try WatchAPI.open(call) }
         add("POST", "/v1/lease/grant", for: .data, LeasesAPI.grant)
@@ -64,7 +67,9 @@ struct Routes {
         add("POST", "/v1/cluster/set-history", for: .administer, HistoryAPI.set)
         add("POST", "/v1/cluster/finalize-upgrade", for: .administer, ClusterAPI.finalizeUpgrade)
         add("GET", "/v1/cluster/log", for: .polledLog) { call, _ in try ClusterAPI.log(call) }
-        add("GET", "/v1/cluster/status", for: .user) { call, _ in call.respond(telemetry.report().fields) }
+        add("GET", "/v1/cluster/status", for: .user) { call, _ in
+            call.respond(telemetry.report().fields + ["tls": call.store.options.credentials != nil])
+        }
         add("GET", "/admin/status", for: .user) { call, _ in call.respond(telemetry.report().adminFields) }
         let events = EventsAPI(telemetry)
         add("GET", "/v1/events", for: .user) { call, _ in events.open(call) }

@@ -113,7 +113,7 @@ def check_leadership_is_handed_over_by_a_button(page, cluster, members):
     target = (leader_of(members) + 1) % 3
     page.page.locator("#members tbody tr", has_text=f"n{target + 1}").get_by_role("button").click()
     page.until(lambda: page.roles().get(f"n{target + 1}") == "★ leader", "the other leads")
-    page.until(lambda: "leads term" in page.text("#happened"), "what happened is told")
+    page.until(lambda: "becomes leader in term" in page.text("#happened"), "what happened is told")
 
 
 def check_keys_are_browsed_and_changed(page, cluster, members):
@@ -124,7 +124,7 @@ def check_keys_are_browsed_and_changed(page, cluster, members):
         page.page.fill("#key-form [name=key]", key)
         page.page.fill("#key-form [name=value]", nasty)
         page.page.click("#key-form [value=set]")
-        page.until(lambda: "Set, in revision" in page.text("#key-note"), f"{key} is set")
+        page.until(lambda: "Saved at revision" in page.text("#key-note"), f"{key} is set")
         equal(members[1].v1("kv/get", {"key": key}).json()["value"], {"data": nasty})
         page.page.fill("#key-form [name=suffix]", "+")
         page.page.click("#key-form [value=append]")
@@ -133,21 +133,23 @@ def check_keys_are_browsed_and_changed(page, cluster, members):
     page.page.fill("#browse [name=prefix]", "page/")
     page.page.click("#browse button")
     page.until(lambda: page.page.locator("#keys button").all_inner_texts() is not None and page.page.locator("#keys button").count() == len(NASTY), "all keys are listed")
-    page.page.locator("#keys button").first.click()
+    page.page.locator("#keys .folder button").first.click()
+    page.page.locator("#keys li:not(.folder) button").click()
+    page.page.locator("#crumbs button", has_text="page/").click()
     page.until(lambda: "Revision" in page.text("#key-note"), "a key is read")
     page.page.check("#key-form [value=list]")
     page.page.fill("#key-form [name=key]", "page/list")
     page.page.fill("#key-form [name=value]", "cat\ndog")
     page.page.click("#key-form [value=set]")
     page.until(lambda: members[0].v1("kv/get", {"key": "page/list"}).json().get("value") == {"list": ["cat", "dog"]}, "a list is set")
-    page.until(lambda: "Set, in revision" in page.text("#key-note"), "the page says so")
+    page.until(lambda: "Saved at revision" in page.text("#key-note"), "the page says so")
     page.page.click("#key-form [value=delete]")
     page.answer("Delete")
     page.until(lambda: "value" not in members[0].v1("kv/get", {"key": "page/list"}).json(), "and deleted")
     # What others do is seen without asking: a new key at its place, and its end.
     keys = page.page.locator("#keys button")
     members[1].v1("kv/set", {"key": "page/0", "value": {"data": "new"}})
-    page.until(lambda: keys.first.inner_text() == "page/0", "somebody else's key appears")
+    page.until(lambda: keys.first.text_content() == "page/0", "somebody else's key appears")
     members[2].v1("kv/delete", {"key": "page/0"})
     page.until(lambda: keys.count() == len(NASTY), "and goes")
 
@@ -223,13 +225,13 @@ def check_time_goes_back_and_forth(page, cluster, members):
 
 def check_a_partition_made_on_the_page_shows_in_the_members_status(page, cluster, members):
     page.view("lab")
-    page.until(lambda: "Faults are allowed here" in page.text("#lab-note"), "the switch is on")
+    page.until(lambda: "Fault injection is enabled" in page.text("#lab-note"), "the switch is on")
     old = leader_of(members)
     page.page.focus(f"[data-member=n{old + 1}]")
     page.page.keyboard.press("ArrowRight")
     equal(page.page.evaluate("() => [...document.querySelectorAll('[data-side=B] .token')].map((token) => token.dataset.member)"), [f"n{old + 1}"])
     equal(page.page.evaluate("() => document.activeElement.dataset.member"), f"n{old + 1}")
-    page.until(lambda: page.page.locator("#cuts li", has_text="do not hear each other").count() == 2, "the cuts are listed")
+    page.until(lambda: page.page.locator("#cuts li", has_text="are disconnected").count() == 2, "the cuts are listed")
     page.until(lambda: not members[old].get("/admin/status").json()["has_quorum"], "the old leader has stepped down")
     rest = [member for i, member in enumerate(members) if i != old]
     leader_of(rest)
@@ -239,7 +241,7 @@ def check_a_partition_made_on_the_page_shows_in_the_members_status(page, cluster
     page.until(lambda: list(page.roles().values()).count("★ leader") == 1 and page.roles().get(f"n{old + 1}") != "★ leader", "and who leads now")
     page.view("lab")
     page.page.click("#heal")
-    page.until(lambda: "All links are whole" in page.text("#cuts"), "healed")
+    page.until(lambda: "All links are up" in page.text("#cuts"), "healed")
     page.until(lambda: page.page.locator("[data-side=B] .token").count() == 0, "and nobody stands apart")
     page.until(lambda: members[old].get("/admin/status").json()["has_quorum"], "and whole again")
 
@@ -316,11 +318,11 @@ def check_it_follows_the_cluster_when_its_own_member_is_killed(page, cluster, me
     page.until(lambda: page.roles().get(f"n{elected + 1}") == "★ leader", "the new leader is shown within a second", 1)
     print(f"      the new leader stood on the page {time.monotonic() - seen:.2f} s after it was known")
     page.until(lambda: page.roles().get("n1") == "unreachable", "the dead one is grey", 2)
-    page.until(lambda: "2 of 3 members answer" in page.text("#summary"), lambda: page.text("#summary"))
+    page.until(lambda: "2 of 3 members responding" in page.text("#summary"), lambda: page.text("#summary"))
     page.view("keys")
     page.page.fill("#key-form [name=key]", "still")
     page.page.click("#key-form [value=set]")
-    page.until(lambda: "Set, in revision" in page.text("#key-note"), "the page still writes, through another member")
+    page.until(lambda: "Saved at revision" in page.text("#key-note"), "the page still writes, through another member")
     page.view("cluster")
     cluster.restart(0)
     checks_http.wait_until_ready(members)

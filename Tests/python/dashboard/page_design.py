@@ -6,7 +6,7 @@ from expect import equal, true
 from page_keys import choose
 from page_truth import healthy
 
-VIEWS = ["cluster", "log", "keys", "console", "lab", "members"]
+VIEWS = ["cluster", "log", "keys", "leases", "console", "lab", "members", "users"]
 SCREENS = {"desktop": {"width": 1440, "height": 900}, "phone": {"width": 390, "height": 844}}
 
 # The grid of log entries is the only thing that may scroll sideways.
@@ -16,7 +16,7 @@ OUT_OF_REACH = """() => [...document.querySelectorAll(':is(nav a, button, input,
 
 def check_charts_have_axes_units_percentiles_and_a_readout(page, cluster, members):
     healthy(page, members)
-    equal(page.page.locator(".chart h3").all_text_contents(), ["Requests", "Time to answer", "Time to commit", "Time to sync the disk"])
+    equal(page.page.locator(".chart h3").all_text_contents(), ["Requests", "Request latency", "Commit latency", "Disk sync latency"])
     rates, *latencies = page.page.locator(".chart").all()
 
     def reads(chart, pattern):

@@ -141,7 +141,7 @@ def check_orders_need_the_token_that_up_printed(browser, cluster):
     # In the same tab, as when an address is pasted over the one before.
     page.goto(cluster.dashboard())
     page.click("nav a[href='#lab']")
-    page.wait_for_function("() => document.querySelector('#lab-note').textContent.includes('Faults are allowed here')")
+    page.wait_for_function("() => document.querySelector('#lab-note').textContent.includes('Fault injection is enabled')")
     true("token" not in page.url, "the token does not stay where it can be seen")
     page.close()
 
@@ -151,7 +151,7 @@ def check_a_stranger_at_the_port_of_a_stopped_member_gets_nothing_that_opens_the
     page = browser.new_page()
     page.goto(cluster.dashboard())
     page.click("nav a[href='#lab']")
-    page.wait_for_function("() => document.querySelector('#summary').textContent.includes('all 3 members answer')")
+    page.wait_for_function("() => document.querySelector('#summary').textContent.includes('all 3 members responding')")
     cluster.of_process("stop", "n3")
     # It names the run of a living member, to get a ticket for that one.
     server = Server(Impostor, int(cluster.http[2].rsplit(":", 1)[1]), third | {"run_id": first.get("run_id")})

@@ -66,7 +66,7 @@ def check_a_lease_runs_out_before_ones_eyes(page, cluster, members):
     page.until(lambda: "of 1 s" in page.text("#lease"), "now it has a lease of its own")
     # Its end would be an entry in the log, in the middle of another check.
     members[1].v1("lease/revoke", {"id": lease})
-    page.until(lambda: "Its lease had run out" in page.text("#key-gone"), "and goes with it", 3)
+    page.until(lambda: "Its lease expired" in page.text("#key-gone"), "and goes with it", 3)
     true(page.page.locator("#lease").is_hidden(), "without a key no lease is shown")
 
 
@@ -80,12 +80,12 @@ def check_the_keys_go_back_in_time_too(page, cluster, members):
     members[0].v1("kv/set", {"key": "then/a", "value": {"data": "new"}})
     members[0].v1("kv/set", {"key": "then/b", "value": {"data": "new"}})
     page.until(lambda: "1 key, as of revision" in page.text("#keys-note"), "the keys of then")
-    page.until(lambda: "The past can be read" in page.text("#key-note"), "and the value")
+    page.until(lambda: "Earlier revisions are read-only" in page.text("#key-note"), "and the value")
     equal((field.input_value(), versions(page)), ("old", ["+old+"]))
     for action in ["set", "append", "delete"]:
         true(page.page.locator(f"#key-form [value={action}]").is_disabled(), f"{action} changes the past")
     page.page.click("#now")
-    page.until(lambda: field.input_value() == "new" and page.text("#keys-note") == "2 keys", "now is now")
+    page.until(lambda: field.input_value() == "new" and page.text("#keys-note").startswith("2 keys ·"), "now is now")
     true(page.page.locator("#key-form [value=set]").is_enabled(), "the present can be changed")
     revision = members[0].get("/v1/cluster/status").json()["revision"]
     members[0].v1("kv/compact", {"revision": revision})
@@ -93,4 +93,4 @@ def check_the_keys_go_back_in_time_too(page, cluster, members):
     page.until(lambda: "Compacted" in page.text("#keys-note"), "what is over is said to be")
     equal(page.page.locator("#keys button").count(), 0)
     page.page.click("#now")
-    page.until(lambda: page.text("#keys-note") == "2 keys", "and now is there")
+    page.until(lambda: page.text("#keys-note").startswith("2 keys ·"), "and now is there")

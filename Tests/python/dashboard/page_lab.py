@@ -59,7 +59,7 @@ def others(cluster, *names):
 
 def check_members_dragged_apart_by_mouse_hear_nothing_of_each_other(page, cluster):
     page.view("lab")
-    page.until(lambda: "Faults are allowed here" in page.text("#lab-note"), "the switch is on")
+    page.until(lambda: "Fault injection is enabled" in page.text("#lab-note"), "the switch is on")
     page.until(lambda: page.page.locator("#field .token").count() == 5, "five tokens")
     page.page.mouse.move(*middle(page, "[data-member=n4]"))
     page.page.mouse.down()
@@ -92,13 +92,13 @@ def check_the_keyboard_brings_them_together_again(page, cluster):
     try:
         for process in processes:
             os.kill(process, signal.SIGSTOP)
-        page.until(lambda: "No member answers" in page.text("#lab-note"), "silence is told")
+        page.until(lambda: "No member is responding" in page.text("#lab-note"), "silence is told")
         page.page.keyboard.press("Enter")
         equal(side(page, "n5"), "A")
     finally:
         for process in processes:
             os.kill(process, signal.SIGCONT)
-    page.until(lambda: "Faults are allowed here" in page.text("#lab-note"), "they answer again")
+    page.until(lambda: "Fault injection is enabled" in page.text("#lab-note"), "they answer again")
     equal(page.page.evaluate("() => document.activeElement.dataset.member"), "n5")
     page.page.keyboard.press("Enter")
     page.until(lambda: cut_off_from(cluster, "n5") == others(cluster, "n5"), "Enter sends it across")
@@ -174,7 +174,7 @@ def check_the_experiments_stop_and_start_members(page, cluster):
         open_one.get_by_role("button", name=button).click()
         page.until(lambda: page.page.locator("#processes tbody tr.gone").count() == gone + 1, f"{gone + 1} are gone")
     true(cluster.leader(), "three of five still elect")
-    open_one.get_by_role("button", name="Start all again").click()
+    open_one.get_by_role("button", name="Start all members").click()
     page.until(lambda: page.page.locator("#processes tbody tr.gone").count() == 0, "all run")
     page.until(lambda: all(member["reachable"] for member in cluster.status().values()), "and answer")
 
@@ -194,7 +194,7 @@ def on_a_phone(browser, cluster, directory):
     page.goto(cluster.dashboard())
     page.tap("nav a[href='#lab']")
     page.wait_for_function("() => document.querySelectorAll('#field .token').length === 5")
-    page.wait_for_function("() => document.querySelector('#lab-note').textContent.includes('allowed')")
+    page.wait_for_function("() => document.querySelector('#lab-note').textContent.includes('Fault injection is enabled')")
     # A finger that drags: as Chromium itself makes pointer events of it.
     session = page.context.new_cdp_session(page)
     page.locator("#field").scroll_into_view_if_needed()
@@ -214,7 +214,7 @@ def on_a_phone(browser, cluster, directory):
     page.screenshot(path=str(directory / "lab-phone-apart.png"))
     page.tap("[data-member=n2]")
     page.wait_for_function("() => document.querySelector('[data-side=A] [data-member=n2]')")
-    page.wait_for_function("() => document.querySelector('#cuts').textContent.includes('All links are whole')")
+    page.wait_for_function("() => document.querySelector('#cuts').textContent.includes('All links are up')")
     page.close()
 
 

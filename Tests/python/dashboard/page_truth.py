@@ -84,7 +84,7 @@ def check_nothing_flies_into_a_dead_member(page, cluster, members):
     with signalled(cluster, [dead]):
         page.until(lambda: page.roles()[f"n{dead + 1}"] == "unreachable", "it is shown as dead")
         nothing_flies_to_or_from(page, f"n{dead + 1}")
-        page.until(lambda: f"n{dead + 1} stops answering" in " ".join(page.page.locator("#happened li").all_text_contents()[:5]), "its death is told")
+        page.until(lambda: f"n{dead + 1} stops responding" in " ".join(page.page.locator("#happened li").all_text_contents()[:5]), "its death is told")
 
 
 def check_nothing_flies_through_a_cut_link(page, cluster, members):
@@ -102,7 +102,7 @@ def check_a_partition_is_unmistakable_and_stays_in_the_past(page, cluster, membe
         page.view("keys")
         page.page.fill("#key-form [name=key]", "written by a page of the minority's")
         page.page.click("#key-form [value=set]")
-        page.until(lambda: "Set, in" in page.text("#key-note"), "the page writes through the majority")
+        page.until(lambda: "Saved at" in page.text("#key-note"), "the page writes through the majority")
         page.view("cluster")
         page.page.click("#pause")
     wait_until_ready(members)
@@ -131,7 +131,7 @@ def check_repeated_events_are_folded(page, cluster, members):
     with cut_off(cluster, members, [apart]):
         def newest():
             return page.page.locator("#happened li").all_text_contents()[:3]
-        page.until(lambda: any(re.search(f"n{apart + 1} hears no leader.* [3-9] times", row) for row in newest()), newest)
+        page.until(lambda: any(re.search(f"n{apart + 1} has no leader.* [3-9] times", row) for row in newest()), newest)
 
 
 def check_members_that_only_the_browser_cannot_reach_are_not_declared_dead(page, cluster, members):

@@ -98,7 +98,7 @@ def check_set_asks_before_it_replaces_a_value_that_was_not_seen(page, cluster, m
     page.page.fill(FIELD, "mine")
     members[1].v1("kv/set", {"key": "shared", "value": {"data": "theirs"}})
     says(page, "has changed")
-    for button, words, value in [("Cancel", "Not set", "theirs"), ("Set anyway", "Set, in", "mine")]:
+    for button, words, value in [("Cancel", "Not set", "theirs"), ("Set anyway", "Saved at", "mine")]:
         page.page.click("#key-form [value=set]")
         page.answer(button)
         says(page, words)
@@ -123,7 +123,7 @@ def check_the_past_shows_no_value_of_a_key_that_came_later(page, cluster, member
     store_and_open(page, members, "later", {"data": "x"})
     page.page.click("#pause")
     page.page.press("#moment", "Home")
-    says(page, "There was no key later then")
+    says(page, "Key later did not exist")
     equal(page.page.input_value(FIELD), "")
     page.page.click("#now")
     page.until(lambda: page.page.input_value(FIELD) == "x", "the present has it")

@@ -168,6 +168,7 @@ def check_every_way_over_http_is_judged(world):
     token = json.loads(world.http("/v1/auth/sign-in", "-d", json.dumps({"user": "ann", "password": PASSWORD}))[1])["token"]
     for path, body, wanted in [
             ("/v1/kv/get", '{"key":"app/a"}', 200), ("/v1/kv/get", '{"key":"b"}', 403), ("/v1/kv/keys", "{}", 403), ("/keys/b", None, 403),
+            ("/v1/kv/usage", "{}", 403), ("/v1/kv/search", '{"contains":"app/"}', 403), ("/v1/auth/describe", None, 403),
             ("/v1/kv/range", '{"prefix":""}', 403), ("/v1/kv/watch?key=b", None, 403), ("/v1/cluster/log", None, 403), ("/metrics", None, 200),
             ("/v1/cluster/remove-server", '{"name":"n1"}', 403), ("/v3/kv/put", '{"key":"Yg=="}', 403), ("/v3/kv/put", '{"key":"YXBwL2I="}', 200),
             ("/v3/auth/disable", "{}", 403), ("/v3/maintenance/snapshot", "{}", 403)]:
@@ -272,7 +273,7 @@ def check_the_page_signs_in_and_shows_what_one_may_see(world):
         roles = page.locator("#members tbody tr td:nth-child(2)")
         patiently(lambda: equal(sorted(roles.all_text_contents()), ["follower", "follower", "★ leader"]), 20)
         equal([(each["httpOnly"], each["secure"], each["sameSite"]) for each in page.context.cookies()], [(True, True, "Strict")])
-        equal(page.locator("nav a:visible").all_text_contents(), ["Cluster", "Keys", "Console"])
+        equal(page.locator("nav a:visible").all_text_contents(), ["Cluster", "Keys", "Leases", "Console"])
         page.click("nav a[href='#keys']")
         expect(page.locator("#view-keys")).to_contain_text("app/a")
         page.click("#account button")

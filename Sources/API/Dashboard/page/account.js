@@ -27,7 +27,7 @@ function signIn() {
       event.preventDefault();
       const attempt = { user: form.elements.user.value, password: form.elements.password.value, cookie: true };
       const answer = await post('', 'sign-in', attempt).catch(() => null);
-      if (!answer?.ok) return text($('#sign-in-note'), answer ? (await answer.json()).message : 'the member does not answer');
+      if (!answer?.ok) return text($('#sign-in-note'), answer ? (await answer.json()).message : 'the member is not responding');
       for (const origin of await otherHosts()) post(origin, 'sign-in', attempt).catch(() => {}); // it is shown as unreachable
       form.reset();
       document.body.classList.remove('signed-out');
@@ -50,12 +50,13 @@ export async function enter() {
   }
 }
 
-function welcome({ enabled, user, administers, permissions }) {
+function welcome({ enabled, user, roles, administers, permissions }) {
   $('#account').hidden = !enabled;
   text($('#account span'), user ?? '');
   $('#account button').onclick = signOut;
   const prefixes = permissions.filter((keys) => keys.read && keys.prefix).map((keys) => keys.start);
-  return { administers, readsAll: prefixes.includes(''), prefix: prefixes.includes('') ? '' : prefixes[0] ?? '' };
+  const readsAll = prefixes.includes('');
+  return { administers, readsAll, isRoot: !enabled || roles.includes('root'), roots: readsAll ? [''] : [...new Set(prefixes)] };
 }
 
 // When a stream has ended: the token may have.

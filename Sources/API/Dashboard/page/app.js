@@ -10,11 +10,13 @@ import { Health } from './health.js';
 import { History } from './history.js';
 import { KeysView } from './keys.js';
 import { LabView } from './lab.js';
+import { LeasesView } from './leases.js';
 import { Load } from './load.js';
 import { LogView } from './log.js';
 import { MembersView } from './members.js';
+import { route } from './route.js';
 import { Story } from './story.js';
-import { shown } from './value.js';
+import { UsersView } from './users.js';
 
 // Words and numbers are drawn this often, and messages in flight at most this often.
 const DRAW_MS = 100;
@@ -28,23 +30,24 @@ const api = new API(feed);
 const clock = new Clock(history);
 const views = {
   cluster: new ClusterView(history, api, clock, story, new Load(history, feed)), log: new LogView(history, feed, api),
-  keys: new KeysView(history, api, clock), console: new ConsoleView(history, feed, api), lab: new LabView(history, feed, api), members: new MembersView(api),
+  keys: new KeysView(history, api, clock, may.roots), leases: new LeasesView(api), console: new ConsoleView(history, feed, api),
+  lab: new LabView(history, feed, api), members: new MembersView(api), users: new UsersView(api),
 };
 let drawnAt = -Infinity, animatedAt = -Infinity;
 
-for (const [name, isAllowed] of [['log', may.administers && may.readsAll], ['lab', may.administers], ['members', may.administers]]) {
+for (const [name, isAllowed] of [['log', may.administers && may.readsAll], ['lab', may.administers], ['members', may.administers], ['users', may.isRoot]]) {
   if (isAllowed) continue;
   delete views[name];
   $(`nav a[href="#${name}"]`).hidden = true;
 }
 document.body.classList.toggle('looks-on', !may.administers);
-if (may.prefix) $('#browse').elements.prefix.value = shown(may.prefix);
 
 let chosen;
 
 function show() {
   takeToken();
-  chosen = Object.hasOwn(views, location.hash.slice(1)) ? location.hash.slice(1) : 'cluster';
+  const { view, query } = route();
+  chosen = Object.hasOwn(views, view) ? view : 'cluster';
   for (const name of Object.keys(views)) {
     $(`#view-${name}`).hidden = name !== chosen;
     if (name !== chosen) views[name].closed?.();
@@ -57,7 +60,7 @@ function show() {
   drawnAt = -Infinity;
   // A view begins at its top, however far down the one before was.
   scrollTo(0, 0);
-  views[chosen].opened?.();
+  views[chosen].opened?.(query);
 }
 
 function drawHealth({ tone, title, summary, advice, time }) {
@@ -79,7 +82,7 @@ function frame(now) {
     const health = new Health(history, clock.time);
     story.observe(clock.isNow ? health : new Health(history, clock.now));
     drawHealth(health);
-    views[chosen].draw(health);
+    views[chosen].draw?.(health);
   }
   views[chosen].animate?.(clock.time);
 }
@@ -88,6 +91,8 @@ $('.skip').addEventListener('click', (event) => {
   event.preventDefault();
   $('#main').focus();
 });
+// Clicking the current tab would drop the view's state from the URL.
+$('nav').addEventListener('click', (event) => { if (event.target.matches('[aria-current]') && !event.ctrlKey && !event.metaKey) event.preventDefault(); });
 addEventListener('hashchange', show);
 show();
 requestAnimationFrame(frame);

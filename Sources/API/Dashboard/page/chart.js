@@ -52,7 +52,7 @@ export class Chart {
     const values = read?.[this.field] ?? [];
     for (const [place, node] of this.values.entries()) text(node, values[place] == null ? '–' : this.words(values[place]));
     text(this.when, pointedAt === null ? '' : `at ${moment(this.readAt)}`);
-    const note = s('text', { class: 'note', x: this.x((from + to) / 2), y: this.y(this.ticks[1] * 1.5) }, 'Nothing measured in this time');
+    const note = s('text', { class: 'note', x: this.x((from + to) / 2), y: this.y(this.ticks[1] * 1.5) }, 'No data in this period');
     this.svg.replaceChildren(...this.axes(), ...this.values.map((_, place) => this.line(samples, place)).reverse(),
       ...(all.length ? [] : [note]), ...(read && pointedAt !== null ? this.cursor(read) : []));
   }

@@ -11,9 +11,9 @@ const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignif
 const LATENCY = { series: PERCENTILES.map((percent) => `p${percent}`), words: seconds, least: 0.001 };
 const CHARTS = [
   { title: 'Requests', field: 'rates', series: ['writes', 'reads'], words: (rate) => `${compact.format(rate.toFixed(1))}/s`, least: 4 },
-  { title: 'Time to answer', field: 'request', ...LATENCY },
-  { title: 'Time to commit', field: 'commit', ...LATENCY },
-  { title: 'Time to sync the disk', field: 'fsync', ...LATENCY },
+  { title: 'Request latency', field: 'request', ...LATENCY },
+  { title: 'Commit latency', field: 'commit', ...LATENCY },
+  { title: 'Disk sync latency', field: 'fsync', ...LATENCY },
 ];
 
 export class ClusterView {
@@ -82,7 +82,7 @@ export class ClusterView {
     const leader = this.health.leader.name;
     note($('#lead-note'), '');
     const { status } = await this.api.ask('/v1/cluster/transfer-leadership', { name }, leader).catch((error) => ({ status: error.message }));
-    if (status !== 'OK') note($('#lead-note'), `${leader} did not hand over to ${name}: ${status}`, 'bad');
+    if (status !== 'OK') note($('#lead-note'), `${leader} could not transfer leadership to ${name}: ${status}`, 'bad');
   }
 
   drawCharts(time) {

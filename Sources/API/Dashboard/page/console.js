@@ -8,29 +8,29 @@ const items = (input) => input.split(/\s+/).filter(Boolean);
 
 // What each command needs, how it is asked, and how its answer reads.
 const COMMANDS = {
-  ping: { help: 'Whether the member answers.', body: () => ({}), read: (answer) => answer.message },
-  get: { key: true, help: 'What the key holds.', body: ({ key }) => ({ key }), read: (answer) => words(answer.value) },
+  ping: { help: 'Checks that the member responds.', body: () => ({}), read: (answer) => answer.message },
+  get: { key: true, help: 'Returns the value of a key.', body: ({ key }) => ({ key }), read: (answer) => words(answer.value) },
   'get local': {
-    key: true, alone: true, api: 'get', help: "This member's own copy. It needs no majority, and may be stale.",
+    key: true, alone: true, api: 'get', help: "Reads this member's local copy. Works without a majority, but may be stale.",
     body: ({ key }) => ({ key, consistency: 'LOCAL' }), read: (answer) => words(answer.value),
   },
-  set: { key: true, value: true, help: 'Gives the key a text.', body: ({ key, value }) => ({ key, value: { data: value } }), read: () => 'OK' },
+  set: { key: true, value: true, help: 'Sets a key to a string.', body: ({ key, value }) => ({ key, value: { data: value } }), read: () => 'OK' },
   'set list': {
-    key: true, value: true, api: 'set', help: 'Gives the key a list: words are its items.',
+    key: true, value: true, api: 'set', help: 'Sets a key to a list of space-separated items.',
     body: ({ key, value }) => ({ key, value: { list: items(value) } }), read: () => 'OK',
   },
-  strln: { key: true, api: 'strlen', help: 'The length in bytes; of a list, its items.', body: ({ key }) => ({ key }), read: (answer) => number(answer.length) },
-  del: { key: true, api: 'delete', help: 'Deletes the key, and says what it held.', body: ({ key }) => ({ key }), read: (answer) => words(answer.previous) },
-  append: { key: true, value: true, help: 'Text at the end of a text.', body: ({ key, value }) => ({ key, suffix: value }), read: (answer) => `OK, length ${number(answer.length)}` },
+  strln: { key: true, api: 'strlen', help: 'Returns the length in bytes, or the number of items in a list.', body: ({ key }) => ({ key }), read: (answer) => number(answer.length) },
+  del: { key: true, api: 'delete', help: 'Deletes a key and returns its previous value.', body: ({ key }) => ({ key }), read: (answer) => words(answer.previous) },
+  append: { key: true, value: true, help: 'Appends text to a string.', body: ({ key, value }) => ({ key, suffix: value }), read: (answer) => `OK, length ${number(answer.length)}` },
   'append item': {
-    key: true, value: true, api: 'append', help: 'One item at the end of a list.', body: ({ key, value }) => ({ key, item: value }),
+    key: true, value: true, api: 'append', help: 'Appends one item to a list.', body: ({ key, value }) => ({ key, item: value }),
     read: (answer) => `OK, ${number(answer.length)} items`,
   },
   keys: {
-    key: 'Prefix', optional: true, help: 'Keys in order; those that begin with a prefix.', body: ({ key }) => (key === '' ? {} : { prefix: key }),
+    key: 'Prefix', optional: true, help: 'Lists keys in byte order, optionally by prefix.', body: ({ key }) => (key === '' ? {} : { prefix: key }),
     read: (answer) => (answer.keys.map(shown).join('\n') || '(none)') + (answer.more ? '\n…' : ''),
   },
-  request_log: { alone: true, help: "The member's own log, its last hundred entries.", read: (answer) => `${number(answer.entries.length)} entries, below` },
+  request_log: { alone: true, help: "Shows the last 100 entries in the member's log.", read: (answer) => `${number(answer.entries.length)} entries, below` },
 };
 
 export class ConsoleView {
@@ -88,7 +88,7 @@ export class ConsoleView {
 
   list() {
     $('#queue').replaceChildren(...this.queue.map((item) => h('li', {},
-      h('div', { class: 'line' }, h('span', {}, h('code', {}, item.label), ' ', h('span', { class: 'quiet' }, `at ${item.member}`)),
+      h('div', { class: 'line' }, h('span', {}, h('code', {}, item.label), ' ', h('span', { class: 'quiet' }, `on ${item.member}`)),
         h('button', { class: 'small subtle', 'aria-label': `Remove ${item.label}`, disabled: this.isBusy, onclick: () => this.remove(item) }, 'Remove')),
       item.result === '' ? null : h('pre', { class: item.state }, item.result))));
     const waiting = this.queue.filter(({ state }) => state === 'waits').length;
@@ -154,14 +154,20 @@ export class ConsoleView {
   settle(item, state, result) { Object.assign(item, { state, result }); }
 
   fail(item, error) {
-    this.settle(item, 'bad', error.notApplied ? error.message : `${error.message} (it may or may not be applied)`);
+    this.settle(item, 'bad', error.notApplied ? error.message : `${error.message} (it may or may not have been applied)`);
   }
 
   async log(member) {
     const { last_log_index: last } = await this.api.ask('/v1/cluster/status', undefined, member);
-    const answer = await this.api.ask(`/v1/cluster/log?from_index=${Math.max(0, last - 99)}&limit=100`, undefined, member);
+    const answer = { entries: [] };
+    // Large entries take several requests.
+    for (let from = Math.max(1, last - 99); from <= last;) {
+      const { entries } = await this.api.ask(`/v1/cluster/log?from_index=${from}&limit=${last - from + 1}`, undefined, member);
+      answer.entries.push(...entries);
+      from = (entries.at(-1)?.index ?? last) + 1;
+    }
     $('#log-result').hidden = false;
-    $('#log-result caption').textContent = `The log of ${member}`;
+    $('#log-result caption').textContent = `Raft log on ${member}`;
     $('#log-result tbody').replaceChildren(...answer.entries.map((entry) => h('tr', {}, h('td', { class: 'n' }, number(entry.index)),
       h('td', { class: 'n' }, number(entry.term)), h('td', {}, kindOf(entry)), h('td', {}, brief(entry)),
       h('td', {}, entry.committed ? 'yes' : 'not yet'))));

@@ -1,6 +1,7 @@
 // What a key held before and after a change: the parts that both have, those that were taken away, and those that came.
 
 import { h, number } from './dom.js';
+import { fieldLines, kubernetesObject } from './kubernetes.js';
 import { hex } from './value.js';
 
 // Texts up to so many characters are compared word by word, longer ones line by line.
@@ -19,6 +20,8 @@ const TAGS = { same: 'span', old: 'del', new: 'ins' };
 function split(value, byLines) {
   if (!value) return { layout: null, parts: [] };
   if (value.list) return { layout: 'items', parts: value.list };
+  const object = kubernetesObject(value);
+  if (object) return { layout: 'lines', parts: fieldLines(object.fields) };
   if (typeof value.data !== 'string') return { layout: 'bytes', parts: hex(value.data) };
   return byLines ? { layout: 'lines', parts: value.data.split('\n') } : { layout: 'words', parts: value.data.match(WORDS) ?? [] };
 }

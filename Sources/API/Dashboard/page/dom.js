@@ -25,6 +25,13 @@ export function attribute(node, name, value) {
   else if (node.getAttribute(name) !== String(value)) node.setAttribute(name, value);
 }
 
+// Makes `items` the children of `list`. Items that stay are not moved, so they keep the focus.
+export function arrange(list, items) {
+  const kept = new Set(items);
+  for (const child of [...list.children]) if (!kept.has(child)) child.remove();
+  for (const [place, item] of items.entries()) if (list.children[place] !== item) list.insertBefore(item, list.children[place] ?? null);
+}
+
 // `tone`: 'good', 'warn', 'bad' or none.
 export function note(node, words, tone = '') {
   node.className = `note ${tone}`;

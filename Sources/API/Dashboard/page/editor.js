@@ -1,12 +1,13 @@
 // The form for one key. It sends only what was edited, and replaces only the revision that its user has seen or agreed to replace.
 
 import { $, confirmed, note, number, text } from './dom.js';
+import { preview } from './preview.js';
 import { FORMATS, describe, formatOf, isSame, shown, typed } from './value.js';
 
 const EMPTY = { data: '' };
 
-export const explain = (error) => (error.code === 'OUT_OF_RANGE' ? 'Compacted: the store no longer holds that revision.'
-  : error.notApplied === false ? `${error.message} (it may or may not be applied)` : error.message);
+export const explain = (error) => (error.code === 'OUT_OF_RANGE' ? 'Compacted: that revision is no longer available.'
+  : error.notApplied === false ? `${error.message} (it may or may not have been applied)` : error.message);
 
 export class Editor {
   // `chosen` is told which key the form shows, or null.
@@ -50,14 +51,26 @@ export class Editor {
     this.mark();
   }
 
+  drawPreview() {
+    const { nodes, replacesRaw } = preview(this.base.value ?? EMPTY);
+    const scrolled = $('#preview .code')?.scrollTop ?? 0;
+    $('#preview').replaceChildren(...nodes);
+    $('#preview .code')?.scrollTo(0, scrolled);
+    $('#raw summary').hidden = !nodes.length;
+    // A new version of the same key leaves the editor as the user set it.
+    if (!nodes.length || replacesRaw !== this.replacesRaw) $('#raw').open = !replacesRaw || this.isEdited;
+    this.replacesRaw = replacesRaw;
+  }
+
   // `base` is the stored state that the edits start from.
   fill(key, { value, revision }) {
     const format = formatOf(value ?? EMPTY);
     this.base = { key, value, revision };
     this.write(format, FORMATS[format].write(value ?? EMPTY));
-    if (value) this.note(`Revision ${number(revision)}; ${describe(value)}.${this.at ? ' The past can be read, not changed.' : ''}`);
-    else if (key === null) this.note('Choose a key, or name a new one.');
-    else this.note(this.at ? `There was no key ${shown(key)} then.` : `There is no key ${shown(key)}. Set creates it.`);
+    this.drawPreview();
+    if (value) this.note(`Revision ${number(revision)}; ${describe(value)}.${this.at ? ' Earlier revisions are read-only.' : ''}`);
+    else if (key === null) this.note('Select a key, or enter a new name.');
+    else this.note(this.at ? `Key ${shown(key)} did not exist at that revision.` : `Key ${shown(key)} not found. Set creates it.`);
   }
 
   // Shows the same value in another format. Only the change between text and list is an edit: lines become items, or items lines.
@@ -90,15 +103,22 @@ export class Editor {
     Object.assign(this, { base, draft: null, reading: null });
     key.value = name;
     this.write(format, content);
+    this.drawPreview();
     this.chosen(base.key);
-    return this.note('Your edits are here again.');
+    return this.note('Your edits have been restored.');
   }
 
+  async mayDiscard() { return !this.isEdited || confirmed('Discard your edits?', 'The editor has unsaved changes.', 'Discard'); }
+
   async open(key) {
-    if (this.isEdited && !await confirmed('Discard your edits?', 'The value in the editor is not saved.', 'Discard')) return;
-    this.fields.key.value = key === null ? '' : shown(key);
+    if (!await this.mayDiscard()) return;
     if (key === null) this.fields.key.focus();
-    this.form.scrollIntoView({ block: 'nearest' });
+    await this.load(key);
+  }
+
+  async load(key) {
+    this.fields.key.value = key === null ? '' : shown(key);
+    if (key !== null) this.form.scrollIntoView({ block: 'nearest' });
     await this.read(key);
   }
 
@@ -133,7 +153,7 @@ export class Editor {
   // Applies an operation unless the key has changed since `found`. Returns the new revision.
   async replace(key, found, operation) {
     const { succeeded, revision } = await this.api.kv('transact', { compare: [{ key, modified: found.value ? found.revision : 0 }], operations: [operation] });
-    if (!succeeded) throw new Error('Not done: somebody else has just changed the key.');
+    if (!succeeded) throw new Error('Not applied: another client just changed the key.');
     return revision;
   }
 
@@ -141,6 +161,7 @@ export class Editor {
   settle(base, words) {
     if (!this.at && isSame(typed(this.fields.key.value), base.key)) {
       this.base = base;
+      this.drawPreview();
       this.chosen(base.key);
     }
     this.note(words, 'good');
@@ -150,19 +171,19 @@ export class Editor {
     const value = FORMATS[this.format].read(this.fields.value.value);
     const seen = isSame(key, this.base.key) && this.base.value ? this.base : null;
     const found = await this.api.kv('get', { key });
-    if (seen && found.value && isSame(value, seen.value)) return this.note('Nothing was edited, so nothing was written.');
+    if (seen && found.value && isSame(value, seen.value)) return this.note('No changes to save.');
     if (found.value ? found.revision !== seen?.revision : seen) {
-      const why = found.value ? `It has a value that you have not opened: revision ${number(found.revision)}, ${describe(found.value)}.` : 'It was deleted after you opened it.';
+      const why = found.value ? `This overwrites a value that you have not seen: revision ${number(found.revision)}, ${describe(found.value)}.` : 'It was deleted after you opened it.';
       if (!await confirmed(`Set ${shown(key)} anyway?`, why, 'Set anyway')) return this.note('Not set.');
     }
     const revision = await this.replace(key, found, { set: { key, value, ...(found.lease ? { lease: found.lease } : {}) } });
-    return this.settle({ key, value, revision }, `Set, in revision ${number(revision)}.`);
+    return this.settle({ key, value, revision }, `Saved at revision ${number(revision)}.`);
   }
 
   async append(key) {
     const { suffix } = this.fields;
-    if (this.isEdited) throw new Error('Set your edits first, or discard them with Read.');
-    if (suffix.value === '') throw new Error('Type what to append.');
+    if (this.isEdited) throw new Error('Save your edits with Set first, or discard them with Read.');
+    if (suffix.value === '') throw new Error('Enter the text to append.');
     const addition = this.value?.list ? { item: suffix.value } : { suffix: this.format === 'hex' ? FORMATS.hex.read(suffix.value).data : suffix.value };
     await this.api.kv('append', { key, ...addition });
     suffix.value = '';
@@ -171,10 +192,10 @@ export class Editor {
 
   async delete(key) {
     const found = await this.api.kv('get', { key });
-    if (!found.value) throw new Error(`There is no key ${shown(key)}.`);
+    if (!found.value) throw new Error(`Key ${shown(key)} not found.`);
     if (!await confirmed(`Delete ${shown(key)}?`, `Revision ${number(found.revision)}; ${describe(found.value)}.`, 'Delete')) return this.note('Not deleted.');
     const revision = await this.replace(key, found, { delete: { key } });
     if (!this.isEdited && isSame(typed(this.fields.key.value), key)) this.fill(key, {});
-    return this.settle({ key, revision }, 'Deleted. You can restore it while its history is kept.');
+    return this.settle({ key, revision }, 'Deleted. You can restore it until its history is compacted.');
   }
 }

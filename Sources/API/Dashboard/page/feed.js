@@ -8,6 +8,8 @@ const HIDDEN_MS = 10_000;
 // For an answer. A write may need a new leader first; what is asked again all the time need not be waited for so long.
 const PATIENCE_MS = 8_000;
 export const LOOK_MS = 1_500;
+// For requests that may scan or delete millions of keys.
+export const BULK_MS = 65_000;
 
 const LOOPBACK = ['127.0.0.1', 'localhost', '[::1]'];
 
@@ -144,17 +146,21 @@ async function ticket(token, { http_address: address, run_id: run }) {
 // A refusal, in the server's words.
 export class Refused extends Error {
   constructor(status, body) {
-    super(body.message ?? `HTTP ${status}`);
+    super(body.message ?? (status === 404 ? 'this member runs an older version without this feature' : `HTTP ${status}`));
     this.status = status;
     this.code = body.code ?? '';
-    this.notApplied = body.not_applied ?? true;
+    this.notApplied = body.not_applied ?? status < 500;
   }
+
+  // Retrying the same request would not help.
+  get isFinal() { return this.status >= 400 && this.status < 500 && ![408, 429].includes(this.status); }
 }
 
 // Whoever grants a lease may give it any 64-bit number. One that JavaScript would round is kept as it is written.
 const exact = (_, value, { source } = {}) => (source && Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(source) : value);
+export const digits = (integer) => integer.rawJSON ?? String(integer);
 
-const READS = /^\/v1\/kv\/(get|keys|strlen|ping)$/;
+const READS = /^\/v1\/(kv\/(get|keys|range|usage|search|strlen|ping)|lease\/(list|time-to-live))$/;
 
 export class API {
   constructor(feed) { this.feed = feed; }
@@ -168,15 +174,16 @@ export class API {
     return this.send(url(state.http_address), path, body, { member, patienceMs, headers: { Authorization: `Bearer ${await ticket(token, state)}` } });
   }
 
-  async send(origin, path, body, { member = 'the member', patienceMs = PATIENCE_MS, headers = {} }) {
-    if (!origin) throw new Refused(0, { message: `${member} does not answer` });
+  async send(origin, path, body, { member = 'the member', patienceMs = PATIENCE_MS, headers = {}, signal }) {
+    if (!origin) throw new Refused(0, { message: `${member} is not responding` });
     const request = body === undefined ? { headers } : { method: 'POST', body: JSON.stringify(body), headers: { ...headers, 'Content-Type': 'application/json' } };
+    const timeout = AbortSignal.timeout(patienceMs);
     let answer, content;
     try {
-      answer = await fetch(origin + path, { ...request, credentials: 'include', signal: AbortSignal.timeout(patienceMs) });
+      answer = await fetch(origin + path, { ...request, credentials: 'include', signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
       content = answer.headers.get('Content-Type')?.includes('json') ? JSON.parse(await answer.text(), exact) : {};
     } catch {
-      throw new Refused(0, { message: `${member} does not answer`, not_applied: body === undefined || READS.test(path) });
+      throw new Refused(0, { message: `${member} is not responding`, not_applied: body === undefined || READS.test(path) });
     }
     if (!answer.ok) throw new Refused(answer.status, content);
     return content;

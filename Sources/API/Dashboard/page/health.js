@@ -8,7 +8,7 @@ const CONNECTING_MS = 1_500;
 const LAST_MESSAGES_MS = 400;
 
 const ROLES = { FOLLOWER: 'follower', CANDIDATE: 'candidate', PRE_CANDIDATE: 'pre-candidate', LEARNER: 'learner' };
-const LOCAL_READS = 'Local reads still work, and may be stale.';
+const LOCAL_READS = 'Local reads still work but may be stale.';
 
 const names = (members) => listed(members.map(({ name }) => name));
 const say = (members, one, many) => `${names(members)} ${members.length === 1 ? one : many}`;
@@ -75,7 +75,7 @@ export class Health {
     const { state } = member;
     if (member === this.leader) return ['★ leader', 'leader'];
     if (!state && this.isConnecting) return ['unknown', 'idle'];
-    if (!state) return member.isAlive || (!member.last && !this.leader?.state) ? ['out of sight', 'idle'] : ['unreachable', 'bad'];
+    if (!state) return member.isAlive || (!member.last && !this.leader?.state) ? ['not visible', 'idle'] : ['unreachable', 'bad'];
     if (member.isCutOff) return ['cut off', 'bad'];
     if (state.role === 'LEADER') return [state.term < this.term ? 'deposed' : 'unconfirmed', 'warn'];
     return [ROLES[state.role] ?? state.role, this.leader && member.follows ? 'idle' : 'warn'];
@@ -83,10 +83,10 @@ export class Health {
 
   // `title` names the condition, `summary` gives the facts, `advice` says what still works.
   verdict() {
-    if (this.isUnrecorded) return { tone: 'idle', title: 'Not recorded', summary: 'This tab was hidden and did not listen', advice: '' };
-    if (this.isConnecting) return { tone: 'idle', title: 'Connecting', summary: 'Looking for the cluster …', advice: '' };
+    if (this.isUnrecorded) return { tone: 'idle', title: 'Not recorded', summary: 'Recording was paused while this tab was hidden', advice: '' };
+    if (this.isConnecting) return { tone: 'idle', title: 'Connecting', summary: 'Connecting to the cluster …', advice: '' };
     if (!this.answering.length) {
-      return { tone: 'bad', title: 'No contact', summary: 'This page hears no member', advice: 'The cluster may be down, or only this browser\'s connection to it.' };
+      return { tone: 'bad', title: 'No contact', summary: 'No member is responding', advice: 'Either the cluster is down or this browser cannot reach it.' };
     }
     return this.leader ? this.verdictWithLeader() : this.verdictWithoutLeader();
   }
@@ -97,17 +97,17 @@ export class Health {
     return state?.quota_bytes ? state.store_bytes / state.quota_bytes : 0;
   }
 
-  get attendance() { return `${this.answering.length} of ${count(this.members.length, 'member')} ${this.answering.length === 1 ? 'answers' : 'answer'}`; }
+  get attendance() { return `${this.answering.length} of ${count(this.members.length, 'member')} responding`; }
 
   verdictWithoutLeader() {
-    const summary = this.answering.length < this.members.length ? `Nobody leads; ${this.attendance}` : 'Nobody leads';
+    const summary = this.answering.length < this.members.length ? `No leader; ${this.attendance}` : 'No leader';
     const areTooFew = this.voters.filter(({ isAlive, last }) => isAlive || !last).length < this.majority;
     if (!areTooFew && !this.answering.every((member) => !member.voter || this.isStranded(member))) {
       return { tone: 'warn', title: 'Electing', summary, advice: `Writes and consistent reads wait for the next leader. ${LOCAL_READS}` };
     }
     // The silent members may have a majority of their own, out of this browser's sight.
-    const where = this.answering.length < this.members.length ? ` at ${names(this.answering)}` : '';
-    const advice = `Writes and consistent reads fail${where} until ${this.majority} of ${count(this.voters.length, 'voter')} hear each other. ${LOCAL_READS}`;
+    const where = this.answering.length < this.members.length ? ` on ${names(this.answering)}` : '';
+    const advice = `Writes and consistent reads fail${where} until ${this.majority} of ${count(this.voters.length, 'voter')} can reach each other. ${LOCAL_READS}`;
     return { tone: 'bad', title: 'No majority', summary, advice };
   }
 
@@ -117,7 +117,7 @@ export class Health {
     const [following, cutOff, silent, dead, full] = [
       (one) => one.follows, (one) => one.isCutOff, (one) => !one.state, (one) => !one.isAlive, (one) => one.state?.disk_full,
     ].map((test) => members.filter(test));
-    const works = `Reads and writes work. ${spare > 0 ? `The cluster can lose ${count(spare, 'voter')}.` : 'The loss of a voter would stop them.'}`;
+    const works = `Reads and writes work. ${spare > 0 ? `The cluster can lose ${count(spare, 'voter')}.` : 'Losing a voter would cause an outage.'}`;
     if (this.quotaUse >= 1) {
       return verdict('bad', 'Store full', this.attendance, 'Reads and deletes work. Writes that grow the store fail until you delete keys or raise the quota.');
     }
@@ -128,7 +128,7 @@ export class Health {
     if (full.length) return verdict('warn', 'Disk full', `${say(full, 'has', 'have')} no disk space left`, 'Reads work. Writes need a majority with disk space.');
     if (dead.length && this.leader.state) return verdict('warn', 'Degraded', this.attendance, `${say(dead, 'is', 'are')} unreachable. ${works}`);
     if (silent.length) return verdict('idle', 'Partial view', this.attendance, `This browser cannot reach ${names(silent)}. Reads and writes work.`);
-    if (following.length < members.length) return verdict('warn', 'Degraded', `${say(members.filter((one) => !one.follows), 'does', 'do')} not follow it`, works);
-    return verdict('good', 'Healthy', members.length > 1 ? `all ${members.length} members answer` : 'it is the only member', works);
+    if (following.length < members.length) return verdict('warn', 'Degraded', `${say(members.filter((one) => !one.follows), 'is', 'are')} not following it`, works);
+    return verdict('good', 'Healthy', members.length > 1 ? `all ${members.length} members responding` : 'it is the only member', works);
   }
 }

@@ -1,51 +1,70 @@
-// Browse by prefix, and see what changes. Back in time, the keys as they were.
+// The Keys view: ties the listing, the editor and the key's history to the URL and the time bar.
 
-import { $, attribute, count, h, number, text } from './dom.js';
-import { Editor, explain } from './editor.js';
-import { hex, shown, typed } from './value.js';
+import { $, h, note } from './dom.js';
+import { Editor } from './editor.js';
+import { FolderActions } from './folder.js';
+import { Listing } from './listing.js';
+import { record } from './route.js';
+import { folders, fromOctets, isSame, octets, shown, typed } from './value.js';
 import { Versions } from './versions.js';
-import { Watch, escaped } from './watch.js';
 
-const PAGE = 200;
-const RETRY_MS = 700;
-const MARKED_MS = 1_500;
 // While time passes, the past is read anew no more often than this.
 const TURN_MS = 200;
-
-// Sorts as the store does: by bytes.
-const order = (key) => hex(key).join('');
+const TYPING_MS = 250;
 
 export class KeysView {
   hasPast = true;
 
-  constructor(history, api, clock) {
-    Object.assign(this, { history, api, clock });
+  // `roots`: the prefixes that the user may read.
+  constructor(history, api, clock, roots) {
+    Object.assign(this, { history, clock, roots, prefix: roots[0] ?? '', search: '', key: null });
     this.at = 0; // the revision on show; 0: the present
     this.turnedAt = 0;
-    this.after = null;
-    this.items = new Map(); // key, as it is shown → its place in the list
+    this.listing = new Listing(api, ({ name, folder }) => (folder ? this.go(name) : this.editor.open(name)));
+    this.actions = new FolderActions(api, this.listing);
     this.versions = new Versions(history, api, (key, version) => this.editor.renew(key, version));
-    this.editor = new Editor(api, (key) => {
-      this.versions.follow(key);
-      this.mark();
+    this.editor = new Editor(api, (key) => this.select(key));
+    $('#browse').addEventListener('submit', (event) => {
+      event.preventDefault();
+      this.go(typed(event.target.elements.prefix.value));
     });
-    $('#browse').addEventListener('submit', (event) => { event.preventDefault(); this.browse(); });
-    $('#more').addEventListener('click', () => this.browse(this.after));
+    $('#search').addEventListener('input', ({ target }) => {
+      clearTimeout(this.typing);
+      this.typing = setTimeout(() => this.go(this.prefix, typed(target.value)), TYPING_MS);
+    });
+    if (roots.length > 1) $('#roots').append('You can read: ', ...roots.map((root) => this.shortcut(root, shown(root))));
   }
 
-  opened() {
+  // Coming from another view, a bare #keys resumes where the user left off.
+  async opened(query) {
+    const wasOpen = this.isOpen;
+    let { key } = this;
+    this.isOpen = true;
+    if (query.size || wasOpen) {
+      const [prefix, search, named] = ['prefix', 'search', 'key'].map((name) => typed(query.get(name) ?? ''));
+      key = named || null;
+      Object.assign(this, { search, prefix: query.has('prefix') ? prefix : folders(named).at(-1) ?? this.roots[0] ?? '' });
+    }
     this.browse();
-    this.versions.opened();
+    this.isFollowingURL = true;
+    if (!wasOpen) this.versions.opened();
+    if (!isSame(key, this.key) && await this.editor.mayDiscard()) this.editor.load(key);
+    this.record();
+    this.isFollowingURL = false;
   }
 
   closed() {
-    this.watch?.close();
+    this.isOpen = false;
+    clearTimeout(this.typing);
+    this.listing.close();
     this.versions.closed();
   }
 
   draw({ time }) {
     const at = this.clock.isNow ? 0 : this.history.revision(time);
     if (at !== this.at && !this.isTurning && Date.now() - this.turnedAt > TURN_MS) this.turn(at);
+    this.listing.draw();
+    this.actions.draw();
     this.versions.draw(this.at);
   }
 
@@ -58,90 +77,44 @@ export class KeysView {
     this.isTurning = false;
   }
 
-  async browse(after) {
-    // What changes while the keys are on their way waits for them.
-    const waiting = [];
-    this.waiting = waiting;
-    try {
-      if (after == null) {
-        this.watch?.close();
-        this.prefix = typed($('#browse').elements.prefix.value);
-      }
-      const page = await this.api.kv('keys', { prefix: this.prefix, limit: PAGE, at_revision: this.at || undefined, start_after: after });
-      if (this.waiting !== waiting) return;
-      if (after == null) this.keep(new Set(page.keys.map(shown)));
-      for (const key of page.keys) this.add(key);
-      this.after = page.keys.at(-1);
-      $('#more').hidden = !page.more;
-      if (after == null && !this.at) this.listen(page.revision + 1);
-      for (const change of waiting) this.take(change);
-      this.count();
-    } catch (error) {
-      if (this.waiting !== waiting) return;
-      text($('#keys-note'), explain(error));
-      if (this.at) this.keep(new Set());
-      else if (after == null) setTimeout(() => { if (!this.at && !$('#view-keys').hidden) this.browse(); }, RETRY_MS);
-    } finally {
-      if (this.waiting === waiting) this.waiting = null;
-    }
+  record(replace = this.isFollowingURL) {
+    const { prefix, search, key } = this;
+    // A key's own folder is implied, which gives each key one short URL.
+    const isImplied = key && !search && isSame(prefix, folders(key).at(-1) ?? '');
+    record('keys', isImplied ? { key } : { prefix: prefix || (key && ''), search: search || null, key }, { replace });
   }
 
-  // Listens to changes of the keys on show.
-  listen(from) {
-    this.watch?.close();
-    if ($('#view-keys').hidden) return;
-    this.watch = new Watch(() => this.api.feed.origin(), `prefix=${escaped(this.prefix)}`, from, {
-      take: (changes) => { for (const change of changes) if (this.waiting) this.waiting.push(change); else this.take(change); },
-      compacted: () => this.browse(),
-    });
+  select(key) {
+    this.key = key;
+    this.versions.follow(key);
+    this.listing.select(key);
+    this.record();
   }
 
-  take({ type, key }) {
-    const name = shown(key);
-    if (type === 'DELETE') {
-      this.items.get(name)?.remove();
-      this.items.delete(name);
-    } else if (this.items.has(name) || $('#more').hidden || order(key) < order(this.after)) {
-      const item = this.add(key);
-      if (!item.getAnimations().length) item.animate([{ background: 'var(--marked)' }, {}], MARKED_MS);
-    }
-    this.count();
+  go(prefix, search = '') {
+    const refinesSearch = Boolean(search && this.search);
+    clearTimeout(this.typing);
+    Object.assign(this, { prefix, search });
+    note($('#folder-note'), '');
+    this.record(refinesSearch);
+    this.browse();
   }
 
-  // Removes all other keys from the list.
-  keep(names) {
-    for (const [name, item] of this.items) {
-      if (names.has(name)) continue;
-      item.remove();
-      this.items.delete(name);
-    }
+  shortcut(prefix, label) { return h('button', { type: 'button', onclick: () => this.go(prefix) }, label); }
+
+  browse() {
+    const { prefix, at } = this, search = at ? '' : this.search;
+    if (!isSame(prefix, this.listing.query?.prefix)) this.drawPath();
+    if (!isSame(typed($('#search').value), search)) $('#search').value = shown(search);
+    $('#search').disabled = at > 0;
+    const loaded = this.listing.show({ prefix, search, at });
+    this.actions.draw();
+    return loaded;
   }
 
-  // At its place, which is mostly the end.
-  add(key) {
-    const name = shown(key);
-    if (this.items.has(name)) return this.items.get(name);
-    const folder = name.lastIndexOf('/') + 1;
-    const item = h('li', { 'data-order': order(key) }, h('button', { type: 'button', onclick: () => this.editor.open(key) },
-      h('span', {}, name.slice(0, folder)), name.slice(folder)));
-    const list = $('#keys');
-    let next = null;
-    for (let last = list.lastChild; last && last.dataset.order > item.dataset.order; last = last.previousSibling) next = last;
-    list.insertBefore(item, next);
-    this.items.set(name, item);
-    return item;
-  }
-
-  count() {
-    this.mark();
-    const { size } = this.items;
-    const keys = size ? `${count(size, 'key')}${$('#more').hidden ? '' : ', and more'}` : 'No such keys';
-    text($('#keys-note'), this.at ? `${keys}, as of revision ${number(this.at)}` : size ? keys : `${keys} yet.`);
-  }
-
-  // The key whose history is told.
-  mark() {
-    const chosen = this.versions.key === null ? null : shown(this.versions.key);
-    for (const [name, item] of this.items) attribute(item.firstChild, 'aria-current', name === chosen);
+  drawPath() {
+    $('#browse').elements.prefix.value = shown(this.prefix);
+    $('#crumbs').replaceChildren(this.shortcut('', 'All keys'), ...folders(this.prefix).map((folder, depth, all) =>
+      this.shortcut(folder, shown(fromOctets(octets(folder).subarray(octets(all[depth - 1] ?? '').length))))));
   }
 }

@@ -123,21 +123,21 @@ export class LabView {
     for (const [name, { links, drops }] of found) {
       for (const link of links) {
         if (link.drop_to || link.drop_from) { const pair = [name, link.peer].sort(); cuts.set(pair.join(), pair); }
-        if (link.delay_ms) lines.push(`${name} to ${link.peer}: ${link.delay_ms} ms late`);
+        if (link.delay_ms) lines.push(`${name} to ${link.peer}: ${link.delay_ms} ms delay`);
       }
-      for (const drop of drops) lines.push(`${name} drops its next ${drop.count} ${drop.message} to ${drop.peer || 'anybody'}`);
+      for (const drop of drops) lines.push(`${name} drops its next ${drop.count} ${drop.message} to ${drop.peer || 'any member'}`);
     }
     this.history.cuts.add({ time: Date.now(), pairs: [...cuts.values()] });
     // As it is, whoever made it so; around an order, as it will be.
     if (isSettled && found.length) this.settle();
-    const all = [...[...cuts.values()].map(([a, b]) => `${a} and ${b} do not hear each other`), ...lines];
-    const list = all.length ? all : [found.length ? 'All links are whole.' : 'Not known.'];
+    const all = [...[...cuts.values()].map(([a, b]) => `${a} and ${b} are disconnected`), ...lines];
+    const list = all.length ? all : [found.length ? 'All links are up.' : 'Link status unknown.'];
     if (list.join() !== this.listed) $('#cuts').replaceChildren(...list.map((line) => h('li', {}, line)));
     this.listed = list.join();
-    note($('#lab-note'), this.failed ?? (!off.length ? (found.length ? 'Faults are allowed here.' : 'No member answers.')
+    note($('#lab-note'), this.failed ?? (!off.length ? (found.length ? 'Fault injection is enabled.' : 'No member is responding.')
       : off.some(([, { status }]) => status === 401)
-        ? 'To use the laboratory, open this page at the address that swiftwater up printed: it ends with #token=…'
-        : `${off.map(([name]) => name).join(', ')} ${off.length === 1 ? 'takes' : 'take'} no such orders: start the cluster with swiftwater up --enable-faults to use the laboratory.`), this.failed || !found.length ? 'warn' : '');
+        ? 'To use the lab, open the URL that swiftwater up printed: it ends with #token=…'
+        : `Fault injection is disabled on ${off.map(([name]) => name).join(', ')}. Start the cluster with swiftwater up --enable-faults to use the lab.`), this.failed || !found.length ? 'warn' : '');
     const isOff = off.length > 0 || !found.length;
     for (const button of document.querySelectorAll('#view-lab button:not(#processes button, .process, .token)')) attribute(button, 'disabled', isOff);
     for (const button of document.querySelectorAll('#view-lab .process')) attribute(button, 'disabled', this.processes.absence !== null);
@@ -173,29 +173,29 @@ export class LabView {
   buildExperiments() {
     const experiment = (title, watch, ...steps) => h('details', { name: 'experiment' }, h('summary', {}, title), h('p', {}, watch),
       h('div', { class: 'buttons' }, ...steps.map(([label, work, kind]) => h('button', { class: `plain ${kind ?? ''}`, onclick: () => this.run(work) }, label))));
-    const stop = (choose) => () => { const name = choose(); if (!name) throw new Error('there is none to stop'); return this.processes.order('stop', name); };
-    const start = ['Start all again', () => this.processes.restartAll(), 'process'];
+    const stop = (choose) => () => { const name = choose(); if (!name) throw new Error('No such member is running.'); return this.processes.order('stop', name); };
+    const start = ['Start all members', () => this.processes.restartAll(), 'process'];
     $('#experiments').append(
-      experiment('Who leads, and can there be two?',
-        'Let a follower\'s timer run out. It asks the others for pre-votes, and they refuse, because they hear their leader: the term stays. Then hand leadership over in the Cluster view, and see the term go up by one.',
-        ['A follower\'s timer', () => this.order(this.feed.reachable.find((name) => name !== this.leader), 'expire-election-timer', {})]),
-      experiment('Stop the leader, write, start it again',
-        'Stop the leader, and watch in the Cluster view: the arcs run out, the votes come in, and a new term begins. Write a key in Keys; start the old leader again: the Log view shows it catch up, and it follows.',
+      experiment('Can there be two leaders?',
+        'Trigger a follower\'s election timeout. The others reject its pre-vote because their leader is alive, so the term does not change. Then transfer leadership in the Cluster view: the term increases by one.',
+        ['Time out a follower', () => this.order(this.feed.reachable.find((name) => name !== this.leader), 'expire-election-timer', {})]),
+      experiment('Stop the leader, write, then restart it',
+        'Stop the leader and watch the Cluster view: a timer expires, the members vote, and a new term begins. Write a key, then restart the old leader. The Log view shows it catching up as a follower.',
         ['Stop the leader', stop(() => this.leader), 'process'], start),
       experiment('Stop a follower, then the leader too',
-        'With a majority alive everything works. Of three members with two gone, the Console answers 503 and never OK; get local still works. Start them again: what was acknowledged is there.',
+        'The cluster works while a majority is running. With two of three members down, reads and writes in the Console fail, but get local still works. Restart the members: no acknowledged write is lost.',
         ['Stop a follower', stop(() => this.feed.reachable.find((name) => name !== this.leader)), 'process'], ['Stop the leader', stop(() => this.leader), 'process'], start),
-      experiment('Partition, the leader with the majority',
-        'The majority goes on writing. The others ask each other for pre-votes and get nowhere: their terms do not run away. After healing they catch up, and the leader stays.',
+      experiment('Partition with the leader in the majority',
+        'The majority keeps accepting writes. The minority cannot win a pre-vote, so its term does not increase. After healing, it catches up and the leader is unchanged.',
         ['Partition', () => this.partition(this.apart(true))], ['Heal', () => this.heal()]),
-      experiment('Partition, the leader with the minority',
-        'The old leader hears from no majority and steps down within two election timeouts. The majority elects another in a higher term. Compare both sides in the Log view; heal, and the old entries that no majority had are replaced.',
+      experiment('Partition with the leader in the minority',
+        'The old leader loses its majority and steps down within two election timeouts. The majority elects another in a higher term. Compare both sides in the Log view. After healing, the old leader\'s uncommitted entries are overwritten.',
         ['Partition', () => this.partition(this.apart(false))], ['Heal', () => this.heal()]),
-      experiment('An entry that is not committed when its leader is cut off',
-        'Cut the leader off, and at once append something at it in the Console: the outcome is unknown, and the Log view shows the entry dashed. When the partition heals, the new leader\'s entries take its place.',
-        ['Cut the leader off', () => this.partition([this.leader])], ['Heal', () => this.heal()]),
+      experiment('Isolate a leader with an uncommitted entry',
+        'Isolate the leader and immediately send it a write from the Console: the outcome is unknown, and the Log view shows the entry dashed. When the partition heals, the new leader\'s entries take its place.',
+        ['Isolate the leader', () => this.partition([this.leader])], ['Heal', () => this.heal()]),
       experiment('Force a split vote',
-        'The leader is cut off and the timers of all others run out at once: each votes for itself. Watch the ballots; then one timer, drawn at random, is the first to run out, and the vote is won.',
+        'The leader is isolated and all followers time out together, so each votes for itself. Randomized election timeouts then break the tie.',
         ['Split the vote', () => this.splitVote()], ['Heal', () => this.heal()]));
     $('#experiments details').open = true;
   }

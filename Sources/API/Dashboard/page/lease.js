@@ -1,6 +1,8 @@
 // The lease of the chosen key, and its time running out.
 
-import { $, duration, text } from './dom.js';
+import { $, attribute, duration, text } from './dom.js';
+import { digits } from './feed.js';
+import { link } from './route.js';
 
 // How often what is left is asked for, since somebody may keep the lease alive; and how soon after a change of the key.
 const EVERY_MS = 1_000;
@@ -44,9 +46,10 @@ export class LeaseView {
       if (key !== this.key) return;
       this.lease = lease;
       if (lease) [this.ttl, this.endsAt] = [answer.ttl_ms, Date.now() + answer.left_ms];
-    } catch {
+    } catch (error) {
       // Nobody answers now, as the head of the page says: it is asked again.
-      this.isKnown = false;
+      if (!error.isFinal) this.isKnown = false;
+      else if (key === this.key) this.lease = null;
     } finally {
       this.isAsking = false;
     }
@@ -57,7 +60,9 @@ export class LeaseView {
     if (!this.isAsking && (this.isKnown ? this.lease && since > EVERY_MS : since > SOON_MS)) this.look();
     $('#lease').hidden = !this.lease;
     if (!this.lease) return;
-    text($('#lease span'), `Lease ${this.lease.rawJSON ?? this.lease}: ${duration(this.left)} left of ${duration(this.ttl)}. The key goes with it.`);
+    text($('#lease a'), `Lease ${digits(this.lease)}`);
+    attribute($('#lease a'), 'href', link('leases', { id: digits(this.lease) }));
+    text($('#lease span'), `: ${duration(this.left)} left of ${duration(this.ttl)}. The key is deleted when the lease expires.`);
     $('#lease progress').max = Math.max(1, this.ttl);
     $('#lease progress').value = this.left;
   }

@@ -17,6 +17,7 @@ export class LogView {
     Object.assign(this, { history, feed, api });
     this.asked = new Map();
     this.have = new Map();
+    this.runs = new Map();
     this.drawn = '';
     this.chosen = null;
     this.fetchedAt = 0;
@@ -33,15 +34,31 @@ export class LogView {
     for (const name of this.feed.reachable) {
       const state = this.feed.state(name);
       if (this.asked.get(name)) continue;
-      const stamp = `${state.term} ${state.last_log_index} ${state.durable_index}`;
+      const stamp = `${state.term} ${state.last_log_index} ${state.durable_index} ${this.isHidden}`;
       if (this.have.get(name) === stamp) continue;
       this.asked.set(name, true);
-      const from = Math.max(0, (state.has_quorum ? end : state.last_log_index) - COLUMNS + 1);
-      this.api.ask(`/v1/cluster/log?from_index=${from}&limit=${COLUMNS + 8}`, undefined, name).then(({ entries }) => {
+      this.fetchTail(name, state, state.has_quorum ? end : state.last_log_index).then((entries) => {
         this.have.set(name, stamp);
         this.history.addLog(name, entries, now);
-      }).catch(() => this.have.delete(name)).finally(() => this.asked.set(name, false));
+      }).catch((error) => this.have.set(name, error.status === 403 ? stamp : null)).finally(() => this.asked.set(name, false));
     }
+  }
+
+  // A response covers about 1 MiB of log, so large entries take several requests. Committed entries are fetched only once.
+  async fetchTail(name, state, end) {
+    const from = Math.max(state.first_log_index, end - COLUMNS + 1), last = Math.min(end, state.last_log_index);
+    const known = this.runs.get(name) === state.run_id ? this.history.log(name, Infinity) : [];
+    const found = new Map(known.filter(({ committed, index }) => committed && index > end - COLUMNS).map((entry) => [entry.index, entry]));
+    for (let index = from; index <= Math.max(from, last); index += 1) {
+      if (found.has(index)) continue;
+      const { entries } = await this.api.ask(`/v1/cluster/log?from_index=${index}&limit=${from + COLUMNS + 8 - index}`, undefined, name);
+      if (!entries.length) break;
+      for (const entry of entries) found.set(entry.index, entry);
+      // In the background, skip ahead to the newest entry to spare the member's disk.
+      index = Math.max(index, entries.at(-1).index, this.isHidden ? last - 1 : 0);
+    }
+    this.runs.set(name, state.run_id);
+    return [...found.values()].sort((a, b) => a.index - b.index);
   }
 
   opened() { Object.assign(this, { drawn: '', width: 0 }); }
@@ -54,7 +71,7 @@ export class LogView {
     const end = Math.max(0, ...rows.flatMap(({ entries }) => entries.map(({ index }) => index)));
     const begin = Math.max(1, end - COLUMNS + 1);
     const stamp = JSON.stringify([innerWidth, begin, end, this.chosen, rows.map(({ name, state, last, entries }) => [
-      name, Boolean(state), last?.commit_index, entries.at(-1)?.index, entries.at(-1)?.term, entries[0]?.index]),
+      name, Boolean(state), last?.commit_index, entries.at(-1)?.index, entries.at(-1)?.term, entries[0]?.index, entries.length]),
       leader?.members.map((member) => [member.match_index, member.next_index])]);
     if (stamp === this.drawn) return;
     this.drawn = stamp;
@@ -72,7 +89,7 @@ export class LogView {
   }
 
   list({ name, last, entries = [] } = {}) {
-    text($('#newest caption'), name ? `Newest entries of ${name}` : '');
+    text($('#newest caption'), name ? `Newest entries on ${name}` : '');
     $('#newest tbody').replaceChildren(...[...entries].reverse().map((entry) => {
       const id = `${name}-${entry.index}`;
       return h('tr', { class: id === this.chosen ? 'chosen' : null, onpointerup: () => this.open(id, name, entry, entry.index <= last.commit_index) },
@@ -86,7 +103,7 @@ export class LogView {
     const seen = leader?.name === name ? null : leader?.members.find((member) => member.name === name);
     const row = h('tr', { class: state ? '' : 'gone' }, h('th', { scope: 'row' }, leader?.name === name ? `★ ${name}` : name));
     const isBehind = last?.last_log_index < columns[0] && !byIndex.has(columns[0]);
-    row.append(...isBehind ? [h('td', { colspan: columns.length, class: 'behind' }, `Its log ends at entry ${number(last.last_log_index)}`)] : columns.map((index) => {
+    row.append(...isBehind ? [h('td', { colspan: columns.length, class: 'behind' }, `Log ends at entry ${number(last.last_log_index)}`)] : columns.map((index) => {
       const entry = byIndex.get(index);
       const marks = `${Math.min(seen?.match_index, columns.at(-2)) === index ? '✓' : ''}${seen?.next_index === index ? '›' : ''}`;
       return h('td', {}, entry ? this.cell(name, entry, last) : null, h('span', { class: 'mark' }, marks));
@@ -117,7 +134,7 @@ export class LogView {
     const lines = entry.members ? entry.members.map((member) => `${member.name} at ${member.address}${member.voter ? '' : ', a learner'}`)
       : [...(entry.compare ?? []).map(comparison), ...(entry.operations ?? []).map(operation), ...(otherwise.length ? ['else', ...otherwise] : [])];
     $('#entry').replaceChildren(
-      h('h2', {}, `Entry ${number(entry.index)} of ${name}`),
+      h('h2', {}, `Entry ${number(entry.index)} on ${name}`),
       h('p', {}, `Term ${number(entry.term)}, ${kindOf(entry)}${entry.transaction ? ' (a transaction)' : ''}, `
         + `${isCommitted ? 'committed' : 'not committed'}, ${number(entry.size)} bytes, proposed at ${moment(entry.time_ms)}.`),
       ...(lines.length ? [h('pre', {}, lines.join('\n'))] : []));

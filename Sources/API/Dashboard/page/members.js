@@ -3,15 +3,30 @@
 import { $, confirmed, duration, h, labelCells, listed, note, text } from './dom.js';
 import { url } from './feed.js';
 
+const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):/;
+const shellWord = (word) => (/^[\w.:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
+function joinCommand(address, hasTLS) {
+  const security = hasTLS ? ['--ca ca.crt --cert NAME.crt --key NAME.key'] : LOOPBACK.test(address) ? [] : ['--insecure'];
+  return ['swiftwaterd --name NAME', '--data-dir DIRECTORY', '--listen HOST:PORT', ...security, `--join ${shellWord(address)}`].join(' \\\n  ');
+}
+
 export class MembersView {
   constructor(api) {
     this.api = api;
     this.drawn = '';
+    this.hasTLS = location.protocol === 'https:';
     $('#add-member').addEventListener('submit', (event) => {
       event.preventDefault();
       const { name, address, learner } = event.target.elements;
       this.change('add-server', { name: name.value, address: address.value, ...(learner.checked ? { learner: true } : {}) });
     });
+  }
+
+  // The page's own scheme is only a guess: a proxy may add or remove TLS, and --insecure serves both.
+  async opened() {
+    const status = await this.api.ask('/v1/cluster/status').catch(() => null);
+    this.hasTLS = status?.tls ?? this.hasTLS;
   }
 
   draw({ members, answering, leader }) {
@@ -21,7 +36,8 @@ export class MembersView {
     if (stamp !== this.drawn) body.replaceChildren(...members.map((member) => this.row(member, Boolean(leader?.state) && members.length > 1)));
     this.drawn = stamp;
     for (const [place, { state }] of members.entries()) text($('.uptime', body.rows[place]), state ? duration(state.uptime_ms) : '–');
-    text($('#join'), (leader ?? answering[0])?.address ?? 'HOST:PORT');
+    text($('#join'), joinCommand((leader ?? answering[0] ?? members[0])?.address ?? 'HOST:PORT', this.hasTLS));
+    $('#join-certificate').hidden = !this.hasTLS;
   }
 
   row(member, isRemovable) {
@@ -34,11 +50,11 @@ export class MembersView {
   }
 
   async remove({ name, address }) {
-    if (await confirmed(`Remove ${name} from the cluster?`, 'It keeps its data, and takes no further part.', 'Remove')) this.change('remove-server', { name, address });
+    if (await confirmed(`Remove ${name} from the cluster?`, 'The member stops replicating and voting. Its data directory is kept.', 'Remove')) this.change('remove-server', { name, address });
   }
 
   async change(path, request) {
-    note($('#members-note'), 'Asking the leader …');
+    note($('#members-note'), 'Waiting for the leader …');
     const answer = await this.api.ask(`/v1/cluster/${path}`, request, this.leader?.name).catch((error) => error);
     if (answer.status === 'OK') note($('#members-note'), `Done. Members: ${listed(answer.members.map(({ name }) => name).sort())}.`, 'good');
     else note($('#members-note'), answer.message || answer.status, 'bad');

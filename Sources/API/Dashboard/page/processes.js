@@ -28,7 +28,7 @@ export class Processes {
         failure = error;
       }
     }
-    throw failure ?? new Error('no member answers');
+    throw failure ?? new Error('no member is responding');
   }
 
   order(order, name) { return this.ask(order, { name }, name); }
@@ -52,8 +52,8 @@ export class Processes {
 
   draw() {
     text($('#processes-note'), this.absence
-      ? `Not from here: ${this.absence}. On its machine, kill -9, kill -STOP and kill -CONT do the same; the Cluster view shows what follows.`
-      : 'Stop acts like a power cut; Shut down hands leadership over first. The last running member stays, to serve this page.');
+      ? `Process control is unavailable: ${this.absence}. Use kill -9, kill -STOP and kill -CONT on the member's machine instead.`
+      : 'Stop kills the process; Shut down transfers leadership first. The last running member serves this page and cannot be stopped.');
     $('#processes').hidden = this.absence !== null;
     const running = this.list.filter(({ state }) => state === 'running').length;
     for (const { name, state, id } of this.list) {

@@ -69,7 +69,7 @@ export class Ring {
     attribute(node.group, 'class', state ? 'member' : 'member gone');
     attribute(node.group, 'data-tone', tone);
     node.body.style.fill = state ? termColour(state.term) : '';
-    text(node.term, state ? `term ${state.term}` : 'silent');
+    text(node.term, state ? `term ${state.term}` : 'no data');
     text(node.role, role);
     const waits = state && state.role !== 'LEADER' && state.role !== 'LEARNER';
     attribute(node.arc, 'stroke-dasharray', `${waits ? 100 * state.timer_ms / state.election_max_ms : 0} 100`);

@@ -17,15 +17,15 @@ const reason = ({ text }) => text.slice(text.indexOf(': ') + 2);
 
 // What follows the member's name. Other events keep the member's own words.
 const SENTENCES = {
-  pre_campaign: () => 'hears no leader and asks for an election',
-  campaign: ({ term }) => `stands for election in term ${term}`,
+  pre_campaign: () => 'has no leader and starts a pre-vote',
+  campaign: ({ term }) => `starts an election for term ${term}`,
   vote_granted: ({ peer, pre_vote: isPreVote }) => (isPreVote ? null : `votes for ${peer}`),
-  vote_refused: (event) => `refuses ${event.peer} its vote (${reason(event)})`,
-  became_leader: ({ term }) => `is elected and leads term ${term}`,
-  stepped_down: (event) => `stops leading (${reason(event)})`,
-  transfer_started: ({ peer }) => `hands leadership to ${peer}`,
-  truncated: ({ index }) => `discards its uncommitted entries from ${number(index)} on`,
-  compacted: () => 'shortens its log after a snapshot',
+  vote_refused: (event) => `refuses to vote for ${event.peer} (${reason(event)})`,
+  became_leader: ({ term }) => `becomes leader in term ${term}`,
+  stepped_down: (event) => `steps down (${reason(event)})`,
+  transfer_started: ({ peer }) => `transfers leadership to ${peer}`,
+  truncated: ({ index }) => `truncates uncommitted entries from index ${number(index)}`,
+  compacted: () => 'compacts its log after a snapshot',
   sending_snapshot: ({ peer }) => `sends a snapshot to ${peer}, which is too far behind`,
   installed: () => 'catches up from a snapshot',
 };
@@ -71,11 +71,11 @@ export class Story {
     for (const { name, state, time, isCutOff, follows } of health.members) {
       const was = before.member(name);
       if (!was) tell(name, 'joins the cluster', 'good');
-      else if (was.state && !state) tell(name, 'stops answering', 'bad', time);
-      else if (was.last && !was.state && state) tell(name, state.run_id === was.last.run_id ? 'answers again' : 'is back after a restart', 'good', time);
+      else if (was.state && !state) tell(name, 'stops responding', 'bad', time);
+      else if (was.last && !was.state && state) tell(name, state.run_id === was.last.run_id ? 'responds again' : 'is back after a restart', 'good', time);
       if (isCutOff && !this.cutOff.has(name)) tell(name, 'is cut off from the leader', 'bad');
       if (isCutOff) this.cutOff.add(name);
-      else if (health.leader && follows && this.cutOff.delete(name)) tell(name, 'hears the leader again', 'good');
+      else if (health.leader && follows && this.cutOff.delete(name)) tell(name, 'reconnects to the leader', 'good');
     }
     const isStopped = health.title === 'No majority' || (Boolean(this.isStopped) && !health.leader);
     if (isStopped && !this.isStopped) tell('The cluster', 'has no majority: writes fail', 'bad');

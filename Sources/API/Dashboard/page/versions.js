@@ -1,7 +1,7 @@
 // What the chosen key was: its versions that are still kept, newest first, and what each of them changed.
 
 import { drawDifference } from './diff.js';
-import { $, h, moment, note, number, text } from './dom.js';
+import { $, arrange, h, moment, note, number, text } from './dom.js';
 import { LeaseView } from './lease.js';
 import { describe, isSame, shown } from './value.js';
 import { Watch, escaped } from './watch.js';
@@ -78,7 +78,7 @@ export class Versions {
           Object.assign(this, { versions, isDrawn: false, drawnAt: 0 });
           this.tell();
         },
-        compacted: () => this.read(),
+        lost: () => this.read(),
       });
       this.watch = watch;
       this.note('');
@@ -86,6 +86,7 @@ export class Versions {
       if (this.reading !== reading) return;
       // What was about to be read may just have been compacted.
       if (error.code !== 'OUT_OF_RANGE') this.note(error.message, 'bad');
+      if (error.isFinal && error.code !== 'OUT_OF_RANGE') return;
       setTimeout(() => { if (this.reading === reading) this.read(); }, RETRY_MS);
     }
   }
@@ -123,24 +124,17 @@ export class Versions {
     let place = versions.length;
     while (place > 0 && performance.now() - began < FRAME_MS) versions[place -= 1].item ??= this.item(versions[place], versions[place - 1]);
     Object.assign(this, { isDrawn: place === 0, drawnAt: place === 0 ? Date.now() : 0, at });
-    this.show(versions.slice(-this.most).filter(({ item, revision }) => item && (!at || revision <= at)).map(({ item }) => item).reverse());
+    arrange($('#versions'), versions.slice(-this.most).filter(({ item, revision }) => item && (!at || revision <= at)).map(({ item }) => item).reverse());
     $('#older').hidden = versions.length <= this.most;
     const last = versions.at(-1);
     const isGone = !at && last && !last.value;
-    text($('#key-gone'), isGone ? `The key is gone since revision ${number(last.revision)}.${last.ranOut ? ' Its lease had run out.' : ''}` : '');
-  }
-
-  // Those that stay are not touched, so that they keep the focus.
-  show(items) {
-    const list = $('#versions');
-    for (const [place, item] of items.entries()) if (list.children[place] !== item) list.insertBefore(item, list.children[place] ?? null);
-    while (list.children.length > items.length) list.lastChild.remove();
+    text($('#key-gone'), isGone ? `The key was deleted at revision ${number(last.revision)}.${last.ranOut ? ' Its lease expired.' : ''}` : '');
   }
 
   item(version, before) {
     const { revision, value, created } = version;
     const time = version.time ?? this.history.reached(revision);
-    const what = !value ? 'deleted' : created === revision ? 'created' : isSame(value, before?.value) ? 'the same again' : null;
+    const what = !value ? 'deleted' : created === revision ? 'created' : isSame(value, before?.value) ? 'unchanged' : null;
     const head = [h('b', {}, `Revision ${number(revision)}`),
       h('span', { class: 'quiet' }, [time && moment(time), what, value && describe(value)].filter(Boolean).join(' · '))];
     if (!value) return h('li', {}, h('div', { class: 'line' }, ...head));
@@ -161,10 +155,10 @@ export class Versions {
       const answer = await this.api.kv('transact', {
         compare: [{ key, modified: last.value ? last.revision : 0 }], operations: [{ set: { key, value, ...(lease ? { lease } : {}) } }],
       });
-      if (answer.succeeded) this.note(`Restored what revision ${number(revision)} held, in revision ${number(answer.revision)}.`, 'good');
-      else this.note('Not restored: somebody else has just changed the key. Look again.', 'bad');
+      if (answer.succeeded) this.note(`Restored revision ${number(revision)} as revision ${number(answer.revision)}.`, 'good');
+      else this.note('Not restored: another client just changed the key. Review the change and retry.', 'bad');
     } catch (error) {
-      this.note(error.notApplied ? error.message : `${error.message} (it may or may not be restored)`, 'bad');
+      this.note(error.notApplied ? error.message : `${error.message} (it may or may not have been restored)`, 'bad');
     }
   }
 

@@ -9,9 +9,10 @@ const RETRY_MS = 700;
 export const escaped = (bytes) => (typeof bytes === 'string' ? encodeURIComponent(bytes) : `%${hex(bytes).join('%')}`);
 
 export class Watch {
-  // `take` gets the changes of each message, and the revision up to which all is told; `compacted` is called when some are lost.
-  constructor(origin, keys, from, { take, compacted }) {
-    Object.assign(this, { origin, keys, from, take, compacted });
+  // `take` gets the changes of each message, and the revision up to which all is told; `lost` is called when the watch
+  // cannot continue, because its revision is compacted or the member refuses it.
+  constructor(origin, keys, from, { take, lost }) {
+    Object.assign(this, { origin, keys, from, take, lost });
     this.ended = new AbortController();
     document.addEventListener('visibilitychange', () => this.open(), { signal: this.ended.signal });
     // A member that is frozen or cut off keeps the stream open and tells nothing.
@@ -25,19 +26,25 @@ export class Watch {
     this.asked = this.origin();
     const source = new EventSource(`${this.asked}/v1/kv/watch?${this.keys}&from=${this.from}`, SHOWN);
     this.source = source;
-    source.addEventListener('compacted', () => {
-      this.close();
-      this.compacted();
-    });
+    source.addEventListener('compacted', () => this.giveUp());
     source.addEventListener('message', (message) => {
       const { changes, revision } = JSON.parse(message.data);
       this.from = revision + 1;
       this.take(changes, revision);
     });
     source.addEventListener('error', () => {
+      const isRefused = source.readyState === EventSource.CLOSED;
       source.close();
-      setTimeout(() => { if (this.source === source) this.open(); }, RETRY_MS);
+      setTimeout(() => {
+        if (this.source !== source || this.ended.signal.aborted) return;
+        if (isRefused) this.giveUp(); else this.open();
+      }, RETRY_MS);
     });
+  }
+
+  giveUp() {
+    this.close();
+    this.lost();
   }
 
   close() {
