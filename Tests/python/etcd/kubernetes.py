@@ -26,6 +26,7 @@ import yaml
 from cluster import ROOT, free_ports
 from etcd_stores import Etcd, etcd_stubs, wait_until_ready
 from expect import equal, eventually, true
+from page_kubernetes import check_dashboard
 from runner import Runner
 from tls import Certificates, SecureCluster
 
@@ -333,6 +334,8 @@ def main():
             runner.check("a namespace takes with it what is in it", check_namespaces, plane)
             runner.check("the pages of a list belong together", check_pages, plane)
             runner.check("events end with their time to live", check_events_end, plane)
+            if not isinstance(cluster, Etcd):
+                runner.check("the dashboard shows Kubernetes' objects", check_dashboard, plane)
             runner.check("nothing is lost while members are killed", check_members_killed, plane, options.seconds)
             runner.check("a new kube-apiserver finds everything", check_restart, plane)
         finally:
