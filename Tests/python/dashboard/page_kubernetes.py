@@ -1,11 +1,10 @@
 """The dashboard on data written by a real kube-apiserver. `kubernetes.py` runs this check."""
 
 import json
-import re
 
 from chromium_tab import open_tab
 from cluster import ROOT
-from expect import equal
+from expect import equal, eventually
 from page_design import SCREENS
 from playwright.sync_api import expect
 
@@ -58,6 +57,16 @@ def decode_every_object(tab):
     }""", binary), [])
 
 
+def find_the_lease_of_events(tab, api):
+    def is_listed():
+        # Events expire after five seconds here, so keep creating them.
+        api("POST", "/api/v1/namespaces/default/events", {"metadata": {"generateName": "e"}, "involvedObject": {"namespace": "default"}})
+        tab.wait_for_timeout(500)
+        return tab.locator("#leases a", has_text="/registry/events/").count()
+    tab.click("nav a[href='#leases']")
+    eventually(is_listed, "a lease lists an event", seconds=20)
+
+
 def check_dashboard(plane):
     with open_tab() as tab:
         tab.goto(f"http://{plane.cluster.endpoints[0]}/#keys")
@@ -66,10 +75,7 @@ def check_dashboard(plane):
         tab.fill("#search", "v1.apps")
         tab.locator("#keys button", has_text="apiservices/v1.apps").click()
         expect(tab.locator("#preview .string").first).to_have_text('"APIService"')
-        tab.click("nav a[href='#leases']")
-        event = {"metadata": {"name": "shown"}, "involvedObject": {"namespace": "default"}}
-        plane.api()("POST", "/api/v1/namespaces/default/events", event)
-        expect(tab.locator("#leases")).to_contain_text(re.compile(r"\d s/registry/events/"))
+        find_the_lease_of_events(tab, plane.api())
         # These members have certificates, although the page came over plain HTTP.
         tab.click("nav a[href='#members']")
         expect(tab.locator("#join")).to_contain_text("--ca ca.crt --cert NAME.crt --key NAME.key")

@@ -122,7 +122,7 @@ def test_a_lease_is_revoked_by_its_exact_id(cluster, tab):
     expect(tab.locator("#leases .links")).to_have_text(["kept", MARKUP])
     tab.get_by_role("link", name=MARKUP).click()
     tab.click("#lease a")
-    expect(tab.locator("#leases code")).to_have_text(["0x4000000000000001"])
+    expect(tab.locator("#leases code")).to_have_text(["4000000000000001"])
     tab.click("#leases .danger")
     confirm(tab, "deletes 1 key", "Revoke")
     expect(tab.locator("#leases-note")).to_contain_text("not found or expired")

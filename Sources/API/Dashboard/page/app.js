@@ -28,15 +28,21 @@ const story = new Story();
 const feed = new Feed(history, story, leaveIfSignedOut);
 const api = new API(feed);
 const clock = new Clock(history);
+// A view that the user may not see is never created, so it sends no requests.
 const views = {
-  cluster: new ClusterView(history, api, clock, story, new Load(history, feed)), log: new LogView(history, feed, api),
-  keys: new KeysView(history, api, clock, may.roots), leases: new LeasesView(api), console: new ConsoleView(history, feed, api),
-  lab: new LabView(history, feed, api), members: new MembersView(api), users: new UsersView(api),
+  cluster: new ClusterView(history, api, clock, story, new Load(history, feed)),
+  log: may.administers && may.readsAll && new LogView(history, feed, api),
+  keys: new KeysView(history, api, clock, may.roots),
+  leases: new LeasesView(api),
+  console: new ConsoleView(history, feed, api),
+  lab: may.administers && new LabView(history, feed, api),
+  members: may.administers && new MembersView(api),
+  users: may.isRoot && new UsersView(api),
 };
 let drawnAt = -Infinity, animatedAt = -Infinity;
 
-for (const [name, isAllowed] of [['log', may.administers && may.readsAll], ['lab', may.administers], ['members', may.administers], ['users', may.isRoot]]) {
-  if (isAllowed) continue;
+for (const [name, view] of Object.entries(views)) {
+  if (view) continue;
   delete views[name];
   $(`nav a[href="#${name}"]`).hidden = true;
 }

@@ -38,10 +38,12 @@ export class UsersView {
   opened() { this.api.ask('/v1/auth/describe').then((report) => this.show(report), (error) => note($('#users-note'), error.message, 'bad')); }
 
   show({ enabled, users, roles }) {
+    // The root role is built in, whether or not it was added.
+    if (!roles.some(({ name }) => name === 'root')) roles.push({ name: 'root' });
     const holders = new Map(roles.map(({ name }) => [shown(name), []]));
     for (const user of users) for (const role of user.roles) holders.get(shown(role))?.push(shown(user.name));
     note($('#users-note'), enabled ? 'Authentication is enabled.' : 'Authentication is disabled: every client that can connect has full access.', enabled ? 'good' : 'warn');
     fill($('#users'), users.map((user) => row(user.name, user.roles.map(shown).join(', '), user.has_password ? 'Set' : 'None', rateLimit(user))), 'No users.');
-    fill($('#roles'), roles.map((role) => row(role.name, grants(role), holders.get(shown(role.name)).join(', '))), 'No roles.');
+    fill($('#roles'), roles.map((role) => row(role.name, grants(role), holders.get(shown(role.name)).join(', '))));
   }
 }
