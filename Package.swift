@@ -57,11 +57,23 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], resources: [Reso
         swiftSettings: settings + (optimizedTests.contains(name) ? [] : [.unsafeFlags(["-Onone"])]))
 }
 
+/// A dependency of the SwiftwaterNIO product. SwiftPM neither fetches nor builds it unless the NIO trait is on.
+func ifNIO(_ product: String, _ package: String) -> Target.Dependency {
+    .product(name: product, package: package, condition: .when(traits: ["NIO"]))
+}
+
 let package = Package(
     name: "swiftwater",
+    platforms: [.macOS(.v15)],
     products: [
         .executable(name: "swiftwaterd", targets: ["swiftwaterd"]),
         .executable(name: "swiftwater", targets: ["swiftwater"]),
+        .library(name: "SwiftwaterClient", targets: ["Client"]),
+        .library(name: "SwiftwaterNIO", targets: ["SwiftwaterClient"]),
+    ],
+    traits: [
+        .trait(name: "NIO", description: "Enables SwiftwaterNIO, the client library built on grpc-swift."),
+        .default(enabledTraits: []),
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
@@ -72,6 +84,15 @@ let package = Package(
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
         // For its HTTP/1.1 parser (docs/decisions/http.md).
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
+        // Only with the NIO trait.
+        .package(url: "https://github.com/grpc/grpc-swift-2", from: "2.4.3"),
+        .package(url: "https://github.com/grpc/grpc-swift-nio-transport", from: "2.9.2"),
+        .package(url: "https://github.com/grpc/grpc-swift-protobuf", from: "2.4.1"),
+        .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
+        .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
+        .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
+        .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
+        .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     ],
     targets: [
         // System libraries: a module map and a shim header each.
@@ -141,6 +162,28 @@ let package = Package(
         .executableTarget(
             name: "swiftwater", dependencies: ["CArguments", "CJemalloc", "Tools", "Client", "Base", argumentParser],
             swiftSettings: settings),
+
+        // The targets of swiftwater-client/Package.swift, repeated because SwiftPM cannot fetch a package from a subdirectory.
+        .target(
+            name: "SwiftwaterProtobuf", dependencies: [ifNIO("SwiftProtobuf", "swift-protobuf")],
+            path: "swiftwater-client/Sources/SwiftwaterProtobuf"),
+        .target(
+            name: "SwiftwaterClient",
+            dependencies: [
+                "SwiftwaterProtobuf",
+                ifNIO("GRPCCore", "grpc-swift-2"),
+                ifNIO("GRPCNIOTransportHTTP2Posix", "grpc-swift-nio-transport"),
+                ifNIO("GRPCProtobuf", "grpc-swift-protobuf"),
+                ifNIO("SwiftProtobuf", "swift-protobuf"),
+                ifNIO("AsyncAlgorithms", "swift-async-algorithms"),
+                ifNIO("Metrics", "swift-metrics"),
+                ifNIO("Tracing", "swift-distributed-tracing"),
+                ifNIO("ServiceLifecycle", "swift-service-lifecycle"),
+                nioCore, logging, configuration,
+            ],
+            path: "swiftwater-client/Sources/SwiftwaterClient",
+            swiftSettings: [.enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("NonisolatedNonsendingByDefault")]
+                + ["Logging", "Metrics", "Tracing", "ServiceLifecycle", "Configuration"].map { .define($0) }),
 
         // A member that fails as it is told, for the tests of what speaks to members.
         .target(

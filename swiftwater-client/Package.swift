@@ -1,6 +1,7 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
+// The root Package.swift declares these targets too, behind its NIO trait. Here that condition always holds.
 let package = Package(
     name: "swiftwater-client",
     platforms: [.macOS(.v15)],
@@ -28,7 +29,9 @@ let package = Package(
     ],
     targets: [
         // Generated from the server's .proto files; nothing by hand.
-        .target(name: "SwiftwaterProtobuf", dependencies: [.product(name: "SwiftProtobuf", package: "swift-protobuf")]),
+        .target(
+            name: "SwiftwaterProtobuf", dependencies: [.product(name: "SwiftProtobuf", package: "swift-protobuf")],
+            swiftSettings: [.define("NIO")]),
         .target(
             name: "SwiftwaterClient",
             dependencies: [
@@ -45,6 +48,8 @@ let package = Package(
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle", condition: .when(traits: ["ServiceLifecycle"])),
                 .product(name: "Configuration", package: "swift-configuration", condition: .when(traits: ["Configuration"])),
             ],
-            swiftSettings: [.enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("NonisolatedNonsendingByDefault")]),
+            swiftSettings: [
+                .define("NIO"), .enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
+            ]),
     ]
 )

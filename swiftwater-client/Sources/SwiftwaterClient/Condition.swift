@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 /// A test that every key of a range must pass. All numbers of a missing key count as 0.
@@ -47,3 +48,4 @@ public struct Condition: Sendable, Hashable {
         }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 /// A moment of the store. Each write that changes a key makes the next revision.
@@ -64,3 +65,4 @@ protocol EntryFields {
 extension ProtoKeyValue: EntryFields {}
 extension ProtoGetResponse: EntryFields {}
 extension ProtoChange: EntryFields {}
+#endif

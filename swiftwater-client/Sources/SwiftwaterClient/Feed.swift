@@ -1,3 +1,4 @@
+#if NIO
 import AsyncAlgorithms
 
 /// A stream of elements from the cluster.
@@ -42,3 +43,4 @@ public struct Feed<Element: Sendable>: AsyncSequence, Sendable {
         }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 #if canImport(FoundationEssentials)
@@ -56,3 +57,4 @@ extension ProtoRangeRequest: KeySelecting {}
 extension ProtoDeleteRangeRequest: KeySelecting {}
 extension ProtoWatchRequest: KeySelecting {}
 extension ProtoComparison: KeySelecting {}
+#endif

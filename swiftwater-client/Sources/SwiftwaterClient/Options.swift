@@ -1,3 +1,4 @@
+#if NIO
 import GRPCNIOTransportHTTP2Posix
 
 #if Logging
@@ -57,3 +58,4 @@ extension Swiftwater {
         public init(_ security: HTTP2ClientTransport.Posix.TransportSecurity) { self.security = security }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 /// The freshness of a read.
@@ -66,3 +67,4 @@ extension Swiftwater {
         return response.hasPrevious ? Value(response.previous) : nil
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 /// A lease ends, and deletes its keys, when it is not renewed for its time to live.
@@ -91,3 +92,4 @@ extension Duration {
     /// Milliseconds, rounded up. Never 0, which means "no expiry" on the wire; the member refuses a time out of range.
     var asTimeToLive: UInt64 { UInt64(exactly: max(1, (self / .milliseconds(1)).rounded(.up))) ?? .max }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 /// A lock that the caller holds.
 public struct HeldLock: Sendable, Hashable {
     /// The holder's key in the lock's queue. Deleting it takes the lock away.
@@ -68,3 +69,4 @@ extension Swiftwater {
 extension HeldLock {
     fileprivate var loss: SwiftwaterError { SwiftwaterError(.lost, "the lock's key \(key) was deleted") }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 import Synchronization
 
@@ -57,3 +58,4 @@ extension ProtoRangeRequest {
         }
     }
 }
+#endif

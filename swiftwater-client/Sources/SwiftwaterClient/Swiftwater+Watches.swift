@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 import Synchronization
 
@@ -81,3 +82,4 @@ private struct WatchPosition {
         return next
     }
 }
+#endif

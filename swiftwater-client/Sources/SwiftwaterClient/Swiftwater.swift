@@ -1,3 +1,4 @@
+#if NIO
 import Synchronization
 
 #if ServiceLifecycle
@@ -82,3 +83,4 @@ func untilShutdown(_ work: @escaping @Sendable () async throws -> Void) async th
         #endif
     } catch is CancellationError {}
 }
+#endif

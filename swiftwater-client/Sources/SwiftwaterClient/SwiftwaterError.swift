@@ -1,3 +1,4 @@
+#if NIO
 import GRPCCore
 
 /// The reason why a call failed. A write that throws was not applied, unless the code is ``Code/outcomeUnknown``.
@@ -56,3 +57,4 @@ extension SwiftwaterError.Code {
         }
     }
 }
+#endif

@@ -1,4 +1,4 @@
-#if Configuration
+#if NIO && Configuration
 import AsyncAlgorithms
 import Configuration
 import Synchronization

@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 extension Swiftwater {
@@ -95,3 +96,4 @@ public struct Transaction: Sendable, Hashable {
         }
     }
 }
+#endif

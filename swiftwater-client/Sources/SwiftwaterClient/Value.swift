@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 #if canImport(FoundationEssentials)
@@ -38,3 +39,4 @@ public enum Value: Sendable, Hashable, ExpressibleByStringInterpolation, Express
         }
     }
 }
+#endif

@@ -9,6 +9,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
+#if NIO
 #if canImport(FoundationEssentials)
 import FoundationEssentials
 #else
@@ -4059,3 +4060,4 @@ nonisolated extension ProtoSignInResponse: SwiftProtobuf.Message, SwiftProtobuf.
     return true
   }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import GRPCCore
 import GRPCProtobuf
 import Synchronization
@@ -104,3 +105,4 @@ final class Attempt: Sendable {
             madeProgress: madeProgress.load(ordering: .relaxed))
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import GRPCCore
 import GRPCNIOTransportHTTP2Posix
 import NIOCore
@@ -35,3 +36,4 @@ final class Member: Sendable {
         }
     }
 }
+#endif

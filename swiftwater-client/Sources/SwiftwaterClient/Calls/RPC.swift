@@ -1,3 +1,4 @@
+#if NIO
 import GRPCCore
 import SwiftProtobuf
 import SwiftwaterProtobuf
@@ -37,3 +38,4 @@ extension ProtoSetRequest: WriteRequest {}
 extension ProtoDeleteRequest: WriteRequest {}
 extension ProtoAppendRequest: WriteRequest {}
 extension ProtoTransactRequest: WriteRequest {}
+#endif

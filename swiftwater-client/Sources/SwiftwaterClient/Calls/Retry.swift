@@ -1,3 +1,4 @@
+#if NIO
 /// The rules for repeating one call, and the state that they need.
 struct Retry {
     enum Step { case nextMember, signInAgain }
@@ -70,3 +71,4 @@ func persisting<Result>(
         }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 import Synchronization
 
@@ -41,3 +42,4 @@ final class Session: Sendable {
         for _ in 0..<freed { room.release() }
     }
 }
+#endif

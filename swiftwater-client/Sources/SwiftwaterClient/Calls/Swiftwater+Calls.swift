@@ -1,3 +1,4 @@
+#if NIO
 import SwiftwaterProtobuf
 
 extension Swiftwater {
@@ -101,3 +102,4 @@ extension Swiftwater {
         }
     }
 }
+#endif

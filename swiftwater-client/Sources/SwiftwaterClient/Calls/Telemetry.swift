@@ -1,3 +1,4 @@
+#if NIO
 import GRPCCore
 
 #if Logging
@@ -82,3 +83,4 @@ struct Telemetry {
         #endif
     }
 }
+#endif

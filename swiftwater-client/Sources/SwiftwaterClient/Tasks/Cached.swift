@@ -1,3 +1,4 @@
+#if NIO
 import Synchronization
 
 /// A value that one task fetches while the others wait: the session, or the token.
@@ -20,3 +21,4 @@ final class Cached<Content: Sendable>: Sendable {
         content.withLock { if let known = $0, isStale(known) { $0 = nil } }
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import Synchronization
 
 /// A fair semaphore whose waiters honour deadlines and cancellation.
@@ -42,3 +43,4 @@ final class Permits: Sendable {
         next?.cancel()
     }
 }
+#endif

@@ -1,3 +1,4 @@
+#if NIO
 import Synchronization
 
 typealias Instant = ContinuousClock.Instant
@@ -41,3 +42,4 @@ func supervised<Result: Sendable>(
         preconditionFailure("work neither returned nor threw")
     }
 }
+#endif
