@@ -145,13 +145,14 @@ let package = Package(
                 "Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Server", deque, logging,
             ],
             path: "Sources/API", exclude: ["Native", "Etcd"], resources: [.embedInCode("Dashboard/page")], swiftSettings: settings),
-        room("Tools/Client", ["Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
+        room("Tools/ClientCompat", ["Base", "Keyspace"]),
+        room("Tools/Client", ["ClientCompat", "Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
         room(
             "Tools",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
                 "Wire", "Disk", "Server", "Client", "CEdit", histogram, argumentParser,
-            ], exclude: ["Client", "Simulation"]),
+            ], exclude: ["Client", "ClientCompat", "Simulation"]),
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [

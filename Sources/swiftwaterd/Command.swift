@@ -187,7 +187,8 @@ struct Command: ParsableCommand {
             let options: MemberOptions
             do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
             let warnings =
-                settings.ignoredVariables.map { "\($0) is no setting, and is ignored" } + [options.memoryWarning].compactMap { $0 }
+                settings.ignoredVariables.map { "\($0) is no setting, and is ignored" }
+                + [options.memoryWarning, options.exposureWarning].compactMap { $0 }
             guard checkConfig || printConfig else {
                 let lines = MemberLog(member: merged.name ?? "swiftwaterd", style: merged.logFormat, level: merged.logLevel)
                 return try Process.run(options, gateway: merged.gatewayOptions, lines: lines, warnings: warnings)

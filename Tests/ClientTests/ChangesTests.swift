@@ -65,7 +65,7 @@ struct ChangesTests {
             _ = try await changes.next()
             Issue.record("it goes on")
         } catch {
-            #expect(error.kind == .compacted(6, earliest: 90))
+            #expect(error.earliestRevision == 90 && error.brief.hasPrefix("revision 6 is compacted"))
         }
         await client.close()
     }

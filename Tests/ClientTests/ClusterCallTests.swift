@@ -76,10 +76,10 @@ struct ClusterCallTests {
             then: [.delete(key: "k"), .transact([.strlen(key: "k")])], otherwise: [.ping])
         #expect(
             answer
-                == TransactionAnswer(results: [.deleted(previous: .data("four")), .transaction([.length(0)])], revision: 4))
+                == DetailedAnswer(results: [.deleted(previous: .data("four")), .transaction([.length(0)])], revision: 4))
         let other = try await client.transact(
             if: [Condition(.key("k"), .greater, .created(0))], then: [.delete(key: "k")], otherwise: [.ping, .strlen(key: "k")])
-        #expect(other == TransactionAnswer(succeeded: false, results: [.pong, .length(0)], revision: 4))
+        #expect(other == DetailedAnswer(succeeded: false, results: [.pong, .length(0)], revision: 4))
         await client.close()
     }
 
@@ -204,7 +204,7 @@ struct ClusterCallTests {
             Issue.record("n9 has answered")
         } catch {
             #expect(error.kind == .noSuchMember("n9", known: ["n1", "n2"]))
-            #expect(error.brief == "there is no member 'n9'; there are n1, n2")
+            #expect(error.brief == "member 'n9' not found; the members are n1, n2")
         }
         await client.close()
     }

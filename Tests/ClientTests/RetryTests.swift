@@ -75,7 +75,7 @@ struct RetryTests {
             return
         }
         #expect(error.outcomeIsUnknown)
-        #expect(error.description.contains("it may or may not have been done"))
+        #expect(error.description.contains("the write may or may not have been applied"))
         #expect(members.map(\.calls.count) == [1, 0])
     }
 

@@ -3,7 +3,7 @@
 enum Rooms {
     static let order = [
         "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation",
-        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "Server", "NativeAPI", "EtcdAPI", "Client", "Gateway", "Tools",
+        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "Server", "NativeAPI", "EtcdAPI", "ClientCompat", "Client", "Gateway", "Tools",
         "swiftwaterd", "swiftwater",
     ]
     static let pure: Set = ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation"]

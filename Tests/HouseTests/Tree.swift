@@ -30,7 +30,7 @@ struct SourceFile {
         guard let layer = folders.first else { return "" }
         let inner = folders.dropFirst().first ?? ""
         return switch (layer, inner) {
-        case ("C", _), ("Core", _), ("IO", _), ("Tools", "Client"), ("Tools", "Simulation"): inner
+        case ("C", _), ("Core", _), ("IO", _), ("Tools", "Client"), ("Tools", "ClientCompat"), ("Tools", "Simulation"): inner
         case ("API", "Native"), ("API", "Etcd"): inner + "API"
         case ("API", _): "Gateway"
         default: layer

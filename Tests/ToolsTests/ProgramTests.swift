@@ -173,7 +173,7 @@ struct PromptTests {
         member.next(.appliedThen(Status(.unknown, "leadership was lost")))
         let plain = await Runner(client: client, style: .plain) { _ in true }.run(.operation(.delete(key: "k")))
         #expect(plain.code == .noAnswer)
-        #expect(plain.errors.hasPrefix("the outcome is unknown: it may or may not have been done (leadership was lost)\n"))
+        #expect(plain.errors.hasPrefix("the outcome is unknown: the write may or may not have been applied (leadership was lost)\n"))
         let missing = await Runner(client: client, style: .plain) { _ in true }.run(.operation(.get(key: "k")))
         #expect(missing == Printed(errors: "key not found: k\n", code: .noSuchKey))
         await client.close()

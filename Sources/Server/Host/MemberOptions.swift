@@ -77,10 +77,8 @@ public struct MemberOptions: Sendable {
         guard join == nil || initialCluster.isEmpty else {
             throw .usage("--join is for a cluster that exists, --initial-cluster for one that begins: not both")
         }
-        guard join == nil || advertise != nil || !listen.isUnspecified else {
-            throw .usage("the others cannot reach a member at --listen \(listen): say --advertise HOST:PORT too")
-        }
-        if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is no address at which others find anybody") }
+        // The first release accepted wildcard addresses everywhere.
+        if PlaintextExemption(directory: dataDirectory) == nil { try validateReachability() }
         guard !isLearner || join != nil else { throw .usage("--learner goes with --join") }
         guard auditLog != nil || !auditsData else { throw .usage("--audit-data goes with --audit-log") }
         guard (0...1).contains(traceSample) else { throw .usage("--trace-sample must be between 0 and 1") }
@@ -90,15 +88,24 @@ public struct MemberOptions: Sendable {
         if let name { try checkCertificate(of: name) }
     }
 
+    private func validateReachability() throws(StartFailure) {
+        guard join == nil || advertise != nil || !listen.isUnspecified else {
+            throw .usage("the others cannot reach a member at --listen \(listen): say --advertise HOST:PORT too")
+        }
+        if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is no address at which others find anybody") }
+        for member in initialCluster {
+            guard !member.address.isUnspecified else {
+                throw .usage("the others cannot reach '\(member.name)' at \(member.address): --initial-cluster needs its own address")
+            }
+        }
+    }
+
     private func validateCluster() throws(StartFailure) {
         guard !initialCluster.isEmpty else { return }
         var names: Set<String> = []
         var addresses: Set<String> = []
         for member in initialCluster {
             guard Self.isName(member.name) else { throw .usage("'\(member.name)' in --initial-cluster is no name") }
-            guard !member.address.isUnspecified else {
-                throw .usage("the others cannot reach '\(member.name)' at \(member.address): --initial-cluster needs its own address")
-            }
             guard names.insert(member.name).inserted else {
                 throw .usage("'\(member.name)' occurs twice in --initial-cluster")
             }

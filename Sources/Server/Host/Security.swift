@@ -51,17 +51,39 @@ extension ChannelOptions {
 }
 
 extension MemberOptions {
-    /// Without TLS whoever reaches a port reads and writes everything.
+    /// An address that other hosts could reach without TLS, unless `--insecure` allows that.
+    private var exposedAddress: HostPort? {
+        guard credentials == nil, !isInsecure else { return nil }
+        return ([listen] + alsoListen + (http.map { [$0] } ?? [])).first { !$0.isLoopback }
+    }
+
+    private func risk(at address: HostPort) -> String {
+        "without TLS, anyone who can reach \(address == http ? "--http" : "--listen") \(address) can read and change all data"
+    }
+
+    /// For validated options, which have an exposed address only under a `PlaintextExemption`.
+    public var exposureWarning: String? {
+        exposedAddress.map {
+            "\(risk(at: $0)). This is allowed because the data directory predates TLS support. Set --ca, --cert and --key, or --insecure"
+        }
+    }
+
     func checkExposure() throws(StartFailure) {
-        let addresses = [listen] + alsoListen + (http.map { [$0] } ?? [])
-        guard credentials == nil, !isInsecure, let open = addresses.first(where: { !$0.isLoopback }) else { return }
+        guard let open = exposedAddress, PlaintextExemption(directory: dataDirectory) == nil else { return }
         let (name, host) = (name ?? "n1", advertise?.host ?? (open.isUnspecified ? "HOST" : open.host))
         throw .usage(
             """
-            without TLS, whoever reaches \(open == http ? "--http" : "--listen") \(open) could read and change everything. Make certificates:
+            \(risk(at: open)). Create certificates:
               swiftwater certs ca
               swiftwater certs member \(name) \(host)
-            and start with --ca certs/ca.crt --cert certs/\(name).crt --key certs/\(name).key. Or say --insecure, where the network keeps others away
+            and start with --ca certs/ca.crt --cert certs/\(name).crt --key certs/\(name).key. On a trusted network, use --insecure instead
             """)
+    }
+
+    /// Must run before recovery converts the state file. The exemption ends when the member first requires TLS.
+    func recordExemption(log: Logger) {
+        if PlaintextExemption(directory: dataDirectory)?.record(isKept: credentials == nil || isInsecure) == false {
+            log.warning("cannot update the .plaintext marker in \(dataDirectory); the next start without TLS may need --insecure")
+        }
     }
 }

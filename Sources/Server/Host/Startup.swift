@@ -46,6 +46,7 @@ public actor Startup {
         try options.validate()
         let audit = try AuditTrail(options, log: log)
         let directory = try open(options.dataDirectory)
+        options.recordExemption(log: log)
         var recovered: Recovered?
         let identity: Identity
         do {

@@ -61,7 +61,7 @@ extension Runner {
     /// A newcomer joins by itself, so it may vote already. It then makes the number of voters even; an odd number suggests that the
     /// address is an old member's, and that the cluster would tolerate one failure less.
     private func missingNewcomer(for name: String, at address: String) async -> Failure? {
-        guard let endpoint = Endpoint(address), let other = await client.status(at: endpoint).status else { return nil }
+        guard let endpoint = try? Endpoint(parsing: address), let other = await client.status(at: endpoint).status else { return nil }
         let voters = other.members.filter(\.isVoter).map(\.name)
         guard other.name != name, voters.contains(other.name), voters.contains(name), !voters.count.isMultiple(of: 2) else { return nil }
         return Failure(

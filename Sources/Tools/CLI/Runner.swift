@@ -135,7 +135,7 @@ struct Runner: Sendable {
     func printed(_ error: ClientError) -> Printed {
         let code: ExitCode
         switch error.kind {
-        case .rejected, .sessionExpired, .compacted, .badAnswer, .noSuchMember, .sameName: code = .clusterError
+        case .rejected, .sessionExpired, .badAnswer, .noSuchMember, .sameName: code = .clusterError
         case .noAnswer, .outcomeUnknown, .cancelled: code = .noAnswer
         }
         guard style == .json else { return Printed(errors: "\(error)\n", code: code) }

@@ -167,7 +167,7 @@ final class Watch: @unchecked Sendable {
     fileprivate func take(_ messages: [Wire.WatchMessage]) -> [KeyChange] {
         var whole: [KeyChange] = []
         for message in messages {
-            if let earliest = message.compacted { failure = ClientError(.compacted(request.from, earliest: earliest)) }
+            if let earliest = message.compacted { failure = ClientError(compacted: request.from, earliest: earliest) }
             begun += message.changes
             let count = begun.firstIndex { $0.revision > message.revision } ?? begun.count
             if count > 0 {

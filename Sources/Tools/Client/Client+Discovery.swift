@@ -21,6 +21,8 @@ extension Client {
     /// Skips the URLs of Unix sockets.
     func endpoints(inMemberList response: Bytes) throws(ClientError) -> [Endpoint] {
         let urls = try read(response, isWrite: false, codec.decodeEtcdClientURLs)
-        return urls.filter { $0.hasPrefix("http") }.compactMap { $0.split(separator: "/").last.flatMap { Endpoint(String($0)) } }
+        return urls.filter { $0.hasPrefix("http") }.compactMap {
+            $0.split(separator: "/").last.flatMap { try? Endpoint(parsing: String($0)) }
+        }
     }
 }

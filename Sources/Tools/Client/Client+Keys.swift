@@ -81,21 +81,21 @@ extension Client {
 
     /// A get or a strlen of what one member has, whoever answers first, and how old it may be; nil from members that do not
     /// tell.
-    public func local(_ operation: Operation) async throws(ClientError) -> (result: OperationResult, age: Wire.ResponseHeader?) {
+    package func local(_ operation: Operation) async throws(ClientError) -> (result: DetailedResult, age: Wire.ResponseHeader?) {
         let path = MethodPath(Wire.Path.path(of: operation))
         let answer = try await call(path, codec.encodeRequest(operation, consistency: .local), isSafe: true)
         return try read(answer, isWrite: false) { (span) throws(Wire.DecodeFailure) in
             guard case .single(let result) = try codec.decodeResponse(to: operation, span).result else {
-                throw .inconsistent("it answers another question than the one asked")
+                throw .inconsistent("the result does not match the request")
             }
             return (result, try codec.decodeHeader(ofResponseTo: operation, span))
         }
     }
 
     /// One operation of any kind, and the store's revision after it (0 for what only reads, but for keys). Keys are gathered.
-    public func perform(
+    package func perform(
         _ operation: Operation, _ consistency: Wire.Consistency = .linearizable
-    ) async throws(ClientError) -> (result: OperationResult, revision: UInt64) {
+    ) async throws(ClientError) -> (result: DetailedResult, revision: UInt64) {
         if KeyScan(operation) != nil {
             let (keys, revision) = try await gather(operation, consistency)
             return (.keys(keys), revision)
@@ -123,7 +123,7 @@ extension Client {
         }
     }
 
-    var unexpected: ClientError { ClientError(.badAnswer("it answers another question than the one asked")) }
+    var unexpected: ClientError { ClientError(.badAnswer("the result does not match the request")) }
 }
 
 /// Collects the batches of a stream. Each is handed over before the next one is.

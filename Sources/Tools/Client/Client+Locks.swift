@@ -112,7 +112,7 @@ extension Client {
                 if try await deletions.next() != nil { return }
                 throw ClientError(.cancelled(isCertain: true))
             } catch {
-                guard case .compacted = error.kind else { throw error }
+                guard error.earliestRevision != nil else { throw error }
                 let found = try await entries(of: .key(key), withValues: false)
                 if found.entries.isEmpty { return }
                 revision = found.revision
@@ -138,7 +138,7 @@ extension Client {
                 var changes = changes(of: .prefix(Self.queue(name)), from: revision + 1).makeAsyncIterator()
                 _ = try await changes.next()
             } catch {
-                guard case .compacted = error.kind else { throw error }
+                guard error.earliestRevision != nil else { throw error }
             }
         }
     }

@@ -32,7 +32,7 @@ extension Client {
         let codec = codec
         let shown = ShownRevision()
         try await stream(
-            Self.rangePath, codec.encode(request),
+            Self.rangePath, codec.encode(request), buffer: min(options.streamBuffer, 16),
             decode: { span in
                 let page = try codec.decodeRangeResponse(span)
                 shown.note(page.revision)

@@ -2,15 +2,15 @@ import Base
 import Keyspace
 
 /// What a transaction brought.
-public struct TransactionAnswer: Sendable, Equatable {
+public struct DetailedAnswer: Sendable, Equatable {
     /// Whether its conditions held, or there was none.
     public var succeeded: Bool
     /// One for each operation of the branch that was done, in order.
-    public var results: [OperationResult]
+    public var results: [DetailedResult]
     /// The store's revision after it.
     public var revision: UInt64
 
-    public init(succeeded: Bool = true, results: [OperationResult], revision: UInt64) {
+    public init(succeeded: Bool = true, results: [DetailedResult], revision: UInt64) {
         self.succeeded = succeeded
         self.results = results
         self.revision = revision
@@ -27,19 +27,19 @@ public enum ConditionalWrite: Sendable, Equatable {
 
 extension Client {
     /// All of its operations, as one entry of the log, or none.
-    public func transact(_ transaction: Transaction) async throws(ClientError) -> TransactionAnswer {
+    package func transact(_ transaction: Transaction) async throws(ClientError) -> DetailedAnswer {
         let (result, revision) = try await perform(.transact(transaction))
         guard case .transaction(let results, let succeeded) = result,
             results.count == (succeeded ? transaction.operations : transaction.otherwise).count
         else { throw unexpected }
-        return TransactionAnswer(succeeded: succeeded, results: results, revision: revision)
+        return DetailedAnswer(succeeded: succeeded, results: results, revision: revision)
     }
 
     /// Does `operations` when all conditions hold, and else what is to be done otherwise; as one entry of the log, with nothing in
     /// between.
     public func transact(
         if conditions: [Condition], then operations: [Operation], otherwise: [Operation] = []
-    ) async throws(ClientError) -> TransactionAnswer {
+    ) async throws(ClientError) -> DetailedAnswer {
         try await transact(Transaction(if: conditions, operations, otherwise: otherwise))
     }
 

@@ -3,6 +3,7 @@ import GRPC
 
 /// Why a call brought no answer, and what that means for the store.
 public struct ClientError: Error, Sendable, CustomStringConvertible {
+    /// Programs switch over this type exhaustively, so its cases must never change.
     public enum Kind: Sendable, Equatable {
         /// A member answered: it cannot be done. Nothing was applied.
         case rejected(Status)
@@ -12,8 +13,6 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
         case outcomeUnknown(Status)
         /// The session of the write was over before it came, so that it was not applied.
         case sessionExpired(Status)
-        /// Changes from this revision on are not known any more, but from behind `earliest` on.
-        case compacted(UInt64, earliest: UInt64)
         /// The caller gave up. `isCertain`: nothing was applied.
         case cancelled(isCertain: Bool)
         /// What came back could not be read: a member of another version? A write has been applied.
@@ -45,12 +44,19 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
     public var attempts: [Attempt]
     /// How long it was tried.
     public var elapsed: Interval
+    /// Set when a watch is rejected because its revision has been compacted. Changes after this revision are still available.
+    public private(set) var earliestRevision: UInt64?
 
     public init(_ kind: Kind, isWrite: Bool = false, attempts: [Attempt] = [], elapsed: Interval = .zero) {
         self.kind = kind
         self.isWrite = isWrite
         self.attempts = attempts
         self.elapsed = elapsed
+    }
+
+    init(compacted revision: UInt64, earliest: UInt64) {
+        self.init(.rejected(Status(.outOfRange, "revision \(revision) is compacted: read the keys again, then watch from \(earliest + 1)")))
+        earliestRevision = earliest
     }
 
     /// Whether a write may have been applied all the same.
@@ -70,15 +76,13 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
             if attempts.count == 1, attempts[0].count == 1 { return attempts[0].reason }
             return isWrite ? "no answer within \(span); nothing was changed" : "no answer within \(span)"
         case .outcomeUnknown(let status):
-            return "the outcome is unknown: it may or may not have been done (\(Self.text(status)))"
+            return "the outcome is unknown: the write may or may not have been applied (\(Self.text(status)))"
         case .sessionExpired(let status): return Self.text(status)
-        case .compacted(let revision, let earliest):
-            return "revision \(revision) is compacted: read the keys, and go on from \(earliest + 1)"
         case .cancelled(true): return isWrite ? "cancelled; nothing was changed" : "cancelled"
-        case .cancelled(false): return "cancelled: it may or may not have been done"
-        case .badAnswer(let why): return "the answer could not be read: \(why)"
+        case .cancelled(false): return "cancelled: the write may or may not have been applied"
+        case .badAnswer(let why): return "invalid response: \(why)"
         case .noSuchMember(let name, let known):
-            return "there is no member '\(name)'" + (known.isEmpty ? "" : "; there are \(known.joined(separator: ", "))")
+            return "member '\(name)' not found" + (known.isEmpty ? "" : "; the members are \(known.joined(separator: ", "))")
         case .sameName(let name):
             return "the new member is called '\(name)' too: start it with an empty data directory under another name"
         }

@@ -35,7 +35,7 @@ final class StreamReader<Element> {
             do {
                 elements += try decode(span)
             } catch {
-                give(up: Status(.internal, "the answer could not be read: \(error)"))
+                give(up: Status(.internal, "invalid response: \(error)"))
             }
             if elements.count >= limit { stream.holdInput() }
             wake()

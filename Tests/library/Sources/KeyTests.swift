@@ -67,9 +67,11 @@ extension Library {
         }
     }
 
-    @Test("A malformed endpoint is refused", arguments: ["", "host", "host:0", "host:70000", "::1:7401", "a b:1"])
+    @Test(
+        "A malformed endpoint is refused",
+        arguments: ["", "host", "host:0", "host:70000", "::1:7401", "a b:1", "https://a:1", "http://a:1/b"])
     func endpoints(endpoint: String) async throws {
-        _ = try Swiftwater(endpoints: ["[::1]:7401", "n-1.example.com:7401"])
+        _ = try Swiftwater(endpoints: ["[::1]:7401", "n-1.example.com:7401", "HTTP://127.0.0.1:7401/"])
         await expect(.invalidArgument) { try Swiftwater(endpoints: [endpoint]) }
     }
 }

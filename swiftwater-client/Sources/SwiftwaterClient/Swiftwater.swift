@@ -26,7 +26,7 @@ public final class Swiftwater: Sendable {
     /// Makes a client without connecting.
     ///
     /// - Parameters:
-    ///   - endpoints: The members as `host:port` or `[IPv6]:port`, in the order in which to try them. Name all of them.
+    ///   - endpoints: The members as `host:port`, `[IPv6]:port` or URLs, in the order in which to try them. Name all of them.
     ///   - options: Timeouts, TLS and the user.
     public init(endpoints: [String], options: Options = Options()) throws {
         guard !endpoints.isEmpty else { throw SwiftwaterError(.invalidArgument, "name at least one endpoint") }

@@ -25,7 +25,7 @@ struct LoginArguments: Tool {
         guard !print else { return Printed(line: connection.output == .json ? JSONText.of([("token", token)]).text : token) }
         let (given, line) = (try program.endpoints(connection), connection.output == .json ? "{}" : "signed in as \(name)")
         return try program.ask(connection) { client throws(ClientError) in
-            let members = try await client.status().members.compactMap { Endpoint($0.address) }
+            let members = try await client.status().members.compactMap { try? Endpoint(parsing: $0.address) }
             return TokenFile(program).keep(token, for: given + members) ?? Printed(line: line)
         }
     }

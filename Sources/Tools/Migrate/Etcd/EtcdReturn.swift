@@ -213,7 +213,7 @@ extension EtcdReturn {
                 }
             } catch {
                 if let failure { throw failure }
-                guard case .compacted = error.kind else { throw Failure("the store: \(error)", code: .noAnswer) }
+                guard error.earliestRevision != nil else { throw Failure("the store: \(error)", code: .noAnswer) }
                 mustCompare = true
             }
             if mustCompare { try await compare() }

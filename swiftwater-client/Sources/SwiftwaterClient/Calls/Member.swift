@@ -12,6 +12,9 @@ final class Member: Sendable {
     let isFailing = Atomic(false)
 
     init(endpoint: String, options: Swiftwater.Options) throws {
+        guard options.tls != nil || !endpoint.lowercased().hasPrefix("https://") else {
+            throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' requires TLS; set options.tls")
+        }
         self.endpoint = endpoint
         let config = HTTP2ClientTransport.Posix.Config.defaults {
             // In transport 2.9, pings stop for good on an idle connection unless they are allowed without calls. Each ping also restarts
@@ -25,7 +28,8 @@ final class Member: Sendable {
     }
 
     private static func target(_ endpoint: String) throws -> any ResolvableTarget {
-        guard let parts = endpoint.wholeMatch(of: /(?:\[(.+)\]|([\w.-]+)):(\d+)/), let host = (parts.1 ?? parts.2).map(String.init),
+        guard let parts = endpoint.wholeMatch(of: #/(?i:https?://)?(?:\[(.+)\]|([\w.-]+)):(\d+)/?/#),
+            let host = (parts.1 ?? parts.2).map(String.init),
             let port = Int(parts.3), (1...65535).contains(port)
         else { throw SwiftwaterError(.invalidArgument, "the endpoint '\(endpoint)' is not host:port") }
         // A DNS target would put an IP address into TLS's server name, which RFC 6066 forbids.
