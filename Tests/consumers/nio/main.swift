@@ -1,5 +1,6 @@
 import SwiftwaterClient
 
-try await Swiftwater.withClient(endpoints: Array(CommandLine.arguments.dropFirst())) { client in
-    try await client.set("reply", to: "\(try await client.get("greeting")?.value.string ?? "nothing") back")
+try await Swiftwater.withClient(endpoints: ["http://\(CommandLine.arguments[1])"]) { client in
+    try await client.set("greeting", to: "hello")
+    if let entry = try await client.get("greeting") { try await client.set("copy", to: entry.value) }
 }

@@ -1,4 +1,4 @@
-"""Installs what is missing, builds, and runs the tests. Without arguments it runs everything.
+"""Installs what is missing, builds, and runs the tests. Without arguments it runs what CI runs.
 
 A failure does not stop the run, unless it is a build's. The last line has the totals, and .build/test-logs has each phase's output.
 """
@@ -28,7 +28,9 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME", help="a suite, a Swift test target or file, or a group")
     parser.add_argument("--list", action="store_true", help="print the names")
-    parser.add_argument("--quick", action="store_true", help="linters and short suites, on your most recent build")
+    extent = parser.add_mutually_exclusive_group()
+    extent.add_argument("--all", action="store_true", help="also test the Swift library, both libraries by git URL, an upgrade and Patroni")
+    extent.add_argument("--quick", action="store_true", help="linters and short suites, on your most recent build")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--programs", type=Path, metavar="DIR", help="test the programs in DIR; no build and no Swift tests")
     source.add_argument("--sanitize", choices=["address", "thread"], help="run the in-process Swift tests under a sanitizer")
@@ -37,11 +39,13 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--verbose", action="store_true", help="also print the output of phases that pass")
     options = parser.parse_intermixed_args()
     for name in options.names:
-        if name in RUN_ELSEWHERE:
+        if name in RUN_ELSEWHERE and name not in plan.EXTRAS:
             parser.error(f"{name} is not a suite; run {RUN_ELSEWHERE[name]}")
         if not plan.expand(name):
             parser.error(f"unknown name '{name}'. Groups and their suites:\n{listing()}")
     options.names = list(dict.fromkeys(phase for name in options.names for phase in plan.expand(name)))
+    if options.all and (options.names or options.sanitize):
+        parser.error("--all cannot be combined with names or --sanitize")
     if options.timeout is not None and not 0 < options.timeout < 1e6:
         parser.error("--timeout must be between 0 and 1000000")
     if options.sanitize and (options.quick or not all(map(plan.is_swift, options.names))):
@@ -60,6 +64,8 @@ def select(options: argparse.Namespace) -> tuple[list[str], plan.Build]:
         return names, plan.Build(f".build-{kind}/debug", ("--sanitize", kind, "--scratch-path", f".build-{kind}"))
     names = list(dict.fromkeys(options.names + (plan.QUICK if options.quick else [])))
     names = names or ([*plan.SIMULATOR, *plan.SUITES] if options.programs else plan.EVERYTHING)
+    if options.all:
+        names = [*names, *plan.EXTRAS]
     build = plan.build_for(names)
     if options.quick and not options.programs and build == plan.TESTABLE:
         names = list(dict.fromkeys(["pure", "edges", *names]))
@@ -91,6 +97,7 @@ def run_suites(run: Run, phases: list[Phase], build: plan.Build, serial: bool) -
         stage(Stage.ALONE, 1)
         stage(Stage.LIGHT, 3)
         idle.result()
+        stage(Stage.LAST, 1)
 
 
 def execute(run: Run, names: list[str], build: plan.Build, options: argparse.Namespace) -> None:
@@ -108,7 +115,7 @@ def execute(run: Run, names: list[str], build: plan.Build, options: argparse.Nam
         return
     # The tests' tools are installed, and the linters run, while the compiler works.
     with ThreadPoolExecutor() as pool:
-        ready = pool.submit(run.phase, setup("test", *(["lint"] if "lint" in names else [])))
+        ready = pool.submit(run.phase, setup("test", *(name for name in ("lint", "patroni") if name in names)))
         checked = pool.submit(lambda: run.lanes(checks if ready.result() else [], 1))
         copy = step("copy", "install", "-D", "-t", str(programs), f"{build.directory}/swiftwater", f"{build.directory}/swiftwaterd")
         built = not builds or run.phase(step("build", "swift", "build", *build.flags)) and run.phase(copy)
@@ -125,7 +132,7 @@ def main() -> int:
         print(listing())
         return 0
     names, build = select(options)
-    if names == plan.EVERYTHING:
+    if set(names) >= set(plan.EVERYTHING):
         shutil.rmtree(LOGS, ignore_errors=True)
     run = Run(options.verbose, live={"setup-build", "setup-test", "build", *(["build-tests", *names] if len(names) == 1 else [])})
     for number in (signal.SIGINT, signal.SIGTERM):

@@ -36,6 +36,13 @@ CHECKS = {
     "library-proto": "scripts/generate-library-proto --check",
     "manifests": "scripts/resolve-manifests",
 }
+# Too slow for CI, so they run only with --all or by name. BIN stands for the directory of the programs.
+EXTRAS = {
+    "library": "scripts/test-library all BIN",
+    "consumers": "scripts/python consumers BIN",
+    "upgrade": "scripts/upgrade-test",
+    "patroni": "scripts/patroni BIN",
+}
 SIMULATOR = ["simulate", "sabotages"]
 SUITES = {path.stem: (path, suite) for path, suite in suites.discover().items()}
 
@@ -51,7 +58,7 @@ QUICK = ["format", "lint", "generated", *(name for name, (_, suite) in SUITES.it
 
 
 def groups() -> dict[str, list[str]]:
-    found = {"checks": list(CHECKS), "swift": list(SWIFT), "simulator": SIMULATOR}
+    found = {"checks": list(CHECKS), "swift": list(SWIFT), "simulator": SIMULATOR, "extras": list(EXTRAS)}
     for name, (path, _) in sorted(SUITES.items(), key=lambda item: item[1][0]):
         found.setdefault(path.parent.name, []).append(name)
     return found
@@ -64,7 +71,7 @@ def is_swift(name: str) -> bool:
 def expand(name: str) -> list[str]:
     """The phases that a name or a file's path stands for; none if it is unknown."""
     name = Path(name).stem if name.endswith((".py", ".swift")) else Path(name).name
-    if name in EVERYTHING or is_swift(name):
+    if name in EVERYTHING or name in EXTRAS or is_swift(name):
         return [name]
     return list(SUITES) if name == "python" else groups().get(name, [])
 
@@ -74,7 +81,7 @@ def build_for(names: list[str]) -> Build:
     suitable = [DEBUG, RELEASE, TESTABLE]
     if any(map(is_swift, names)):
         suitable.remove(RELEASE)
-    slow_in_debug = {*EVERYTHING, "ClusterTests", "SimulationTests"} - {*QUICK, *CHECKS, "edges"}
+    slow_in_debug = {*EVERYTHING, "upgrade", "patroni", "ClusterTests", "SimulationTests"} - {*QUICK, *CHECKS, "edges"}
     if slow_in_debug.intersection(names):
         suitable.remove(DEBUG)
     return max(suitable, key=Build.made_at)
@@ -103,6 +110,9 @@ def phase(name: str, build: Build, programs: Path, timeout: float | None) -> Pha
     if name in SIMULATOR:
         arguments = ["150", str(programs)] if name == "simulate" else ["--program", str(programs / "swiftwater")]
         return Phase(name, [f"scripts/{name}", *arguments], Stage.IDLE, timeout=timeout or LONG_TIMEOUT)
+    if name in EXTRAS:
+        command = [str(programs) if word == "BIN" else word for word in EXTRAS[name].split()]
+        return Phase(name, command, Stage.LAST, timeout=timeout or 2 * LONG_TIMEOUT)
     path, suite = SUITES[name]
     command = [PYTHON, "-m", "pytest", "--no-header", "--capture=no", "-v", str(path), *([f"--timeout={timeout}"] if timeout else [])]
     # pytest enforces the timeouts. The phase's own is for a pytest that hangs.

@@ -22,6 +22,7 @@ class Stage(enum.Enum):
     ALONE = "one at a time: they measure how long clients wait, or must keep up with etcd"
     LIGHT = "three at a time, beside the Swift tests that use sockets"
     IDLE = "throughout, at idle priority: they only compute"
+    LAST = "one at a time, after all others: they have builds of their own"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -79,6 +80,7 @@ PROGRAMS = {
     "etcd_hostile": Suite(stage=Stage.ALONE),
     "http_hostile": Suite(stage=Stage.ALONE),
     "certificate_checks": Suite(stage=Stage.LIGHT, quick=True),
+    "old_directories": Suite(stage=Stage.LIGHT, quick=True),
     "probes": Suite(stage=Stage.LIGHT, quick=True),
     "relocation": Suite(stage=Stage.LIGHT),
     "first_steps": Suite(stage=Stage.LIGHT),
@@ -93,6 +95,7 @@ PROGRAMS = {
 
 # Programs that are not suites, and the command that runs each. Nothing in benchmarks/ is a suite either.
 RUN_ELSEWHERE = {
+    "consumers": "scripts/test consumers",
     "etcdctl_compare": "scripts/python etcdctl_compare, with etcd 3.6",
     "patroni_failover": "scripts/patroni",
     "upgrade": "scripts/upgrade-test",

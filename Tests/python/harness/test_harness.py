@@ -82,6 +82,13 @@ def test_a_full_run_counts_every_phase_and_reports_skips(repository):
     assert "NewTests" in Path("swift.calls").read_text()
 
 
+def test_all_adds_the_slow_suites(repository):
+    write("Tests/python/benchmarks/consumers.py", "print('1000 passed, 0 failed')")
+    for name in ("test-library", "upgrade-test", "patroni"):
+        write(f"scripts/{name}", "#!/bin/sh\necho 1000 passed, 0 failed\n")
+    assert run("--all")[0] == (0, "4233 passed, 0 failed")
+
+
 def test_a_failed_build_ends_the_run(repository):
     assert run(BROKEN=".build-tests")[0] == (1, "0 passed, 1 failed")
 
