@@ -62,7 +62,7 @@ struct InspectTests {
             let printed = try inspect(path)
             #expect(printed.code == .done && printed.errors.isEmpty)
             let text = text(printed)
-            #expect(text.contains("member n1") && text.contains("began with n1=a:1") && text.contains("term 4, voted for n1"))
+            #expect(text.contains("member n1") && text.contains("initial members: n1=a:1") && text.contains("term 4, voted for n1"))
             #expect(text.contains("entries 1 to 3") && text.hasSuffix("everything checks out\n"))
             let json = try inspect(path, "--output", "json")
             let object = try #require(try JSONSerialization.jsonObject(with: Data(json.output)) as? [String: Any])
@@ -115,7 +115,7 @@ struct InspectTests {
                 try bytes.write(to: URL(fileURLWithPath: "\(path)/\(file)"))
             }
             let printed = try RestoreArguments.run([path, "--data-dir", path + "-new"], in: Program { _ in nil }, .init())
-            #expect(printed.code == .damaged && printed.errors.contains("no store can be made of it"), "\(printed.errors)")
+            #expect(printed.code == .damaged && printed.errors.contains("cannot be restored"), "\(printed.errors)")
             #expect(!FileManager.default.fileExists(atPath: path + "-new"))
         }
     }

@@ -111,6 +111,8 @@ struct Grammar: Sendable {
         case "transaction":
             if arguments.words.isEmpty { return .transactionFromInput }
             return .request(try transaction(try Self.operations(arguments.words)))
+        case "du":
+            return .request(.du(try UsageOrder(arguments)))
         case "upgrade":
             guard arguments.words == ["finalize"] else { throw Self.wrongCount(name, "its only subcommand is finalize") }
             return .request(.finalizeUpgrade)

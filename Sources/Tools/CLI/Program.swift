@@ -47,7 +47,7 @@ public struct Program: Sendable {
             "check-history": CheckHistoryArguments.self, "inspect": InspectArguments.self, "backup": BackupArguments.self,
             "restore": RestoreArguments.self, "certs": CertsArguments.self, "import": ImportArguments.self, "mirror": MirrorArguments.self,
             "lab report": LabReportArguments.self, "auth": AuthArguments.self, "user": UserArguments.self, "role": RoleArguments.self,
-            "login": LoginArguments.self, "logout": LogoutArguments.self, "whoami": WhoAmIArguments.self,
+            "login": LoginArguments.self, "logout": LogoutArguments.self, "whoami": WhoAmIArguments.self, "export": ExportArguments.self,
         ]
     }
 

@@ -21,6 +21,7 @@ enum Request: Equatable, Sendable {
     case lease(LeaseOrder)
     /// Keys with their values, or how many there are.
     case range(Wire.RangeRequest)
+    case du(UsageOrder)
     case lock(LockOrder)
     case status
     case members

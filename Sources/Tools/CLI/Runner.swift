@@ -54,6 +54,8 @@ struct Runner: Sendable {
                 return try await run(order)
             case .range(let request):
                 return try await range(request)
+            case .du(let order):
+                return try await usage(order)
             case .lock(let order):
                 return try await lock(order)
             case .status:

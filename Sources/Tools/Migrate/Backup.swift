@@ -11,22 +11,21 @@ import Wire
 struct BackupArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater backup",
-        abstract: "Copy the whole store, as it is at one moment, into a file.",
+        abstract: "Save a consistent backup of the store to a file.",
         discussion: """
-            The moment is one entry of the log, not before any write that was acknowledged when the backup began; writes go \
-            on meanwhile. Name a follower in --endpoints to spare the leader the work. Every byte is checked on its way \
-            and once more as a whole; FILE gets its name, in the place of an older one, when all of it is on the disk. \
-            With - the backup goes to standard output, and what is said of it to standard error.
+            The backup includes every write acknowledged before it started, and does not block new writes. To keep the load off the \
+            leader, pass a follower in --endpoints. The data is verified with checksums, and FILE is replaced only once the backup is \
+            complete and synced. With -, the backup goes to standard output and the summary to standard error.
 
-            Without a majority no member can tell what is acknowledged. --allow-stale then saves what the member that answers has \
-            applied. --from takes all that a stopped member's directory holds, damaged or not, and says what may be missing.
+            A normal backup requires a quorum. Without one, --allow-stale saves the state that the responding member has applied. --from \
+            reads a stopped member's data directory, even a damaged one, and reports what may be missing.
 
-            swiftwater restore makes a new cluster of it; swiftwater inspect verifies it. Ends with 74 when FILE cannot be \
-            written.
+            Use swiftwater restore to create a cluster from a backup, and swiftwater inspect to verify one. Exits with 74 if FILE cannot \
+            be written.
             """)
 
-    @Argument(help: "Where it goes; - for standard output.") var file: String
-    @Option(help: ArgumentHelp("A stopped member's data directory to take it from: no member is asked.", valueName: "DATA-DIR"))
+    @Argument(help: "Output file; - for standard output.") var file: String
+    @Option(help: ArgumentHelp("Back up a stopped member's data directory instead of a running cluster.", valueName: "DATA-DIR"))
     var from: String?
     @Flag(help: "Without a majority, save what one member has applied.") var allowStale = false
 }
@@ -171,15 +170,15 @@ final class BackupTarget: Sendable {
         guard fsync(descriptor) == 0 else { throw Failure("fsync", on: draft) }
         guard rename(draft, path) == 0 else { throw Failure("rename", on: draft) }
         close(descriptor)
-        try syncDirectory(of: path)
+        try Self.syncDirectory(of: path)
         return summary
     }
 
     private static func damaged(_ fault: BackupFault) -> Failure {
-        Failure("what the member sent is no backup: \(fault)", code: .damaged)
+        Failure("the member sent an invalid backup: \(fault)", code: .damaged)
     }
 
-    private func syncDirectory(of path: String) throws(Failure) {
+    static func syncDirectory(of path: String) throws(Failure) {
         let slash = path.lastIndex(of: "/")
         let parent = slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
         let number = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)

@@ -14,21 +14,20 @@ import Wire
 struct InspectArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater inspect",
-        abstract: "Look at a stopped member's data directory, and verify all of it.",
+        abstract: "Inspect and verify a stopped member's data directory, or a backup.",
         discussion: """
-            Tells who the member is, its term and vote, what its segments and snapshots hold, and whether every checksum \
-            holds. Nothing is changed, not even what a start would tidy up. A member that runs has its directory locked: \
-            stop it first, or look at a copy. Of a file it says whether it is a whole backup.
+            Shows the member's identity, term, vote, log segments and snapshots, and verifies every checksum. Nothing is modified. A \
+            running member locks its directory, so stop it first or inspect a copy. Given a file, verifies that it is a complete backup.
 
-            Ends with 0 when all is whole; with 65 when something is missing, damaged or newer than this program, which \
-            is named by file and byte; with 69 when the member runs; with 74 when the disk fails. --output json prints \
-            each entry of --records as an object on a line, and one object for the rest at the end.
+            Exits with 0 if everything is intact; 65 if data is missing, damaged or in a newer format (reported by file and offset); 69 \
+            if the member is running; 74 on a disk error. With --output json, prints one object per line for each entry of --records, \
+            then a summary object.
             """)
 
     @Argument(help: "The data directory, or a backup.") var directory: String
-    @Flag(help: "List the entries of the log too, in the order of the files.") var records = false
-    @Option(help: ArgumentHelp("With --records: from this index on.", valueName: "I")) var from: UInt64 = 0
-    @Option(help: ArgumentHelp("With --records: at most so many.", valueName: "N")) var limit: UInt64?
+    @Flag(help: "Also list log entries, in file order.") var records = false
+    @Option(help: ArgumentHelp("With --records: start at this index.", valueName: "I")) var from: UInt64 = 0
+    @Option(help: ArgumentHelp("With --records: list at most N entries.", valueName: "N")) var limit: UInt64?
 }
 
 extension InspectArguments: Tool {
@@ -36,7 +35,7 @@ extension InspectArguments: Tool {
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         guard records || from == 0 && limit == nil else {
-            throw UsageError("--from and --limit choose among --records", hint: "try: swiftwater inspect --help")
+            throw UsageError("--from and --limit require --records", hint: "try: swiftwater inspect --help")
         }
         let format = before.output ?? .text
         if BackupFile.isFile(directory) { return Self.inspected(backup: directory, format) }
@@ -57,14 +56,16 @@ extension InspectArguments: Tool {
     }
 
     private static func prospect(of failure: RecoveryFailure, in image: ReadOnlyDirectory) -> String {
-        guard let repair = try? Repair(failure, in: image, now: .zero) else { return "a member does not start here. \(Damage.advice)" }
+        guard let repair = try? Repair(failure, in: image, now: .zero) else {
+            return "a member cannot start from this directory. \(Damage.advice)"
+        }
         guard repair.isAlone else {
             return
-                "this member has others in its cluster: start it as usual, and it repairs itself from them. Remove no file, and look after the disk"
+                "start the member as usual: it repairs itself from its peers. Do not remove any files, and check the disk"
         }
         return """
-            this is the only member of its cluster: keep this directory, it is the only copy. A start goes on if every entry is still whole \
-            here, and else names those that are lost; 'swiftwater restore' then makes a new cluster of a backup, or of what can be read here \
+            this is the only member of its cluster: keep this directory, it is the only copy. The member starts if every entry is intact, \
+            and otherwise lists the lost entries. In that case, run 'swiftwater restore' on a backup or on this directory \
             (docs/RECOVERY.md)
             """
     }
@@ -81,7 +82,7 @@ extension InspectArguments: Tool {
 
     private static func refusal(_ failure: RealDirectory.Failure) -> Failure {
         switch failure {
-        case .inUse(let path): Failure("\(path) is in use: its member is running. Stop it first, or look at a copy", code: .unavailable)
+        case .inUse(let path): Failure("\(path) is in use: its member is running. Stop it first, or inspect a copy", code: .unavailable)
         case .disk(let path, let error): Failure("\(path): \(error.call) failed: \(error.message)", code: .diskError)
         }
     }
@@ -125,7 +126,7 @@ struct SnapshotCheck {
 
     private static func contradiction(_ head: SnapshotHead, _ header: SnapshotHeader, _ file: DiskFile) -> RecoveryFailure? {
         guard head.index != header.index || head.term != header.term else { return nil }
-        return .damaged(Damage(file, at: SnapshotHeader.contentStart, "it does not hold what its head announces"))
+        return .damaged(Damage(file, at: SnapshotHeader.contentStart, "its contents do not match its header"))
     }
 }
 
@@ -146,7 +147,7 @@ struct RecordPrinter {
     mutating func lines(_ frame: InspectedFrame) -> [String] {
         var lines: [String] = []
         if frame.supersedes, format == .text, count > 0, count < limit {
-            lines.append("          (what stood at \(frame.header.firstIndex) and behind it counts no more)")
+            lines.append("          (earlier entries from index \(frame.header.firstIndex) onward are superseded)")
         }
         for entry in frame.entries where entry.index >= from && count < limit {
             if count == 0, format == .text {

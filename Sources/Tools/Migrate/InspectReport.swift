@@ -41,10 +41,10 @@ struct InspectReport {
         var lines = who + [""] + segmentLines
         if !snapshots.isEmpty { lines += [""] + snapshotLines }
         for draft in inspection.drafts {
-            lines.append("\(draft.file.name): \(draft.size) bytes of a file that was not finished; a start removes it")
+            lines.append("\(draft.file.name): \(draft.size) bytes, incomplete; will be removed at startup")
         }
         if let torn = inspection.torn {
-            lines += ["", "\(torn.file.name), byte \(torn.offset): a start cuts the log here: \(torn.reason)"]
+            lines += ["", "\(torn.file.name), byte \(torn.offset): the log will be truncated here at startup: \(torn.reason)"]
         }
         return lines + [""] + verdict
     }
@@ -58,7 +58,7 @@ struct InspectReport {
             lines.append("\(directory): a member whose identity cannot be read")
         }
         if let bootstrap = inspection.bootstrap, !bootstrap.members.isEmpty {
-            lines.append("began with \(Self.text(bootstrap))")
+            lines.append("initial members: \(Self.text(bootstrap))")
         }
         if let state = inspection.hardState {
             let vote = state.votedFor.map { "voted for \(name(of: $0))" } ?? "no vote"
@@ -72,7 +72,7 @@ struct InspectReport {
             lines.append("log: no entries")
         }
         if inspection.setsLogAside {
-            lines.append("the log does not go on from the snapshot, which came from another member: a start sets it aside")
+            lines.append("the log does not continue from the snapshot received from another member, and will be set aside at startup")
         }
         return lines
     }
@@ -123,7 +123,7 @@ struct InspectReport {
     private var verdict: [String] {
         guard !isIntact else { return ["everything checks out"] }
         guard !failures.isEmpty else {
-            return ["INCOMPLETE: every checksum holds, but entries are missing. Start the member: its leader sends them again"]
+            return ["INCOMPLETE: all checksums match, but entries are missing. Start the member to fetch them from the leader"]
         }
         return failures.map { failure in
             switch failure {
@@ -132,7 +132,7 @@ struct InspectReport {
             }
         } + [
             isStartable
-                ? "a member starts here, as it needs nothing of what is damaged; look after the disk, though"
+                ? "the member can start because it does not need the damaged data; check the disk anyway"
                 : prospect(failures.first { !$0.isDamage } ?? failures[0])
         ]
     }

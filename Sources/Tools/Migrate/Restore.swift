@@ -10,31 +10,30 @@ import Server
 struct RestoreArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater restore",
-        abstract: "Make a new cluster out of a backup, a stopped member's data directory, or a snapshot of etcd's.",
+        abstract: "Create a cluster from a backup, a stopped member's data directory, or an etcd snapshot.",
         discussion: """
-            Makes the data directory of the new cluster's first member, which is its only one until others join it: start \
-            it with swiftwaterd --data-dir DIR, and every other with an empty directory and --join. They get the store from \
-            it. The cluster has an id of its own, so that members of the old one are never taken for its members. Restore \
-            one member only: two restores make two clusters.
+            Creates the data directory of a new cluster's first member. Start it with swiftwaterd --data-dir DIR, then start the other \
+            members with empty directories and --join. The cluster gets a new ID, so it rejects members of the old one. Restore only one \
+            member: two restores create two clusters.
 
             Keys keep their values, revisions and versions; users and roles are restored too. The store continues at a revision that the \
             old cluster cannot have reached, without history. Sessions end, and clients open new ones. DIR must be missing or empty. \
-            SOURCE may be - for a backup on standard input. Exits with 65 when a backup is damaged, and names the byte.
+            SOURCE may be - for a backup on standard input. If the backup is damaged, reports the offset and exits with 65.
 
-            A directory is for a cluster that has lost most of its members, or its only one's disk. All that can be read of it is \
-            taken, damaged or not, and what may be missing is said. Nothing in it is changed. Of several members that are left take \
-            the one whose log ends in the highest term, and then at the highest entry: swiftwater inspect tells both.
+            Restore from a data directory when a cluster has permanently lost its quorum, or its only member's disk is damaged. All \
+            readable data is recovered, possible losses are reported, and the source is not modified. If several members survive, use \
+            the one whose last log entry has the highest term, then the highest index; swiftwater inspect shows both.
 
-            SOURCE may also be a file from etcdctl snapshot save, or the data directory of an etcd that was stopped cleanly. To migrate a \
-            running etcd, see swiftwater import --help.
+            SOURCE may also be a file from etcdctl snapshot save, or the data directory of an etcd that was stopped cleanly. To migrate \
+            a running etcd, see swiftwater import --help.
             """)
 
     @Argument(
-        help: "What swiftwater backup wrote (- for standard input), a stopped member's data directory, or what etcdctl snapshot save wrote."
+        help: "A backup file (- for standard input), a stopped member's data directory, or an etcd snapshot."
     ) var source: String
     @Option(help: ArgumentHelp("The new member's data directory.", valueName: "DIR")) var dataDir: String
     @Option(help: ArgumentHelp("The new member's name.", valueName: "NAME")) var name = "n1"
-    @Option(help: ArgumentHelp("How others will reach it.", valueName: "HOST:PORT")) var advertise = "127.0.0.1:7401"
+    @Option(help: ArgumentHelp("The new member's advertised address.", valueName: "HOST:PORT")) var advertise = "127.0.0.1:7401"
 }
 
 extension RestoreArguments: Tool {
@@ -42,8 +41,7 @@ extension RestoreArguments: Tool {
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         let format = before.output ?? .text
-        let target = FirstMember(directory: dataDir, name: name, address: advertise)
-        try target.check()
+        let target = try FirstMember(directory: dataDir, name: name, address: advertise)
         do throws(Failure) {
             var keyspace = Keyspace()
             let source = try RestoreSource(self.source, into: &keyspace)
@@ -60,13 +58,11 @@ struct FirstMember {
     var name: String
     var address: String
 
-    func check() throws(UsageError) {
-        guard (1...255).contains(name.utf8.count) else { throw UsageError("--name is 1 to 255 bytes long") }
-        do {
-            guard try Endpoint.list(address).count == 1 else { throw UsageError("--advertise is one HOST:PORT") }
-        } catch {
-            throw UsageError("--advertise: \(error)")
-        }
+    init(directory: String, name: String, address: String) throws(UsageError) {
+        guard (1...255).contains(name.utf8.count) else { throw UsageError("--name must be 1 to 255 bytes long") }
+        let endpoints = try EndpointList(address, of: "--advertise").endpoints
+        guard endpoints.count == 1 else { throw UsageError("--advertise must be a single HOST:PORT") }
+        (self.directory, self.name, self.address) = (directory, name, endpoints[0].description)
         if let objection = Restoring.objection(to: directory) { throw UsageError(objection) }
     }
 

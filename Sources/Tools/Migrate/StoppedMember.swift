@@ -23,7 +23,7 @@ struct StoppedMember: ~Copyable {
         // An empty store must not look like a rescued one.
         guard found.index > 0 || found.missing.isEmpty else {
             throw Failure(
-                "\(path) has no whole snapshot, and its log does not begin with the first entry: no store can be made of it. Keep it, and "
+                "\(path) cannot be restored: it has no intact snapshot, and the start of its log is missing. Keep it, and "
                     + "look for another member's directory or a backup. " + found.missing.joined(separator: "; "), code: .damaged)
         }
         salvage = found
@@ -42,7 +42,7 @@ struct StoppedMember: ~Copyable {
         let last = "entry \(salvage.index) of term \(salvage.term)"
         guard salvage.missing.isEmpty else {
             return salvage.missing.map { "DAMAGED: \($0)" } + [
-                "\(path) could be read up to \(last): whatever \(name) held behind it is missing"
+                "\(path) could be read up to \(last): any later entries of \(name) are missing"
             ]
         }
         if let lost = salvage.lostThrough {
@@ -52,8 +52,8 @@ struct StoppedMember: ~Copyable {
             ]
         }
         return [
-            "\(last) is the last that \(name) held. Missing is what was acknowledged later and never reached it; the newest writes may be "
-                + "some that no client was told of"
+            "\(last) is the last that \(name) held. Later writes that never reached it are missing, and its newest writes may "
+                + "not have been acknowledged"
         ]
     }
 

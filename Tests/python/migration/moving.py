@@ -159,7 +159,7 @@ def check_move(binaries, etcd, client, put):
         # The way back releases the leases.
         os.kill(json.loads(output)["release_process"], signal.SIGTERM)
         # The other one sees that its work is done.
-        true("follows no longer" in mirror.communicate(timeout=30)[0].splitlines()[-1], "the mirror ends")
+        true("no longer follows" in mirror.communicate(timeout=30)[0].splitlines()[-1], "the mirror ends")
         counts = [writer.count for writer in writers]
         eventually(lambda: all(writer.count > count + 20 for writer, count in zip(writers, counts)), "writers go on", 30)
         here = Client(ours.endpoints)

@@ -132,6 +132,13 @@ extension CommandReference {
             name: "keys", chapter: .keys, synopsis: ["[PREFIX]"], summary: "the keys that begin with PREFIX, in byte order",
             options: [Option(name: "--count", value: nil, meaning: "only how many there are"), consistency, past], arguments: [.key],
             examples: [("keys user/", "user/ada\nuser/grace"), ("keys --count user/", "2")]),
+        CommandReference(
+            name: "du", chapter: .keys, synopsis: ["[PREFIX]"], summary: "show keys and bytes by folder, largest first",
+            details: ["A folder ends at the next slash after PREFIX. Sizes count the bytes of keys and current values."],
+            options: [
+                Option(name: "--limit", value: "N", meaning: "rows to show (default: 50; 0 for all)"),
+                Option(name: "--prefix", value: nil, meaning: "accepted for compatibility; the argument is always a prefix"),
+            ], arguments: [.key]),
         watch,
         CommandReference(
             name: "transaction", chapter: .keys, synopsis: ["'OPERATION; OPERATION; …'"],
@@ -272,8 +279,10 @@ extension CommandReference {
             name: "restore", chapter: .tools, synopsis: ["SOURCE --data-dir DIR …"],
             summary: "a new cluster out of a backup, a stopped member's directory or an etcd snapshot"),
         CommandReference(
-            name: "import", chapter: .tools, synopsis: ["--from-etcd HOST:PORT|FILE --data-dir DIR [--follow]"],
-            summary: "a new cluster out of an etcd, with its revisions"),
+            name: "export", chapter: .tools, synopsis: ["[PREFIX] [--file FILE]"], summary: "write keys and values as JSON Lines"),
+        CommandReference(
+            name: "import", chapter: .tools, synopsis: ["--file FILE", "--from-etcd HOST:PORT|FILE --data-dir DIR [--follow]"],
+            summary: "load a JSON export, or create a cluster from etcd"),
         CommandReference(
             name: "mirror", chapter: .tools, synopsis: ["--from-etcd HOST:PORT [--switch-over]"],
             summary: "follow an etcd until the switch-over"),

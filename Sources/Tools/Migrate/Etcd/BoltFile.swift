@@ -48,7 +48,7 @@ struct BoltFile: ~Copyable {
         var status = stat()
         size = fstat(descriptor, &status) == 0 ? UInt64(status.st_size) : 0
         guard let newest = findMeta() else {
-            throw Failure("\(name) is no snapshot of etcd's, or its beginning is damaged", code: .damaged)
+            throw Failure("\(name) is not an etcd snapshot, or its header is damaged", code: .damaged)
         }
         meta = newest
     }
@@ -77,7 +77,7 @@ struct BoltFile: ~Copyable {
             return done
         }
         guard code == 0 else { throw Failure("\(name): read failed: \(String(cString: strerror(code)))", code: .diskError) }
-        guard done == count else { throw Failure("\(name) ends too early, at byte \(offset + UInt64(done))", code: .damaged) }
+        guard done == count else { throw Failure("\(name) is truncated at byte \(offset + UInt64(done))", code: .damaged) }
         return bytes
     }
 
@@ -133,14 +133,14 @@ extension BoltFile {
 
     private func walk(_ number: UInt64, level: Int, _ pagesLeft: inout UInt64, _ visit: Visit) throws(Failure) {
         guard number > 1, number < meta.pages, level < Self.mostLevels, pagesLeft > 0 else {
-            throw damaged(number, "it cannot stand where it stands")
+            throw damaged(number, "invalid page reference")
         }
         pagesLeft -= 1
         let offset = number * UInt64(meta.pageBytes)
         let first = try bytes(at: offset, count: meta.pageBytes)
         let more = UInt64(first.number(12, as: UInt32.self))
         guard first.number(0) == number, more < meta.pages - number, Int(more + 1) * meta.pageBytes <= Self.mostBytes else {
-            throw damaged(number, "it is another one, or too large")
+            throw damaged(number, "wrong page ID or size")
         }
         let page = more == 0 ? first : try bytes(at: offset, count: Int(more + 1) * meta.pageBytes)
         try read(page, number: number, level: level, &pagesLeft, visit)
@@ -161,7 +161,7 @@ extension BoltFile {
             let start = at + Int(page.number(at + 4, as: UInt32.self))
             let middle = start + Int(page.number(at + 8, as: UInt32.self))
             let end = middle + Int(page.number(at + 12, as: UInt32.self))
-            guard end <= page.count else { throw damaged(number, "element \(place) stands outside of it") }
+            guard end <= page.count else { throw damaged(number, "element \(place) is out of bounds") }
             try visit(page[start..<middle], page[middle..<end], page.number(at, as: UInt32.self) & 1 == 1)
         }
     }

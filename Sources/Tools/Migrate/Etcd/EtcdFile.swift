@@ -41,7 +41,7 @@ struct EtcdFile: ~Copyable {
             // `etcdutl snapshot restore --bump-revision` leaves an empty record at the revision that it marks as compacted.
             if value.isEmpty, let marker = StoredRevision(name), marker.main <= compacted, marker.sub == 0, !marker.isDeletion { return }
             guard let revision = StoredRevision(name), revision > last, let change = revision.change(value, codec) else {
-                throw Failure("\(file.name) is damaged: what stands behind revision \(last.main) cannot be read", code: .damaged)
+                throw Failure("\(file.name) is damaged: the data after revision \(last.main) cannot be read", code: .damaged)
             }
             last = revision
             loader.add(change)

@@ -13,7 +13,7 @@ extension EtcdMirror {
     func begin() async throws(Failure) {
         // Nothing is behind revision 0: this only asks.
         position = try await ask("the store") { () throws(ClientError) in try await store.follow(MirrorBatch(after: 0)) }
-        try await compareCounts("is it another etcd than the store was made from")
+        try await compareCounts("was the store imported from a different etcd")
         try await bringUsers()
         try await bringLeases()
     }
@@ -22,12 +22,12 @@ extension EtcdMirror {
     private func bringUsers() async throws(Failure) {
         let state = try await ask("etcd") { () throws(ClientError) in try await etcd.etcdAuthState() }
         guard state.isOn, state != authState else { return }
-        try await requireAdditions(to: "take over etcd's users")
+        try await requireAdditions(to: "import etcd's users")
         let download = try EtcdDownload(near: getenv("TMPDIR").map { String(cString: $0) } ?? "/var/tmp")
         await download.fetch(from: etcd)
         let users = try download.file().users()
         guard users.isOn, users.revision >= state.revision ?? 0 else {
-            throw Failure("etcd's snapshot lacks the last change of its users", hint: "run the command again", code: .noAnswer)
+            throw Failure("etcd's snapshot does not include the latest change to its users", hint: "run the command again", code: .noAnswer)
         }
         var batch = MirrorBatch(after: 0)
         batch.users = users
@@ -94,14 +94,14 @@ extension EtcdMirror {
             guard round == 0 || newest > position + Self.mostBehind else { break }
             try await follow(to: newest)
         }
-        guard !Task.isCancelled else { throw Failure("interrupted: etcd still takes writes", code: .noAnswer) }
+        guard !Task.isCancelled else { throw Failure("interrupted: etcd still accepts writes", code: .noAnswer) }
         let began = Loop.now
         let held: Int
         do throws(Failure) {
             let last = try await ask("etcd") { () throws(ClientError) in try await etcd.fenceEtcd() }
             try await follow(to: last)
-            if isOver { return printed("the store took writes already") }
-            guard position == last else { throw Failure("it was ended at revision \(position) of \(last)", code: .noAnswer) }
+            if isOver { return printed("the store already accepts writes") }
+            guard position == last else { throw Failure("interrupted at revision \(position) of \(last)", code: .noAnswer) }
             try await bringLeases(comparingAll: true)
             try await compareCounts("has etcd lost a change")
             try await bringUsers()
@@ -110,7 +110,7 @@ extension EtcdMirror {
         } catch {
             var failure = error
             failure.hint = """
-                etcd may refuse writes by now, and the store does not take them yet: do this again, or open etcd with etcdctl alarm disarm
+                both etcd and the store may now refuse writes: run the command again, or reopen etcd with etcdctl alarm disarm
                 """
             throw failure
         }
@@ -121,8 +121,8 @@ extension EtcdMirror {
     private func instructions(after milliseconds: UInt64, held: Int, _ members: [Endpoint]) -> Printed {
         let next = "give all clients the new addresses, then stop etcd on every member. Until it stops, etcd answers reads with stale data"
         var lines = [
-            "switched over at revision \(position): the store takes writes, and etcd refuses them",
-            "nobody could write for \(milliseconds) ms", "NEXT: \(next)",
+            "switched over at revision \(position): the store accepts writes, and etcd refuses them",
+            "writes were unavailable for \(milliseconds) ms", "NEXT: \(next)",
         ]
         var process: Int32 = 0
         if held > 0 {
@@ -131,9 +131,9 @@ extension EtcdMirror {
                 process = try startRelease(members)
                 lines.append("background process \(process) releases each one when it expires in etcd or etcd has stopped, and then exits")
             } catch {
-                writeErrors("swiftwater: no background process releases the leases: \(error)\n")
+                writeErrors("swiftwater: cannot start the background process that releases leases: \(error)\n")
             }
-            lines.append("once etcd is stopped, make sure that none stays held: swiftwater mirror --release-leases")
+            lines.append("once etcd is stopped, release any remaining leases: swiftwater mirror --release-leases")
         }
         return printed(
             lines.joined(separator: "\n"),
@@ -175,7 +175,7 @@ extension Runner {
             let now = wallMilliseconds()
             let revision = try await client.follow(MirrorBatch(after: last, end: RevisionClock.revision(after: last, at: now, nowMs: now)))
             guard style != .json else { return Printed(line: JSONText.of([("revision", revision), ("last", last)]).text) }
-            return Printed(line: "the store takes writes. It has what etcd held at revision \(last), and goes on at \(revision)")
+            return Printed(line: "the store accepts writes. It has etcd's data as of revision \(last), and continues at \(revision)")
         } catch {
             return printed(error)
         }

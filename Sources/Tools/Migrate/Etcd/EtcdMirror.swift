@@ -51,8 +51,8 @@ actor EtcdMirror {
                 defer { reports.cancel() }
                 try await follow(to: .max)
             }
-            if isOver { return printed("the store follows no longer: it takes the writes of clients") }
-            return printed("the store has all up to revision \(position)")
+            if isOver { return printed("the store no longer follows etcd and accepts client writes") }
+            return printed("the store has caught up to revision \(position)")
         } catch {
             return error.printed
         }
@@ -108,10 +108,10 @@ actor EtcdMirror {
             await lookWhetherOver()
             if !trouble.isEmpty {
                 guard target == .max || Loop.now - lastStep < etcd.options.timeout else {
-                    throw Failure("it does not go on behind revision \(position): \(trouble)", code: .noAnswer)
+                    throw Failure("replication stalled after revision \(position): \(trouble)", code: .noAnswer)
                 }
                 if Loop.now - lastStep > Self.reportPause {
-                    writeErrors("waiting behind revision \(position): \(trouble)\n")
+                    writeErrors("waiting at revision \(position): \(trouble)\n")
                     lastStep = target == .max ? Loop.now : lastStep
                 }
                 trouble = ""
@@ -149,8 +149,8 @@ actor EtcdMirror {
 
     private func forgotten(_ compacted: UInt64) -> Failure {
         Failure(
-            "etcd has forgotten what came behind revision \(position): it is compacted up to \(compacted)",
-            hint: "make the store anew with swiftwater import --follow, and begin this at once")
+            "etcd no longer has the changes after revision \(position): it is compacted up to \(compacted)",
+            hint: "recreate the store with swiftwater import --follow, then start the mirror immediately")
     }
 
     /// Whole revisions; false when the watch has to begin anew.
@@ -158,7 +158,7 @@ actor EtcdMirror {
         var rest = changes
         while let first = rest.first, !Task.isCancelled {
             guard first.revision == position + 1 else {
-                trouble = "etcd left out what came between revisions \(position) and \(first.revision)"
+                trouble = "etcd skipped the changes between revisions \(position) and \(first.revision)"
                 return false
             }
             var batch: MirrorBatch
@@ -210,7 +210,7 @@ actor EtcdMirror {
         switch error.kind {
         case .rejected(let status) where status.code == .failedPrecondition: isOver = true
         case .rejected(let status) where status.code == .invalidArgument:
-            failure = Failure("the store cannot take over what came behind revision \(position): \(status.message)")
+            failure = Failure("the store cannot apply the changes after revision \(position): \(status.message)")
         case .rejected where error.isOverQuota:
             failure = Failure(
                 "the store has reached its quota, and cannot follow etcd beyond revision \(position)",

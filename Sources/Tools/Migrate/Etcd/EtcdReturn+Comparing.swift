@@ -84,7 +84,7 @@ extension EtcdReturn {
         guard target - revision <= Self.mostRaised else {
             isFarBehind = true
             writeErrors(
-                "etcd is at revision \(revision), and the store at \(target): too far to go. Start all clients anew that remember revisions\n"
+                "etcd is at revision \(revision), and the store at \(target): the gap is too large. Restart all clients that track revisions\n"
             )
             return
         }
@@ -120,7 +120,7 @@ func ask<T: Sendable>(
 
 extension Failure {
     init(_ error: ClientError, at side: String) {
-        let hint = error.isAuthRefusal ? "name a user with the role root: --etcd-user for etcd, --user for the store" : nil
+        let hint = error.isAuthRefusal ? "specify a user with the root role: --etcd-user for etcd, --user for the store" : nil
         self.init("\(side): \(error)", hint: hint, code: error.kind == .noAnswer && hint == nil ? .noAnswer : .clusterError)
     }
 }

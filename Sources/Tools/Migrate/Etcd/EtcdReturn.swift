@@ -99,7 +99,7 @@ actor EtcdReturn {
             if goal != nil { try await compareWhileNeeded() }
             if goal == .switchOver { return .success(try await switchOver()) }
             if goal == .catchUp { try await releaseEtcd() }
-            return .success(printed("etcd has all up to revision \(position)"))
+            return .success(printed("etcd has caught up to revision \(position)"))
         } catch {
             return .failure(error)
         }
@@ -108,7 +108,7 @@ actor EtcdReturn {
     /// A comparison is not complete when a lease ends in etcd while it runs.
     private func compareWhileNeeded() async throws(Failure) {
         for _ in 0..<Self.mostComparisons where mustCompare { try await compare() }
-        guard !mustCompare else { throw Failure("leases end in etcd faster than they can be kept alive", code: .noAnswer) }
+        guard !mustCompare else { throw Failure("leases expire in etcd faster than they can be renewed", code: .noAnswer) }
     }
 
     private func printed(_ text: String, _ more: [(String, any JSONValue)] = []) -> Printed {
@@ -127,27 +127,27 @@ actor EtcdReturn {
         do throws(Failure) {
             try await noteLastLeases()
             try await follow(to: last)
-            guard position == last else { throw Failure("it was ended at revision \(position) of \(last)", code: .noAnswer) }
+            guard position == last else { throw Failure("interrupted at revision \(position) of \(last)", code: .noAnswer) }
             try await handOverLeases()
             try await compareWhileNeeded()
             try await releaseEtcd()
         } catch {
             var failure = error
-            failure.hint = "the store refuses writes by now: do this again, or go on there with swiftwater mirror --without-etcd"
+            failure.hint = "the store now refuses writes: run the command again, or reopen it with swiftwater mirror --without-etcd"
             throw failure
         }
         let took = (Loop.now - began).milliseconds
         return printed(
             """
             switched over at revision \(position), which is revision \(revision) of etcd: the store refuses writes
-            nobody could write for \(took) ms. Give all clients etcd's addresses, then stop the store: it answers reads with stale data
+            writes were unavailable for \(took) ms. Give all clients etcd's addresses, then stop the store: it answers reads with stale data
             """, [("milliseconds", took)])
     }
 }
 
 // The claim on etcd.
 extension EtcdReturn {
-    static let replaced = Failure("another mirror writes to etcd now, or has switched over: this one ends")
+    static let replaced = Failure("stopping because another mirror writes to etcd now, or has switched over")
 
     /// A closed store without a claim in etcd has been switched over, and etcd holds the writes of clients.
     private func claimEtcd(for goal: EtcdMirror.Goal?) async throws(Failure) {

@@ -8,37 +8,38 @@ import Keyspace
 struct MirrorArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater mirror",
-        abstract: "Follow an etcd until the switch-over, or bring an etcd back up to date.",
+        abstract: "Replicate changes from or to etcd, and switch over.",
         discussion: """
-            Brings what changes in etcd to a store that was made with swiftwater import --follow: each revision as one of the same number. It \
-            may be ended and begun again at any time, and outlives the loss of members on both sides. What it had not brought yet it reads from \
-            etcd, as long as etcd has not compacted it.
+            Replicates changes from etcd to a store created with swiftwater import --follow, preserving revision numbers. The mirror \
+            tolerates member failures on both sides. You can stop and restart it at any time, provided that etcd has not compacted the \
+            revisions it still needs.
 
-            --switch-over goes on until little is missing, makes etcd refuse writes (by its alarm CORRUPT, which damages nothing), takes the \
-            last ones over, and lets this store's clients write. Clients of etcd see "etcdserver: corrupt cluster" from then on, and go on \
-            here from the revisions that they know. etcdctl alarm disarm opens etcd again.
+            --switch-over catches up, blocks writes to etcd by raising its CORRUPT alarm (no data is harmed), copies the remaining \
+            changes, and enables writes to this store. Clients of etcd then see "etcdserver: corrupt cluster" and can resume here from \
+            their last revision. etcdctl alarm disarm makes etcd writable again.
 
-            After the switch-over, stop etcd: it still answers reads, with stale data, and keep-alives. So that no lock gets two holders, \
-            the store holds etcd's leases, and a background process releases each one when it has expired in etcd or etcd has stopped. \
-            --release-leases --from-etcd does the same in the foreground. --release-leases alone releases all: run it once etcd is stopped.
+            After the switch-over, stop etcd: it still serves stale reads and keep-alives. To prevent a lock from having two holders, \
+            the store holds etcd's leases, and a background process releases each one when it expires in etcd or etcd stops. \
+            --release-leases --from-etcd does the same in the foreground. --release-leases alone releases all of them; run it once etcd \
+            is stopped.
 
-            If etcd's authentication is on, its users and roles replace the store's when the mirror starts and at the switch-over. \
-            --etcd-user also signs in at the store, unless another user is given for it.
+            If authentication is enabled in etcd, its users and roles replace the store's when the mirror starts and at the switch-over. \
+            --etcd-user also signs in to the store, unless another user is given for it.
 
-            --to-etcd is the way back: it makes an etcd equal to this store, whatever it holds, and brings each further revision as one of its own. \
-            Nobody else may write there meanwhile. With --switch-over this store ends by refusing writes, and etcd's clients go on there. Keep \
-            it running while there are leases: it keeps them alive in etcd. Only the one that was started last writes to etcd. Once the \
-            switch-over is done, --to-etcd is refused: it would overwrite what clients have written to etcd since.
+            --to-etcd migrates back: it overwrites etcd's contents with this store's, then replicates each new revision. No other client \
+            may write to etcd meanwhile. With --switch-over, this store becomes read-only and clients move to etcd. Keep the mirror \
+            running while leases exist, because it renews them in etcd. Only the most recently started mirror writes to etcd. After the \
+            switch-over, --to-etcd is refused because it would overwrite newer data in etcd.
 
-            --without-etcd is for an etcd that is lost: the store takes writes as it is, at a revision that etcd had not come to.
+            Use --without-etcd if etcd is lost: the store starts accepting writes with the data it has, at a revision beyond etcd's.
             """)
 
-    @Option(help: ArgumentHelp("Members of the etcd, HOST:PORT,…", valueName: "h:p,…")) var fromEtcd: String?
-    @Option(help: ArgumentHelp("Members of an etcd that is to take this store's place.", valueName: "h:p,…")) var toEtcd: String?
-    @Flag(help: "End when the other side has all that there was when this began.") var untilCaughtUp = false
-    @Flag(help: "Close the one that is followed, and let the other take its place.") var switchOver = false
-    @Flag(help: "Take the place of an etcd that is lost.") var withoutEtcd = false
-    @Flag(help: "Let the leases expire again that are held since the switch-over.") var releaseLeases = false
+    @Option(help: ArgumentHelp("etcd endpoints to replicate from.", valueName: "h:p,…")) var fromEtcd: String?
+    @Option(help: ArgumentHelp("etcd endpoints to replicate to.", valueName: "h:p,…")) var toEtcd: String?
+    @Flag(help: "Exit once the target has all changes made before the command started.") var untilCaughtUp = false
+    @Flag(help: "Block writes to the source and enable them on the target.") var switchOver = false
+    @Flag(help: "Enable writes without a switch-over, if etcd is lost.") var withoutEtcd = false
+    @Flag(help: "Allow the leases held since the switch-over to expire.") var releaseLeases = false
     @OptionGroup var access: EtcdAccess
 }
 
@@ -49,7 +50,7 @@ extension MirrorArguments: Tool {
             releaseLeases ? toEtcd == nil : withoutEtcd == (address == nil)
         else {
             throw UsageError(
-                "either --from-etcd or --to-etcd HOST:PORT, with --until-caught-up, --switch-over or neither; "
+                "specify either --from-etcd or --to-etcd HOST:PORT, with --until-caught-up, --switch-over or neither; "
                     + "or --without-etcd; or --release-leases",
                 hint: "try: swiftwater mirror --help")
         }

@@ -1,0 +1,93 @@
+import ArgumentParser
+import Base
+import Client
+import Keyspace
+
+/// `swiftwater import --file FILE` and `swiftwater import --from-etcd SOURCE --data-dir DIR`
+struct ImportArguments: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater import",
+        abstract: "Load keys from a JSON export, or create a cluster from etcd.",
+        discussion: """
+            --file loads keys into a running cluster. It reads the output of swiftwater export, etcdctl get -w json and consul kv \
+            export. The whole file is validated first: a malformed file is reported by line, with exit status 65, and nothing is \
+            written. Piped input is buffered in $TMPDIR (default: /var/tmp).
+
+            Existing keys are overwritten, and the last record for a key wins. Leases are not imported: leased keys become permanent \
+            unless you pass --leased skip. The import is not atomic; if it fails, it lists the records that were written.
+
+            --from-etcd creates the data directory of a new cluster's first member, like swiftwater restore. SOURCE is a running etcd \
+            (HOST:PORT,…) or a file from etcdctl snapshot save. Keys keep their values, leases, revisions and versions. Users, roles and \
+            passwords are imported too, and authentication stays enabled if it was.
+
+            With --follow, the store starts read-only at etcd's revision. swiftwater mirror then replicates changes from etcd and \
+            switches over without losing a write. Clients resume from their last revision.
+
+            Without --follow, the store accepts writes immediately, at a revision beyond etcd's, and watchers must list their keys \
+            again. Writes to etcd after the snapshot are not imported, so stop its clients first.
+            """)
+
+    @Option(help: ArgumentHelp("JSON export to load; - for standard input.", valueName: "FILE")) var file: String?
+    @Flag(help: "With --file: validate the file and write nothing.") var dryRun = false
+    @Option(help: ArgumentHelp("With --file: how to treat leased keys (default: keep).", valueName: "ACTION"))
+    var leased: KeyImport.LeasedKeys?
+    @Option(help: ArgumentHelp("etcd endpoints, or an etcd snapshot file.", valueName: "SOURCE")) var fromEtcd: String?
+    @Flag(help: "Follow etcd until swiftwater mirror --switch-over.") var follow = false
+    @Option(help: ArgumentHelp("The new member's data directory.", valueName: "DIR")) var dataDir: String?
+    @Option(help: ArgumentHelp("The new member's name (default: n1).", valueName: "NAME")) var name: String?
+    @Option(help: ArgumentHelp("The new member's advertised address (default: 127.0.0.1:7401).", valueName: "HOST:PORT"))
+    var advertise: String?
+    @OptionGroup var access: EtcdAccess
+}
+
+extension ImportArguments: Tool {
+    static let showsActivity = true
+    private static let forms = """
+        usage: swiftwater import --file FILE [--dry-run] [--leased keep|skip]
+               swiftwater import --from-etcd SOURCE --data-dir DIR [--follow]
+        """
+
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
+        if let file {
+            let etcdOptions = [fromEtcd, dataDir, name, advertise, access.etcdCa, access.etcdCert, access.etcdKey, access.etcdUser]
+            guard !follow, etcdOptions.allSatisfy({ $0 == nil }) else {
+                throw UsageError(
+                    "--file writes to a running cluster and cannot be combined with --from-etcd or its options", hint: Self.forms)
+            }
+            let client = dryRun ? nil : try program.client(connection)
+            return KeyImport(path: file, leased: leased ?? .keep, isJSON: connection.output == .json).run(client)
+        }
+        guard !dryRun, leased == nil else { throw UsageError("--dry-run and --leased require --file", hint: Self.forms) }
+        guard let fromEtcd, let dataDir else { throw UsageError("import requires --file, or --from-etcd and --data-dir", hint: Self.forms) }
+        let target = try FirstMember(directory: dataDir, name: name ?? "n1", address: advertise ?? "127.0.0.1:7401")
+        let path = EtcdFile.path(in: fromEtcd)
+        let isFile = BackupFile.isFile(path)
+        var etcd: Client?
+        if !isFile {
+            var options = ClientOptions(timeout: connection.timeout ?? .seconds(10))
+            options.readAttempt = options.timeout
+            options.credentials = try access.credentials(for: fromEtcd)
+            options.etcdLogin = try access.login(in: program)
+            etcd = Client(endpoints: try EndpointList(fromEtcd, of: "--from-etcd").endpoints, options: options)
+        }
+        do throws(Failure) {
+            let file: BoltFile
+            if let etcd { file = try download(from: etcd, near: dataDir) } else { file = try BoltFile(path) }
+            var keyspace = Keyspace()
+            let source = try RestoreSource(etcd: file, into: &keyspace)
+            let followed = follow ? (isFile ? "HOST:PORT" : fromEtcd) : nil
+            return try target.make(of: keyspace, from: source, followed: followed, connection.output ?? .text)
+        } catch {
+            return error.printed
+        }
+    }
+
+    private func download(from etcd: Client, near dataDir: String) throws(Failure) -> BoltFile {
+        let download = try EtcdDownload(near: dataDir)
+        blocking {
+            await download.fetch(from: etcd)
+            await etcd.close()
+        }
+        return try download.file()
+    }
+}

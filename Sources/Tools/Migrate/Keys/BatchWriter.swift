@@ -1,0 +1,130 @@
+import Base
+import Client
+import GRPC
+import Keyspace
+import Synchronization
+
+/// Writes records in pipelined transactions, and tracks which of them were applied.
+final class BatchWriter {
+    /// Stops new transactions. Those in flight are not cancelled, so their outcome stays known.
+    final class Interruption: Sendable {
+        private let flag = Atomic(false)
+        var isRequested: Bool { flag.load(ordering: .relaxed) }
+        func request() { flag.store(true, ordering: .relaxed) }
+    }
+
+    private struct Outcome: Sendable {
+        var written: ArraySlice<ImportRecord>
+        /// The records of the transaction that failed.
+        var failed: ArraySlice<ImportRecord> = []
+        var error: ClientError?
+    }
+
+    private static let batchRecords = 1_000
+    private static let batchBytes = 512 << 10
+    private static let maxInFlight = 4
+
+    private let client: Client
+    let interruption = Interruption()
+    private var batch: [ImportRecord] = []
+    private var bytes = 0
+    private var inFlight: [(keys: Set<Bytes>, bytes: Int, outcome: Task<Outcome, Never>)] = []
+    private var hasGap = true
+
+    private(set) var count = 0
+    /// Record numbers. A range also spans the records that the caller skipped.
+    private(set) var written: [ClosedRange<Int>] = []
+    private(set) var unknown: [ClosedRange<Int>] = []
+    /// The first failure in file order. No batch is started after it is seen.
+    private(set) var failure: Failure?
+
+    init(_ client: Client) { self.client = client }
+
+    func add(_ record: ImportRecord) throws(Failure) {
+        if batch.count == Self.batchRecords || bytes + record.size > Self.batchBytes { try flush() }
+        batch.append(record)
+        bytes += record.size
+    }
+
+    func flush() throws(Failure) {
+        guard !batch.isEmpty else { return }
+        let keys = Set(batch.map(\.key))
+        // Concurrent transactions may be applied in any order, and the last record for a key must win.
+        while inFlight.count == Self.maxInFlight
+            || inFlight.contains(where: { $0.bytes > Self.batchBytes || !$0.keys.isDisjoint(with: keys) })
+        {
+            awaitOldest()
+        }
+        if let failure { throw failure }
+        inFlight.append(
+            (keys, bytes, Task.detached { [batch, client, interruption] in await BatchWriter.write(batch, to: client, interruption) }))
+        (batch, bytes) = ([], 0)
+    }
+
+    /// Waits for every batch that has been started.
+    func drain() {
+        while !inFlight.isEmpty { awaitOldest() }
+    }
+
+    private func awaitOldest() {
+        let task = inFlight.removeFirst().outcome
+        let outcome = blocking { await task.value }
+        count += outcome.written.count
+        if let first = outcome.written.first, let last = outcome.written.last {
+            let start = hasGap ? first.number : written.removeLast().lowerBound
+            written.append(start...last.number)
+        }
+        hasGap = outcome.error != nil
+        guard let error = outcome.error, let first = outcome.failed.first, let last = outcome.failed.last else { return }
+        switch error.kind {
+        case .outcomeUnknown, .badAnswer: unknown.append(first.number...last.number)
+        default: break
+        }
+        failure = failure ?? Failure(error, writing: first)
+    }
+
+    /// Members do not publish their limits, so a rejected transaction is halved until it fits or a single record is at fault.
+    private static func write(_ records: [ImportRecord], to client: Client, _ interruption: Interruption) async -> Outcome {
+        var (done, width) = (0, records.count)
+        while done < records.count {
+            let part = records[done...].prefix(width)
+            let operations = part.map { Operation.setting($0.key, to: $0.value, nil) }
+            do throws(ClientError) {
+                if interruption.isRequested { throw ClientError(.cancelled(isCertain: true)) }
+                _ = try await client.perform(part.count == 1 ? operations[0] : .transact(Transaction(if: [], operations)))
+                done += part.count
+            } catch {
+                if error.isRateLimit {
+                    await sleep(.milliseconds(250))
+                    continue
+                }
+                guard case .rejected = error.kind, part.count > 1 else {
+                    return Outcome(written: records[..<done], failed: part, error: error)
+                }
+                width = (part.count + 1) / 2
+            }
+        }
+        return Outcome(written: records[...])
+    }
+}
+
+extension ClientError {
+    /// A user's rate limit shares its status code with the size limits and the store's quota.
+    var isRateLimit: Bool {
+        guard case .rejected(let status) = kind else { return false }
+        return status.code == .resourceExhausted && status.message.contains("slow down")
+    }
+}
+
+extension Failure {
+    init(_ error: ClientError, writing record: ImportRecord) {
+        // Other batches may have been applied, so the message must not claim that nothing changed.
+        var error = error
+        error.isWrite = false
+        switch error.kind {
+        case .cancelled: self.init("import interrupted", code: .noAnswer)
+        case .noAnswer, .outcomeUnknown: self.init("import stopped at \(record.location): \(error)", code: .noAnswer)
+        default: self.init("cannot import \(record.location): \(error)")
+        }
+    }
+}

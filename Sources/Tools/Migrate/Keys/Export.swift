@@ -1,0 +1,83 @@
+import ArgumentParser
+import Base
+import Client
+import Glibc
+import Keyspace
+import Synchronization
+import Wire
+
+/// `swiftwater export [PREFIX]`
+struct ExportArguments: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater export",
+        abstract: "Write keys and values as JSON Lines.",
+        discussion: """
+            Writes one key per line, in byte order, all at one revision:
+
+              {"key":"greeting","value":{"data":"hello"}}
+              {"key":"icon","value":{"data":{"base64":"AP8="}}}
+              {"key":"pets","value":{"list":["cat","dog"]},"lease":"7"}
+
+            Load the result with swiftwater import --file. To preserve revisions, leases, users and roles, use swiftwater backup \
+            instead. Progress and the summary go to standard error. An incomplete export exits with a non-zero status.
+            """)
+
+    @Argument(help: "Export only the keys that start with this prefix.") var prefix: String?
+    @Option(help: ArgumentHelp("Output file, replaced only on success; - for standard output.", valueName: "FILE")) var file = "-"
+    @Option(help: ArgumentHelp("Export an earlier revision.", valueName: "REVISION")) var at: UInt64?
+    /// Accepted for etcdctl users; the argument is always a prefix.
+    @Flag(name: .customLong("prefix"), help: .hidden) var isPrefix = false
+}
+
+extension ExportArguments: Tool {
+    static let showsActivity = true
+
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
+        let request = Wire.RangeRequest(.prefix(Bytes(utf8: prefix ?? "")), .values, at: at ?? 0, .linearizable)
+        let target: ExportTarget
+        let runner = Runner(client: try program.client(connection), style: connection.output == .json ? .json : .plain, write: writeAll)
+        defer { blocking { await runner.client.close() } }
+        do { target = try ExportTarget(file) } catch { return error.printed }
+        let task = Task.detached { await runner.export(request, to: target) }
+        // Only a file needs cleaning up. A write to a stalled pipe must remain interruptible.
+        let interrupts = Interrupts(target.isFile ? [SIGINT, SIGTERM] : []) { _ in task.cancel() }
+        defer { interrupts.end() }
+        let printed = blocking { await task.value }
+        if printed.code != .done { target.discard() }
+        return printed
+    }
+}
+
+extension Runner {
+    fileprivate func export(_ request: Wire.RangeRequest, to target: ExportTarget) async -> Printed {
+        let state = Mutex((keys: 0, bytes: UInt64(0), failure: Failure?.none))
+        let bar = ProgressBar()
+        let revision: UInt64
+        do throws(ClientError) {
+            let showsProgress = StatusLine.isVisible && !target.isTerminal
+            let total = showsProgress ? try await client.count(of: request.keys, at: request.revision) : 0
+            revision = try await client.eachEntry(request) { entries in
+                let lines = ExportFormat.lines(entries)
+                return state.withLock { state in
+                    do throws(Failure) { try target.append(lines) } catch { state.failure = error }
+                    state.keys += entries.count
+                    state.bytes += UInt64(lines.count)
+                    if showsProgress { bar.show(UInt64(state.keys), of: total, "exported \(countedKeys(state.keys))") }
+                    return state.failure == nil
+                }
+            }
+        } catch {
+            var printed = printed(error)
+            guard state.withLock({ $0.keys }) > 0 else { return printed }
+            try? target.append(ExportFormat.failureLine)
+            if style != .json { printed.errors += "swiftwater: the export is incomplete; run it again\n" }
+            return printed
+        }
+        let (keys, bytes, failure) = state.withLock { $0 }
+        if let failure { return failure.printed }
+        do { try target.commit() } catch { return error.printed }
+        let json = JSONText.of([("keys", keys), ("bytes", bytes), ("revision", revision)]).text
+        let text = "exported \(countedKeys(keys)) (\(ProgressBar.size(bytes))) at revision \(revision)"
+        return Printed(errors: (style == .json ? json : text) + "\n")
+    }
+}

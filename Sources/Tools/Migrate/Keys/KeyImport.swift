@@ -1,0 +1,125 @@
+import ArgumentParser
+import Base
+import Client
+import GRPC
+import Glibc
+import Keyspace
+
+/// `swiftwater import --file FILE`: one pass validates the file, and a second writes it.
+struct KeyImport {
+    enum LeasedKeys: String, ExpressibleByArgument, CaseIterable { case keep, skip }
+
+    private struct Survey {
+        var keys = 0
+        var leased = 0
+        var largest: ImportRecord?
+        var warnings: [String] = []
+    }
+
+    let path: String
+    let leased: LeasedKeys
+    let isJSON: Bool
+    let bar = ProgressBar()
+
+    /// Without a client, only validates the file.
+    func run(_ client: Client?) -> Printed {
+        defer { blocking { await client?.close() } }
+        do throws(Failure) {
+            let file = try ImportFile(path)
+            let survey = try validate(file)
+            guard let client else { return summary(survey, isDryRun: true) }
+            if let largest = survey.largest { try checkSize(of: largest, client) }
+            return write(file, survey, to: BatchWriter(client))
+        } catch {
+            return report(error, nil)
+        }
+    }
+
+    private func skips(_ record: ImportRecord) -> Bool { record.isLeased && leased == .skip }
+
+    private func validate(_ file: ImportFile) throws(Failure) -> Survey {
+        var survey = Survey()
+        let warnings = try RecordReader.read(file) { record in
+            bar.show(file.position, of: file.size, "validated \(countedKeys(record.number))")
+            if record.isLeased { survey.leased += 1 }
+            guard !skips(record) else { return }
+            survey.keys += 1
+            if record.value.size > survey.largest?.value.size ?? 0 { survey.largest = record }
+        }
+        survey.warnings = warnings
+        if survey.leased > 0, leased == .keep {
+            survey.warnings.append(
+                "leases are not imported, so \(countedKeys(survey.leased)) will not expire; --leased skip omits such keys")
+        }
+        return survey
+    }
+
+    /// The leader applies its size limits even to a branch that cannot run. Other errors are left to the real writes.
+    private func checkSize(of record: ImportRecord, _ client: Client) throws(Failure) {
+        let failure = blocking { () -> Failure? in
+            do throws(ClientError) {
+                let never = Condition(.key(record.key), .less, .modified(0))
+                _ = try await client.transact(if: [never], then: [.setting(record.key, to: record.value, nil)])
+                return nil
+            } catch {
+                if case .rejected(let status) = error.kind, status.code == .resourceExhausted, !error.isRateLimit {
+                    return Failure(error, writing: record)
+                }
+                return error.kind == .noAnswer ? Failure("\(error)", code: .noAnswer) : nil
+            }
+        }
+        if let failure { throw failure }
+    }
+
+    private func write(_ file: ImportFile, _ survey: Survey, to writer: BatchWriter) -> Printed {
+        let interrupts = Interrupts([SIGINT, SIGTERM]) { [interruption = writer.interruption] _ in interruption.request() }
+        defer { interrupts.end() }
+        var failure: Failure?
+        do throws(Failure) {
+            _ = try RecordReader.read(file) { (record) throws(Failure) in
+                if !skips(record) { try writer.add(record) }
+                bar.show(UInt64(writer.count), of: UInt64(survey.keys), "imported \(countedKeys(writer.count))")
+            }
+            try writer.flush()
+        } catch {
+            failure = error
+        }
+        writer.drain()
+        if let failure = writer.failure ?? failure { return report(failure, writer) }
+        guard writer.count == survey.keys else { return report(Failure("\(file.name) changed during the import", code: .damaged), writer) }
+        return summary(survey, isDryRun: false)
+    }
+
+    private func summary(_ survey: Survey, isDryRun: Bool) -> Printed {
+        let skipped = leased == .skip ? survey.leased : 0
+        guard !isJSON else {
+            return Printed(
+                line: JSONText.of([("keys", survey.keys), ("skipped", skipped), ("dry_run", isDryRun), ("warnings", survey.warnings)]).text)
+        }
+        let note = skipped > 0 ? ", skipping \(countedKeys(skipped)) with a lease" : ""
+        var printed = Printed(line: "\(isDryRun ? "would import" : "imported") \(countedKeys(survey.keys))\(note)")
+        printed.errors = survey.warnings.map { "warning: \($0)\n" }.joined()
+        return printed
+    }
+
+    private func report(_ failure: Failure, _ writer: BatchWriter?) -> Printed {
+        let (count, written, unknown) = (writer?.count ?? 0, writer?.written ?? [], writer?.unknown ?? [])
+        guard !isJSON else {
+            let json = JSONText.of([
+                ("error", failure.message), ("keys", count), ("outcome_unknown", !unknown.isEmpty),
+                ("written_records", written.map { [$0.lowerBound, $0.upperBound] }),
+                ("unknown_records", unknown.map { [$0.lowerBound, $0.upperBound] }),
+            ])
+            return Printed(errors: json.text + "\n", code: failure.code)
+        }
+        func list(_ ranges: [ClosedRange<Int>]) -> String { ranges.map { "\($0.lowerBound)-\($0.upperBound)" }.joined(separator: ", ") }
+        var lines: [String] = []
+        if count > 0 { lines.append("written: \(countedKeys(count)), from records \(list(written))") }
+        if !unknown.isEmpty { lines.append("possibly written: records \(list(unknown))") }
+        lines.append(lines.isEmpty ? "nothing was written" : "no other record was written; run the import again to complete it")
+        return Failure(failure.message, hint: lines.joined(separator: "\n"), code: failure.code).printed
+    }
+}
+
+/// "1 key", "2,500 keys".
+func countedKeys(_ count: Int) -> String { count == 1 ? "1 key" : "\(BenchReport.grouped(UInt64(count))) keys" }

@@ -1,0 +1,195 @@
+"""`export`, `import --file` and `du`. KEYS=1000000 runs the round trip at full size."""
+
+import base64
+import json
+import os
+import random
+import signal
+import subprocess
+import time
+
+import pytest
+
+pytestmark = pytest.mark.cluster(members=1)
+KEYS = int(os.environ.get("KEYS", 5_000))
+
+
+def command(cluster, *words):
+    return [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], *words]
+
+
+def run(cluster, *words, status=0, stdout=subprocess.PIPE, **options):
+    done = subprocess.run(command(cluster, *words), stdout=stdout, stderr=subprocess.PIPE, **options)
+    assert done.returncode == status, done.stderr
+    return done
+
+
+def load(cluster, content, *words, status=0):
+    return run(cluster, "import", "--file", "-", *words, input=content, status=status)
+
+
+def exported(cluster, *words):
+    return [json.loads(line) for line in run(cluster, "export", *words).stdout.splitlines()]
+
+
+def b64(data):
+    return base64.b64encode(data).decode()
+
+
+def record(key, value):
+    def encoded(data):
+        try:
+            return data if isinstance(data, str) else data.decode()
+        except UnicodeDecodeError:
+            return {"base64": b64(data)}
+    return {"key": encoded(key), "value": {"list": value} if isinstance(value, list) else {"data": encoded(value)}}
+
+
+def lines(records):
+    return b"".join(json.dumps(each).encode() + b"\n" for each in records)
+
+
+def numbered(count, value):
+    return [record(f"k{i:06}", value) for i in range(count)]
+
+
+def mixed():
+    generator = random.Random(1)
+    yield record("a" * 65_536, generator.randbytes(3 << 19))
+    yield record("combining", "e" + "\u0301" * 2_000)
+    for i in range(KEYS):
+        values = [f"text {i}", generator.randbytes(40), [str(i), "", 'é"\n'], [], "", '\ufeff\0\x1b\\"\r\n😀\u2028', '["no list"]']
+        yield record(b"k/%08d" % i + [b"", b"\xff", b"\n"][i % 3], values[i % 7])
+
+
+def test_mixed_keys_survive_a_round_trip(cluster, tmp_path):
+    file = tmp_path / "keys.jsonl"
+    load(cluster, lines(mixed()))
+    assert json.loads(run(cluster, "export", "--file", file, "--output", "json").stderr)["keys"] == KEYS + 2
+    for line, expected in zip(file.read_bytes().splitlines(), mixed(), strict=True):
+        assert json.loads(line) == expected
+    cluster.cli("--timeout", "60s", "del", "--prefix", "")
+    assert exported(cluster) == []
+    assert cluster.cli("import", "--file", file) == f"imported {KEYS + 2:,} keys\n"
+    assert run(cluster, "export").stdout == file.read_bytes()
+    assert run(cluster, "get", "--raw", "a" * 65_536).stdout == random.Random(1).randbytes(3 << 19)
+
+
+def test_every_format_and_encoding_gives_the_same_keys(cluster):
+    pairs = [("a/é😀", b"test"), ("b", b"\0\xff"), ("c/", b"")]
+    expected = [record(*pair) for pair in pairs]
+    kvs = [{"key": b64(key.encode()), "mod_revision": 2} | ({"value": b64(value)} if value else {}) for key, value in pairs]
+    etcd = {"header": {"cluster_id": 2**64 - 1}, "kvs": kvs, "count": 3}
+    consul = [{"key": key, "flags": 0, "value": b64(value)} for key, value in pairs]
+    windows = "\r\n\r\n".join(json.dumps(each, ensure_ascii=False) for each in expected)
+    files = [json.dumps(document, indent=indent).encode() for document in (etcd, consul) for indent in (None, "\t")]
+    files += [windows.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "utf-16-be")]
+    for content in [*files, lines(kvs), lines([{"key": "a/é😀", "value": "test"}, *expected[1:]])]:
+        load(cluster, content)
+        assert exported(cluster) == expected, content
+        cluster.cli("del", "--prefix", "")
+
+
+def test_bad_input_is_named_by_line_and_nothing_is_written(cluster):
+    good = lines(numbered(2, "v"))
+    for bad, problem in [
+        (b'{"key":"a","value":"b"', "incomplete record"), (b'{"key":"a","value":', "incomplete record"),
+        (b'{"key":"a', "unterminated"), (b'{"key":"a"}', "missing field"), (b'{"key":"","value":""}', "empty"),
+        (b'{"key":"a","value":1}', "expected a string"), (b'{"key":"a","value":{"list":[1]}}', "expected a string"),
+        (b'{"key":"a","vaule":""}', "unknown field"), (b'{"key":"a","key":"b"}', "duplicate"), (b"a=b", "JSON object"),
+        (b'{"key":{"base64":"!"}}', "base64"), (b'{"key":"\xe9"}', "UTF-8"), (rb'{"key":"\ud800"}', "surrogate"),
+        (b'[{"key":"a","value":"test"}]', "ambiguous"), (lines([record("a" * 65_537, "")]), "limit"),
+    ]:
+        said = load(cluster, good + bad + b"\n" + good, status=65).stderr.decode()
+        assert "line 3:" in said and problem in said and "nothing was written" in said
+    batches = lines(numbered(2_500, "v"))
+    assert b"line 2501:" in load(cluster, batches + b"{", status=65).stderr
+    assert b"line 2501:" in load(cluster, batches + lines([record("large", "x" * (2 << 20))]), status=2).stderr
+    assert load(cluster, good, "--dry-run").stdout == b"would import 2 keys\n"
+    load(cluster, good, "--data-dir", "unused", status=64)
+    assert exported(cluster) == []
+
+
+def test_leased_keys_become_permanent_or_are_skipped(cluster):
+    cluster.cli("set", "--ttl", "1h", "leased", "v")
+    content = run(cluster, "export").stdout
+    cluster.cli("del", "leased")
+    load(cluster, content, "--leased", "skip")
+    assert exported(cluster) == []
+    assert b"1 key will not expire" in load(cluster, content).stderr
+    assert exported(cluster) == [record("leased", "v")]
+
+
+@pytest.mark.cluster(members=1, flags=["--max-txn-ops", "128", "--max-request-size", "4KiB"])
+def test_batches_fit_lowered_limits_and_the_last_duplicate_wins(cluster):
+    records = numbered(1_000, "v" * 50)
+    last = record("k000999", "last")
+    load(cluster, lines([*records, last]))
+    assert exported(cluster) == [*records[:-1], last]
+
+
+def assert_reports_what_was_written(cluster, report, records, *words):
+    written = [each for first, last in report["written_records"] for each in records[first - 1:last]]
+    assert 0 < len(written) == report["keys"] < len(records)
+    assert exported(cluster, *words) == written
+
+
+@pytest.mark.cluster(members=1, flags=["--quota", "1MiB"])
+def test_a_full_store_stops_the_import(cluster):
+    records = numbered(500, "v" * 10_000)
+    assert_reports_what_was_written(cluster, json.loads(load(cluster, lines(records), "--output", "json", status=2).stderr), records)
+    usage = json.loads(cluster.cli("du", "--output", "json"))
+    assert usage["store_bytes"] >= usage["quota_bytes"] == 1 << 20
+
+
+def test_an_import_waits_for_a_rate_limit_and_can_be_interrupted(cluster, tmp_path):
+    for line in ("user add root", "user grant root root", "user add slow", "user grant slow root",
+                 "user limit slow --requests 2", "auth enable"):
+        cluster.cli(*line.split(), input="secret\n")
+    records, file = numbered(20_000, "v"), tmp_path / "keys.jsonl"
+    file.write_bytes(lines(records))
+    words = command(cluster, "import", "--file", file, "--user", "slow:secret", "--output", "json")
+    with subprocess.Popen(words, stderr=subprocess.PIPE) as process:
+        while process.poll() is None and int(cluster.cli("--user", "root:secret", "keys", "--count")) < 3_000:
+            time.sleep(0.1)
+        process.send_signal(signal.SIGINT)
+        report = json.loads(process.communicate()[1])
+    assert (process.returncode, report["error"]) == (3, "import interrupted")
+    assert_reports_what_was_written(cluster, report, records, "--user", "root:secret")
+
+
+def test_an_export_shows_one_revision(cluster):
+    records = numbered(300, "v" * 10_000)
+    load(cluster, lines([*records, record("other", "")]))
+    words = command(cluster, "export", "k", "--output", "json")
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
+        first = process.stdout.read(1)
+        cluster.cli("del", "--prefix", "k")
+        rest, summary = process.communicate()
+    assert [json.loads(line) for line in (first + rest).splitlines()] == records
+    assert exported(cluster, "k000299", "--at", str(json.loads(summary)["revision"])) == records[-1:]
+
+
+def test_a_failed_export_exits_non_zero_and_keeps_the_previous_file(cluster, tmp_path):
+    cluster.cli("set", "k", "v")
+    with open("/dev/full", "wb") as full:
+        assert b"No space left" in run(cluster, "export", stdout=full, status=74).stderr
+    file = tmp_path / "keys.jsonl"
+    file.write_text("previous")
+    cluster.kill(0)
+    run(cluster, "export", "--file", file, "--timeout", "100ms", status=3)
+    assert [path.read_text() for path in tmp_path.iterdir()] == ["previous"]
+
+
+def test_du_lists_the_largest_folders_first(cluster):
+    load(cluster, lines([record("a/x/1", "v" * 95), record("a/x/2", "v" * 95), record("a/y", "v" * 7), record("z\x1b/1", "v" * 996),
+                         *numbered(200, "")]))
+
+    def rows(*words):
+        return [(row["name"], row["keys"], row["bytes"]) for row in json.loads(cluster.cli("du", "--output", "json", *words))["entries"]]
+
+    assert rows("--limit", "3") == [("z\x1b/", 1, 1_000), ("a/", 3, 210), ("k000000", 1, 7)]
+    assert rows("a") == rows("a/") == [("a/x/", 2, 200), ("a/y", 1, 10)]
+    assert (len(rows()), len(rows("--limit", "0")), rows("missing")) == (50, 202, [])
+    text = cluster.cli(input="du\n")
+    assert "(152 more" in text and "204  (total)" in text and "\x1b" not in text
