@@ -4,7 +4,7 @@ import Logging
 import Server
 
 extension HostPort: ExpressibleByArgument {
-    public init?(argument: String) { self.init(argument) }
+    public init?(argument: String) { self.init(argument.bareAddress) }
 }
 
 extension Logger.Level: @retroactive ExpressibleByArgument {}
@@ -22,7 +22,7 @@ struct MemberList: ExpressibleByArgument {
     init?(argument: String) {
         members = []
         for part in argument.split(separator: ",", omittingEmptySubsequences: false) {
-            guard let member = NamedAddress(String(part)) else { return nil }
+            guard let member = NamedAddress(String(part.drop(while: \.isWhitespace))) else { return nil }
             members.append(member)
         }
     }

@@ -15,68 +15,71 @@ struct Command: ParsableCommand {
         commandName: "swiftwaterd",
         abstract: "One member of a Swiftwater cluster: a replicated, durable key/value store.",
         discussion: """
-            Without flags it is a cluster of one on 127.0.0.1:7401, with its data in ./swiftwater-data.
+            Without flags, runs a single-member cluster on 127.0.0.1:7401, with its data in ./swiftwater-data.
 
-            Three members, each on a machine or a port of its own:
+            To start three members, each on its own host or port:
 
               swiftwaterd --name n1 --data-dir d1 --listen 127.0.0.1:7401 --initial-cluster \\
                 n1=127.0.0.1:7401,n2=127.0.0.1:7402,n3=127.0.0.1:7403
 
-            and the same with n2 and n3. One more member, which catches up and then votes:
+            Repeat for n2 and n3. To add a member, which catches up and then votes:
 
               swiftwaterd --name n4 --data-dir d4 --listen 127.0.0.1:7404 --join 127.0.0.1:7401
 
-            A member that holds data is who its data directory says it is: --initial-cluster is then ignored, \
-            and so is --join, once it is in the cluster.
+            Once a member has joined a cluster and holds data, its identity comes from its data directory; \
+            --initial-cluster and --join no longer change it.
 
-            Every flag is also an environment variable and a key of the file that --config names: --data-dir is \
-            SWIFTWATER_DATA_DIR and `data-dir`. A flag wins over the environment, and that over the file.
+            Every flag is also an environment variable and a key in the --config file: --data-dir is \
+            SWIFTWATER_DATA_DIR and `data-dir`. Flags override the environment, which overrides the file.
 
-            Exit codes: 0 stopped in order; 64 wrong usage; 65 the data directory is damaged, of a newer format, or \
+            Exit codes: 0 clean shutdown; 64 usage error; 65 the data directory is damaged, of a newer format, or \
             another member's; 69 the address or the directory is in use; 74 the disk failed.
             """,
         version: softwareVersion)
 
-    @Option(help: ArgumentHelp("Settings in YAML or JSON. Its keys are the names of these flags.", valueName: "file"), completion: .file())
+    @Option(
+        help: ArgumentHelp("YAML or JSON configuration file. Its keys are the names of these flags.", valueName: "file"),
+        completion: .file())
     var config: String?
 
-    @Flag(help: "Check flags, environment, file and certificates, say what is wrong where, and exit.")
+    @Flag(help: "Validate the flags, environment, configuration file and certificates, then exit.")
     var checkConfig = false
 
-    @Flag(help: "Print each setting and where it comes from, and exit.")
+    @Flag(help: "Print each setting and its source, then exit.")
     var printConfig = false
 
-    @Option(help: "This member's name, unique in its cluster. Default: the one on its disk, or n1.")
+    @Option(help: "Member name, unique in the cluster. Default: the name in the data directory, or n1.")
     var name: String?
 
-    @Option(help: "Where it keeps its log. Made when it is missing.")
+    @Option(help: "Data directory; created if missing.")
     var dataDir = "swiftwater-data"
 
     @Option(
         help: ArgumentHelp(
-            "Where it serves clients and members alike: gRPC, JSON over HTTP, and the dashboard. May be given several times; others find it "
-                + "at the first.", valueName: "host:port"))
+            "Address for clients and peers: gRPC, JSON over HTTP, and the dashboard. May be repeated; the first is advertised.",
+            valueName: "host:port"))
     var listen = [HostPort(host: "127.0.0.1", port: 7401)]
 
-    @Option(help: ArgumentHelp("How others reach it, when that differs.", valueName: "host:port"))
+    @Option(
+        help: ArgumentHelp("Address that peers and clients use to reach this member, if it differs from --listen.", valueName: "host:port"))
     var advertise: HostPort?
 
-    @Option(help: ArgumentHelp("All members that a new cluster starts with.", valueName: "name=host:port,…"))
+    @Option(help: ArgumentHelp("Initial members of a new cluster.", valueName: "name=host:port,…"))
     var initialCluster: MemberList?
 
-    @Option(help: ArgumentHelp("Where it serves JSON over HTTP and the dashboard alone, beside --listen.", valueName: "host:port"))
+    @Option(help: ArgumentHelp("Additional address that serves only JSON over HTTP and the dashboard.", valueName: "host:port"))
     var http: HostPort?
 
     @Option(
         help: ArgumentHelp(
-            "Further names by which browsers reach it over HTTP: others are refused. Add the port for a proxy that rewrites Host.",
+            "Additional host names accepted in HTTP requests; others are refused. Include the port for a proxy that rewrites Host.",
             valueName: "host[:port],…"))
     var httpNames: String?
 
-    @Option(help: ArgumentHelp("A member of the cluster that a new member joins.", valueName: "host:port"))
+    @Option(help: ArgumentHelp("Join an existing cluster through the member at this address.", valueName: "host:port"))
     var join: HostPort?
 
-    @Flag(help: "With --join: receive everything and serve reads, but never vote.")
+    @Flag(help: "With --join: replicate data and serve reads, but never vote.")
     var learner = false
 
     @Option(
@@ -87,7 +90,8 @@ struct Command: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Store size at which growing writes are refused. The smallest voter's quota counts. Default: about a quarter of --memory.",
+            "Store size at which writes that add data are refused. The smallest quota among the voters applies. Default: about "
+                + "a quarter of --memory.",
             valueName: "size"))
     var quota: ByteSize?
 
@@ -101,80 +105,81 @@ struct Command: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Most operations in one branch of a transaction, on every API. Default: 128 on etcd's API, 10000 on the native one.",
+            "Maximum operations in one branch of a transaction, on every API. Default: 128 on etcd's API, 10000 on the native one.",
             valueName: "count"))
     var maxTxnOps: Int?
 
     @Option(
         help: ArgumentHelp(
-            "How far the log may grow, at least, until a snapshot of the store lets it be cut: bytes, or with KiB or MiB (as far "
-                + "as the data directory stays below 128 MiB, or 2.7 times the store).", valueName: "size"))
+            "Minimum log growth between snapshots, in bytes, KiB or MiB. Applies while the data directory stays below 128 MiB "
+                + "or 2.7 times the store size.", valueName: "size"))
     var snapshotAfter: ByteSize?
 
-    @Option(help: ArgumentHelp("The member reads and checks its log and its snapshot within this time, such as 12h.", valueName: "time"))
+    @Option(help: ArgumentHelp("Time for one full integrity check of the log and the snapshot, such as 12h.", valueName: "time"))
     var scrubPeriod = Duration(interval: ReplicaLimits().scrubPeriod)
 
     @Option(help: ArgumentHelp("Time between progress notifications to idle etcd watches that request them.", valueName: "time"))
     var watchProgressInterval = Duration(interval: MemberOptions().watchProgressInterval)
 
-    @Option(help: ArgumentHelp("How often a leader is heard, such as 50ms.", valueName: "time"))
+    @Option(help: ArgumentHelp("Time between leader heartbeats, such as 50ms.", valueName: "time"))
     var heartbeat = Duration(interval: .milliseconds(50))
 
     @Option(
         help: ArgumentHelp(
-            "The shortest silence after which a member campaigns, such as 500ms. A leader whose process ends is replaced at once: this "
-                + "is for one that stands still or is cut off.", valueName: "time"))
+            "Minimum time without a heartbeat before a member starts an election, such as 500ms. Applies to a hung or "
+                + "partitioned leader; a leader whose process exits is replaced at once.", valueName: "time"))
     var electionTimeout = Duration(interval: .milliseconds(500))
 
     @Option(
         help: ArgumentHelp(
-            "This member's certificate, in PEM: it may serve, and its common name is the member's name. With --key and --ca: `swiftwater certs` "
-                + "makes them, and they are read again when they change.", valueName: "file"))
+            "Member certificate (PEM), with serverAuth and the member name as its common name. Requires --key and --ca. "
+                + "`swiftwater certs` creates these files; they are reloaded when they change.", valueName: "file"))
     var cert: String?
 
-    @Option(help: ArgumentHelp("The certificate's key.", valueName: "file"))
+    @Option(help: ArgumentHelp("Private key for --cert.", valueName: "file"))
     var key: String?
 
-    @Option(help: ArgumentHelp("Whose certificates open this member's doors: one authority or several.", valueName: "file"))
+    @Option(help: ArgumentHelp("Trusted certificate authorities; the file may contain several.", valueName: "file"))
     var ca: String?
 
-    @Option(help: ArgumentHelp("Certificates that are revoked: `swiftwater certs revoke` writes the list.", valueName: "file"))
+    @Option(help: ArgumentHelp("Certificate revocation list, as written by `swiftwater certs revoke`.", valueName: "file"))
     var crl: String?
 
-    @Option(help: ArgumentHelp("Where it writes who changed users or members, signed in, or was refused.", valueName: "file|syslog"))
+    @Option(help: ArgumentHelp("Audit log of user and membership changes, sign-ins and denied requests.", valueName: "file|syslog"))
     var auditLog: String?
 
-    @Flag(help: "With --audit-log: a line for every read and write, too. Keys, never values.")
+    @Flag(help: "With --audit-log: also log every read and write. Records keys, never values.")
     var auditData = false
 
     @Flag(
         help: ArgumentHelp(
-            "Without --cert: serve everybody who reaches this member. With it: serve those without TLS as well, and speak to members that "
-                + "have none yet, while a cluster changes over."))
+            "Without --cert: allow plaintext on non-loopback addresses. With --cert: also allow plaintext clients and peers, "
+                + "while a cluster migrates to TLS."))
     var insecure = false
 
-    @Flag(help: "Let anybody cut this member off from the others by gRPC (fault.proto): for experiments and tests only.")
+    @Flag(
+        help: "Enable fault injection over gRPC (fault.proto), which lets any client isolate this member. For experiments and tests only.")
     var enableFaults = false
 
     @Option(
         help: ArgumentHelp(
-            "With --enable-faults: where a `swiftwater up` takes orders from the dashboard, and keeps the token for them. `up` says it itself.",
+            "With --enable-faults: directory of the dashboard's control socket and token. Set by `swiftwater up`.",
             valueName: "dir"))
     var control: String?
 
     @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error or critical.", valueName: "level"))
     var logLevel = Logger.Level.info
 
-    @Option(help: ArgumentHelp("How it writes its log to standard error: for people, or one JSON object a line.", valueName: "format"))
+    @Option(help: ArgumentHelp("Format of the log on standard error: text, or one JSON object per line.", valueName: "format"))
     var logFormat = LogStyle.text
 
     @Option(
         help: ArgumentHelp(
-            "An OpenTelemetry collector (OTLP/HTTP), which gets spans of the requests that come with a sampled traceparent.",
+            "OpenTelemetry collector (OTLP/HTTP) that receives spans for requests with a sampled traceparent.",
             valueName: "http://host:port"))
     var traceEndpoint: TraceEndpoint?
 
-    @Option(help: ArgumentHelp("With --trace-endpoint: the share of requests without a traceparent to trace, 0 to 1.", valueName: "share"))
+    @Option(help: ArgumentHelp("With --trace-endpoint: fraction of requests without a traceparent to trace, 0 to 1.", valueName: "share"))
     var traceSample = 0.0
 
     /// This value holds the flags alone. `merged` holds the environment and the file, too.
@@ -184,10 +189,13 @@ struct Command: ParsableCommand {
             let settings = try Settings(arguments: arguments, environment: ProcessInfo.processInfo.environment)
             if printConfig { print(settings.yaml) }
             let merged = try Self.parse(settings.arguments)
+            if merged.cert == nil, let name = settings.settingThatNeedsTLS {
+                throw settings.failure("--\(name) has an https:// URL, but TLS is off: add --cert, --key and --ca, or use http://")
+            }
             let options: MemberOptions
             do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
             let warnings =
-                settings.ignoredVariables.map { "\($0) is no setting, and is ignored" }
+                settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" }
                 + [options.memoryWarning, options.exposureWarning].compactMap { $0 }
             guard checkConfig || printConfig else {
                 let lines = MemberLog(member: merged.name ?? "swiftwaterd", style: merged.logFormat, level: merged.logLevel)
@@ -244,7 +252,7 @@ struct Command: ParsableCommand {
 
     private var gatewayOptions: GatewayOptions {
         var gateway = GatewayOptions()
-        gateway.names = httpNames?.split(separator: ",").map(String.init) ?? []
+        gateway.names = httpNames?.split(separator: ",").map { String($0).bareAddress } ?? []
         gateway.names += (listen + [advertise, http].compactMap { $0 }).map(\.description)
         gateway.control = enableFaults ? control : nil
         return gateway
@@ -252,7 +260,7 @@ struct Command: ParsableCommand {
 
     private func credentials() throws(StartFailure) -> CredentialStore? {
         guard cert != nil || key != nil || ca != nil || crl != nil else { return nil }
-        guard let cert, let key, let ca else { throw .usage("--cert, --key and --ca go together") }
+        guard let cert, let key, let ca else { throw .usage("--cert, --key and --ca must be given together") }
         do {
             return try CredentialStore(CredentialFiles(certificate: cert, key: key, authorities: ca, revocations: crl))
         } catch {

@@ -71,7 +71,7 @@ actor Life {
             let member = try await startup.start { failure in
                 // An fsync that failed must not be tried again, by anybody: the process ends here and now.
                 log.critical("\(failure)")
-                if failure.isRepairable { log.notice("starting again, to repair that from the other members") }
+                if failure.isRepairable { log.notice("restarting to repair the damage from the other members") }
                 lines.flush(within: Self.lastWords)
                 if failure.isRepairable { Process.startAgain() }
                 _exit(failure.exitCode)
@@ -90,7 +90,7 @@ actor Life {
         guard !isStopping else { return }
         isStopping = true
         let timer = EventLoop.Timer(loop) { [unowned self] in
-            log.error("stopping took too long; what was acknowledged is on disk")
+            log.error("shutdown timed out; all acknowledged writes are on disk")
             end(0)
         }
         timer.start(after: Self.patience)

@@ -38,6 +38,13 @@ struct Settings {
     /// The command line that says the same as all sources together.
     var arguments: [String] { all.flatMap { setting in given[setting.name]?.first.map { setting.arguments($0.content) } ?? [] } }
 
+    /// The first address setting that is given as an https:// URL.
+    var settingThatNeedsTLS: String? {
+        ["listen", "advertise", "initial-cluster", "join", "http"].first { name in
+            given[name]?.first.map { Self.yaml($0.content).lowercased().contains("https://") } ?? false
+        }
+    }
+
     // MARK: Sources
 
     /// Also judges values that another source overrides: they would fail on the day when it no longer does.
@@ -49,7 +56,7 @@ struct Settings {
                 (content, origin) = (value.content, source.origin(setting))
             } catch {
                 // Every text is a string and a list of strings: only a truth value can fail.
-                mistakes.append("\(source.origin(setting)): '\(setting.name)' is true or false")
+                mistakes.append("\(source.origin(setting)): '\(setting.name)' must be true or false")
                 continue
             }
             do {
@@ -81,7 +88,7 @@ struct Settings {
         for variable in ours.keys.sorted() where !known.contains(variable) && !Self.belongsToOthers(variable) {
             let mostEdits = variable.count - Setting.variablePrefix.count > 4 ? 2 : 1
             if let (meant, edits) = nearest(to: variable, among: known), edits <= mostEdits {
-                mistakes.append("\(variable): there is no such setting. Did you mean \(meant)?")
+                mistakes.append("\(variable): unknown setting. Did you mean \(meant)?")
             } else {
                 ignoredVariables.append(variable)
             }
@@ -102,20 +109,20 @@ struct Settings {
             func refuse(_ reason: String) { mistakes.append("\(path):\(entry.line): '\(entry.key)' \(reason)") }
             guard let setting = all.first(where: { $0.name == entry.key }) else {
                 let meant = nearest(to: entry.key, among: all.map(\.name)).map { " Did you mean '\($0.candidate)'?" }
-                refuse("is no setting.\(meant ?? "")")
+                refuse("is not a known setting.\(meant ?? "")")
                 continue
             }
             if let first = lines[entry.key] {
-                refuse("stands in line \(first) already")
+                refuse("is a duplicate key (first on line \(first))")
                 continue
             }
             lines[entry.key] = entry.line
             switch entry.value {
-            case _ where setting.name == "config": refuse("cannot name a second file")
-            case .nothing, .list([]): refuse("has no value: give it one, or leave it out")
+            case _ where setting.name == "config": refuse("cannot be set in a configuration file")
+            case .nothing, .list([]): refuse("has no value: set one, or remove the key")
             case .text(let text): values[setting.key] = setting.value([text])
             case .list(let texts) where setting.takesList: values[setting.key] = setting.value(texts)
-            case .list, .nested: refuse(setting.takesList ? "takes a text or a list of texts: \(setting.valueName)" : "takes one value")
+            case .list, .nested: refuse(setting.takesList ? "takes a string or a list of strings: \(setting.valueName)" : "takes one value")
             }
         }
         return Source(provider: InMemoryProvider(values: values)) { "\(path):\(lines[$0.name, default: 0])" }

@@ -104,7 +104,7 @@ struct ClusterCallTests {
         #expect(change == (4, 1) && compaction == (4, 3))
         let error = await #expect(throws: ClientError.self) { try await client.get("k", at: first) }
         guard case .rejected(let status)? = error?.kind else { throw Status(.internal, "\(error, default: "no error")") }
-        #expect(status.code == .outOfRange && status.message.contains("the earliest that can be read is 3"))
+        #expect(status.code == .outOfRange && status.message.contains("the earliest available is 3"))
         await client.close()
     }
 

@@ -53,7 +53,7 @@ extension ClusterTests {
                 #expect(try await cluster.client(old).faults().dropped > 0)
                 // As long as a keepalive takes, and longer: the connection breaks, and is not made again.
                 try await eventually("the connection is found dead") {
-                    try String(contentsOf: cluster.log(of: old), encoding: .utf8).contains("does not greet: no answer")
+                    try String(contentsOf: cluster.log(of: old), encoding: .utf8).contains("failed the peer handshake: no answer")
                 }
                 let healed = await cluster.newestTerm()
                 try await cluster.client(old).heal()

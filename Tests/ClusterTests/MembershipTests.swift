@@ -67,7 +67,7 @@ extension ClusterTests {
                 try await cluster.waitForVoters(["n1", "n2", "n3", "n4"])
                 await load.stop()
                 try await cluster.waitUntilCaughtUp("n4")
-                #expect(cluster.logText(of: "n4").contains("a snapshot from the leader is installed"))
+                #expect(cluster.logText(of: "n4").contains("installed a snapshot from the leader"))
                 #expect(try await load.wrong(at: cluster.client("n4"), isLocal: true) == [])
                 // What it has is on its disk.
                 try await cluster["n4"].killNow()

@@ -62,7 +62,7 @@ extension ClusterTests {
                     try cluster.start(away, more: Self.often)
                     try await eventually("\(away) is being sent a snapshot") {
                         try cluster.files(of: away).contains { $0.hasPrefix("snapshot-") && $0.hasSuffix(".new") }
-                            || cluster.logText(of: away).contains("a snapshot from the leader is installed")
+                            || cluster.logText(of: away).contains("installed a snapshot from the leader")
                     }
                     try await cluster[away].killNow()
                 }
@@ -70,7 +70,7 @@ extension ClusterTests {
                 try await cluster.waitUntilCaughtUp(away, within: 60)
                 await load.stop()
                 try await cluster.waitUntilCaughtUp(away)
-                #expect(cluster.logText(of: away).contains("a snapshot from the leader is installed"))
+                #expect(cluster.logText(of: away).contains("installed a snapshot from the leader"))
                 #expect(try await load.wrong(at: cluster.client(away), isLocal: true) == [])
                 // It counts for the majority again.
                 let third = cluster.names.first { $0 != leader && $0 != away }!

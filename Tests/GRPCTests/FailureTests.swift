@@ -270,7 +270,7 @@ struct FailureTests {
         await harness.onServer { harness.server.ignoreConnections() }
         let result = await harness.unary(channel, "/t.T/Never", "x")
         #expect(result.status.code == .unavailable)
-        #expect(result.status.message.contains("no sign of life"))
+        #expect(result.status.message.contains("keepalive ping"))
         await harness.stop()
     }
 

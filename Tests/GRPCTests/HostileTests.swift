@@ -62,7 +62,7 @@ struct HostileTests {
     @Test(
         "A client that never reads its answers is dropped, at the limit or for its silence; others go on",
         arguments: [
-            (8 << 20, "bytes of answers wait"), (1 << 30, "no sign of life"),
+            (8 << 20, "bytes of responses are unread"), (1 << 30, "keepalive ping"),
         ])
     func neverReads(limit: Int, reason: String) async throws {
         var options = ServerOptions()

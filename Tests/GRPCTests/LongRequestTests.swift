@@ -96,7 +96,8 @@ final class LongRequestTests {
         #expect(!server.feed(compressedCall(1, "/t.T/Chat")).contains { $0.isHeaders })
         server.startLongRequests()
         #expect(
-            server.output().fields(HeaderReader(), stream: 1)["grpc-message"] == "a message unpacks to more than the limit of 262144 bytes")
+            server.output().fields(HeaderReader(), stream: 1)["grpc-message"]
+                == "a message decompresses to more than the limit of 262144 bytes")
     }
 
     @Test("What a compressed stream has sent while it waited at the gate comes piece by piece, and its end comes last")

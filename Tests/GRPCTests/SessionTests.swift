@@ -180,7 +180,7 @@ struct SessionTests {
     func garbage(bytes: [UInt8]) {
         let server = RawServer()
         server.feed(bytes)
-        #expect(server.session.failure == "what came is not HTTP/2")
+        #expect(server.session.failure == "the received data is not HTTP/2")
     }
 
     @Test("Garbage after the preface is answered with GOAWAY")
@@ -288,7 +288,7 @@ struct SessionTests {
         }
         #expect(server.session.failure == nil)
         for _ in 0..<400 { _ = server.advance(.milliseconds(250)) }
-        #expect(server.session.failure?.contains("no sign of life") == true)
+        #expect(server.session.failure?.contains("keepalive ping") == true)
     }
 
     @Test("Messages in transfer have a limit for each connection")

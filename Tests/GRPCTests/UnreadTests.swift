@@ -59,7 +59,7 @@ struct UnreadTests {
             stream += 2
         }
         // The window of the connection lets 65,535 bytes out, the rest stays.
-        #expect(server.session.failure?.contains("bytes of answers wait") == true)
+        #expect(server.session.failure?.contains("bytes of responses are unread") == true)
         #expect(stream > 50 && stream < 100)
         #expect(other.failure == nil)
         other.end()

@@ -122,7 +122,7 @@ import Testing
     func mixed() throws {
         let one = backup(try SnapshotTests().sample(seed: 8, commands: 60))
         let other = backup(try SnapshotTests().sample(seed: 9, commands: 59))
-        #expect(throws: BackupFault.damaged(at: UInt64(one.count - 32), "it ends another content than this")) {
+        #expect(throws: BackupFault.damaged(at: UInt64(one.count - 32), "the trailer does not match the content")) {
             try check(Array(one.dropLast(32)) + other.suffix(32))
         }
         #expect(throws: BackupFault.self) { try check(Array(one.prefix(64)) + other.dropFirst(64)) }

@@ -59,7 +59,7 @@ import Testing
         #expect(try Self.apply(&store, .compaction, Compaction.encode(1)).result == .compacted(3), "it is over already")
         #expect(Self.reason(try Self.apply(&store, .compaction, Compaction.encode(6)).result) == .revisionAhead(newest: 5))
         let refusal = try #require(store.space.frozen().refusal(at: 2))
-        #expect(refusal.code == .outOfRange && refusal.message.hasSuffix("the earliest that can be read is 3"))
+        #expect(refusal.code == .outOfRange && refusal.message.hasSuffix("the earliest available is 3"))
         #expect(store.space.frozen().refusal(at: 0) == nil && store.space.frozen().refusal(at: 5) == nil)
     }
 

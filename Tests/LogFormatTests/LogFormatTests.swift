@@ -160,7 +160,7 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
     @Test("Blank and newer records are told from unreadable ones")
     func faults() {
         #expect(throws: RecordFault.blank) { try StateSlot(decoding: Format.zeroBlock) }
-        #expect(throws: RecordFault.unreadable("the file ends here")) { try StateSlot(decoding: Format.zeros(63)) }
+        #expect(throws: RecordFault.unreadable("unexpected end of file")) { try StateSlot(decoding: Format.zeros(63)) }
         var newer = StateSlot(number: 1, member: 7, term: 1, votedFor: nil).encode().array
         newer[4] = 3
         #expect(throws: RecordFault.unreadable("the checksum does not match")) { try StateSlot(decoding: Bytes(newer)) }

@@ -14,7 +14,7 @@ struct TransferRefusalTests {
         cluster.isolate(away.number)
         cluster.run(for: .seconds(3))
         #expect(refusal(of: away.id, by: leader, in: cluster)?.contains("has not heard from it") == true)
-        #expect(refusal(of: MemberID(99), by: leader, in: cluster)?.contains("no voter") == true)
+        #expect(refusal(of: MemberID(99), by: leader, in: cluster)?.contains("not a voter") == true)
     }
 
     private func refusal(of target: MemberID, by leader: VirtualMember, in cluster: VirtualCluster) -> String? {

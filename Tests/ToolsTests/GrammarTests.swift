@@ -197,7 +197,7 @@ struct GrammarTests {
             ("history --age 10", "--age takes a length of time like 10m or 7d, up to 366d, not '10'", nil),
             ("history --bytes 1GB", "--bytes takes a size like 512MiB or 1GiB, not '1GB'", nil),
             (
-                "history --bytes 1KiB", "history: the past can have 1 MiB to 1 TiB, or 0 bytes: then none is kept; not 1024 bytes", nil
+                "history --bytes 1KiB", "history: history size must be 1 MiB to 1 TiB, or 0 to keep no history, not 1024 bytes", nil
             ),
             ("if revision k ~ 1", "if: '~' compares nothing", "these do: = != > <"),
             ("if revision k = x", "if: revision is a whole number, not 'x'", nil),

@@ -36,7 +36,7 @@ struct LabReportTests {
         experiment.answer = ["It is, after \(Self.nasty)."]
         experiment.timeline = timeline
         experiment.tables = [LabTable(title: "Statuses", headings: ["member", "term"], rows: [["n1", Self.nasty]])]
-        experiment.claims = [LabClaim(text: "What was acknowledged is there: 5 of 5 writes.", holds: true)]
+        experiment.claims = [LabClaim(text: "Acknowledged writes are in the store: 5 of 5 writes.", holds: true)]
         return LabReport(
             version: "9.9", members: ["n1", "n2"], seconds: 61.25, experiments: [experiment],
             claims: [LabClaim(text: "No term had two leaders.", holds: true)])
@@ -48,7 +48,7 @@ struct LabReportTests {
         for expected in [
             "<!doctype html>", "2 · The leader stops", "Is the write there?", "It is, after &lt;script&gt;", "n1 is killed", "61.3 s",
             "Swiftwater 9.9",
-            "What was acknowledged is there: 5 of 5 writes.", "✓ All 2 promises that were tried were kept.", "No term had two leaders.",
+            "Acknowledged writes are in the store: 5 of 5 writes.", "✓ All 2 tested guarantees held.", "No term had two leaders.",
             "<th scope=\"row\">n1</th>", "n1 did not answer, from 1.00 s to 4.00 s", "★ term 4",
         ] {
             #expect(html.contains(expected), "\(expected)")
@@ -63,12 +63,12 @@ struct LabReportTests {
     @Test("A broken promise is seen in every form of the report")
     func broken() {
         var broken = report
-        broken.experiments[0].claims[0] = LabClaim(text: "What was acknowledged is there: 4 of 5 writes.", holds: false)
+        broken.experiments[0].claims[0] = LabClaim(text: "Acknowledged writes are in the store: 4 of 5 writes.", holds: false)
         #expect(!broken.isSound && report.isSound)
-        let sentence = "1 of 2 promises that were tried were BROKEN: What was acknowledged is there: 4 of 5 writes."
+        let sentence = "1 of 2 tested guarantees were BROKEN: Acknowledged writes are in the store: 4 of 5 writes."
         #expect(broken.verdict == sentence)
-        #expect(broken.html.contains("✗ \(sentence)") && broken.html.contains("<li class=\"bad\">✗ BROKEN: What was"))
-        #expect(broken.markdown.contains("**\(sentence)**") && broken.markdown.contains("- ✗ **BROKEN**: What was"))
+        #expect(broken.html.contains("✗ \(sentence)") && broken.html.contains("<li class=\"bad\">✗ BROKEN: Acknowledged"))
+        #expect(broken.markdown.contains("**\(sentence)**") && broken.markdown.contains("- ✗ **BROKEN**: Acknowledged"))
         #expect(broken.json.text.hasPrefix("{\"sound\":false,"))
         #expect(broken.summary("d").contains(sentence))
     }

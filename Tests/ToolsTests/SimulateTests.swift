@@ -43,12 +43,12 @@ struct SimulateTests {
     @Test(
         "Wrong usage",
         arguments: [
-            ("--seed 1 --seeds 1..2", "--seed and --seeds cannot stand together"),
-            ("--seeds 5..1", "--seeds takes the first and the last of at most 100,000,000 seeds, like 1..100, not '5..1'"),
-            ("--members 4", "--members is 1, 3, 5 or 7, not 4"),
-            ("--faults fire", "--faults takes some of network, process, disk, membership, or none, not 'fire'"),
+            ("--seed 1 --seeds 1..2", "--seed and --seeds are mutually exclusive"),
+            ("--seeds 5..1", "--seeds takes a range of at most 100,000,000 seeds, like 1..100, not '5..1'"),
+            ("--members 4", "--members must be 1, 3, 5 or 7, not 4"),
+            ("--faults fire", "--faults takes any of network, process, disk, membership, or none, not 'fire'"),
             ("--duration soon", "--duration takes a length of time like 120s or 2m, not 'soon'"),
-            ("--sabotage vote-twcie", "there is no bug 'vote-twcie' to plant"),
+            ("--sabotage vote-twcie", "unknown bug 'vote-twcie'"),
             ("--uproot", "--uproot needs a bug: --sabotage NAME"),
             ("--only-faults 0", "--only-faults takes numbers from 1, like 3,7-9, or none; not '0'"),
             ("--output xml", "--output is text or json, not 'xml'"),

@@ -28,7 +28,7 @@ struct RefusalTests {
         #expect(refusal("", codec.decodeDelete) == .emptyKey)
         #expect(refusal(codec.encodeRequest(.set(key: "", value: .data("v"))), codec.decodeSet) == .emptyKey)
         #expect(refusal(codec.encodeRequest(.append(key: "", suffix: "v")), codec.decodeAppend) == .emptyKey)
-        #expect(Wire.DecodeFailure.emptyKey.message == "the key is empty: a key has 1 to 65536 bytes")
+        #expect(Wire.DecodeFailure.emptyKey.message == "the key is empty: a key must have 1 to 65536 bytes")
     }
 
     @Test("A key of 64 KiB is read, one of a byte more is not")
@@ -123,7 +123,7 @@ struct RefusalTests {
         let second: Bytes = [0x0a, 2, 0x0a, 0, 0x0a, 2, 0x12, 0]
         let failure = refusal(second, codec.decodeTransact)
         #expect(failure == .inOperation(2, .emptyKey))
-        #expect(failure?.message == "operation 2: the key is empty: a key has 1 to 65536 bytes")
+        #expect(failure?.message == "operation 2: the key is empty: a key must have 1 to 65536 bytes")
         // { delete: { key: "k", request_id: { } } } and { get: { key: "k", consistency: LOCAL } }
         let identified: Bytes = [0x0a, 7, 0x2a, 5, 0x0a, 1, 0x6b, 0x42, 0]
         #expect(refusal(identified, codec.decodeTransact) == .inOperation(1, .misplaced("request_id")))

@@ -162,7 +162,7 @@ extension OperationResult {
 extension EtcdStatus {
     /// RESOURCE_EXHAUSTED would tell a writer that nothing was applied.
     fileprivate static func tooManyLists(wasWritten: Bool) -> Status {
-        let reason = "the answer has over \(Outcome.mostListBytes >> 20) MiB of lists: ask for fewer, or use the API of Swiftwater"
+        let reason = "the response has over \(Outcome.mostListBytes >> 20) MiB of lists: request fewer keys, or use the native API"
         return wasWritten ? Status(.unknown, "the write was applied, but \(reason)") : Status(.resourceExhausted, reason)
     }
 

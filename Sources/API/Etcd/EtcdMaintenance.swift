@@ -67,7 +67,8 @@ extension EtcdServices {
             return call.fail(Status(etcd: refusal.failure))
         }
         guard action != .activate || type == .unspecified else {
-            return call.fail(Status(.failedPrecondition, "alarms cannot be raised by hand: NOSPACE follows the quota and the disk"))
+            return call.fail(
+                Status(.failedPrecondition, "alarms cannot be raised manually: NOSPACE is set by the quota and by free disk space"))
         }
         let isListed = action == .get && call.store.cluster.hasSpaceAlarm && (type == .unspecified || type == .noSpace)
         call.reply(call.codec.encodeEtcdAlarms(full: isListed ? [call.store.cluster.memberID] : [], call.header))

@@ -66,10 +66,10 @@ struct Query {
             // Not `contains`: `String` hashes a run of combining marks in quadratic time.
             let given = percentDecoded(part[..<sign])
             guard let name = allowed.first(where: { Bytes(utf8: $0) == given }) else {
-                throw BadRequest("there is no parameter '\(part[..<sign].prefix(64))'")
+                throw BadRequest("unknown parameter '\(part[..<sign].prefix(64))'")
             }
             guard let value = percentDecoded(part[sign...].dropFirst()) else {
-                throw BadRequest("in '\(name)' a percent sign is not followed by two digits")
+                throw BadRequest("invalid percent-encoding in '\(name)': a percent sign must be followed by two hex digits")
             }
             guard values.updateValue(value, forKey: name) == nil else { throw BadRequest("'\(name)' occurs twice") }
         }

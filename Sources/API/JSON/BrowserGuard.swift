@@ -21,7 +21,7 @@ final class BrowserGuard {
         if origin == nil, field == lastKnownHost { return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil }
         // Two `Host` fields are joined with a comma, which no authority has (RFC 9112, section 3.2).
         guard !field.utf8.contains(UInt8(ascii: ",")), let host = Authority(field) else {
-            return .text(400, "a request has one Host header, with the host that it is for\n")
+            return .text(400, "the request must have exactly one valid Host header\n")
         }
         if known.isName(host) { lastKnownHost = field }
         var known = known
@@ -33,7 +33,7 @@ final class BrowserGuard {
         // site's own.
         guard known.isName(host) else {
             return .text(
-                421, "'\(host.host)' is not a name of this member: ask for it by its address, or start it with --http-names \(host.host)\n")
+                421, "'\(host.host)' is not a name of this member: use its address, or start it with --http-names \(host.host)\n")
         }
         guard let origin else {
             return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil
@@ -137,5 +137,5 @@ struct KnownAddresses: Sendable {
 }
 
 extension Reply {
-    fileprivate static let foreignPage = Reply.text(403, "a page from elsewhere may not speak to this cluster\n")
+    fileprivate static let foreignPage = Reply.text(403, "cross-origin requests are not allowed\n")
 }

@@ -89,7 +89,7 @@ struct Reply: Error {
 extension Failure {
     static let noAnswerInTime = Failure(
         .deadlineExceeded,
-        "no answer in time: if it was a write, it may have been applied; send it again with the same request_id, or read first",
+        "request timed out: if it was a write, it may have been applied; retry with the same request_id, or read first",
         notApplied: false)
 
     /// A value that is too large differs from too many requests at a time, though gRPC has one code for both.

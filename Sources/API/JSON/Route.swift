@@ -29,7 +29,7 @@ struct Route {
 
     func refusal(of method: String) -> Reply? {
         if methods.contains(method) { return nil }
-        return !methods.isEmpty ? .allowing(methods) : style.isEtcd ? .etcdNotFound : .text(404, "there is nothing here\n")
+        return !methods.isEmpty ? .allowing(methods) : style.isEtcd ? .etcdNotFound : .text(404, "not found\n")
     }
 }
 

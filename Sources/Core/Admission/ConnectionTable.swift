@@ -98,7 +98,8 @@ public final class ConnectionTable {
         move(seat, to: .evicted)
         let leaving = seats.count - spares.count - ledger.used(.connections)
         seat.occupant?.evict(
-            because: "others need its place: the limit is \(ledger.limit(.connections)) connections", isUrgent: leaving > Self.mostLeaving)
+            because: "other clients need the slot: the limit is \(ledger.limit(.connections)) connections",
+            isUrgent: leaving > Self.mostLeaving)
     }
 
     // MARK: Bytes
@@ -118,13 +119,13 @@ public final class ConnectionTable {
         growth[account.index] = 0
         var left = seats.reduce(total) { $1.state == .evicted ? $0 - $1.held(account).bytes : $0 }
         guard left > limit else { return }
-        let what = account == .inbound ? "bytes of unfinished requests are held" : "bytes of answers wait for clients"
+        let what = account == .inbound ? "bytes of unfinished requests are held" : "bytes of responses are unread"
         for seat in EvictionOrder.forBytes(account, seats, at: now) where left > limit && seat.state != .left {
             let bytes = seat.held(account).bytes
             left -= bytes
             move(seat, to: .evicted)
             ledger.countRefusal(account)
-            seat.occupant?.evict(because: "\(total) \(what), \(bytes) of them for this one", isUrgent: true)
+            seat.occupant?.evict(because: "\(total) \(what), \(bytes) of them on this connection", isUrgent: true)
         }
     }
 }

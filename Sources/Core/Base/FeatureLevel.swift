@@ -84,7 +84,7 @@ public enum EntryObjection: Error, Sendable, Equatable, CustomStringConvertible 
     public var description: String {
         switch self {
         case .unknown(let kind, let version):
-            "this program does not know entries of kind \(kind), version \(version): a later one is needed here"
+            "unsupported entry of kind \(kind), version \(version): upgrade this member"
         case .unreadable(let why): "its content cannot be read: \(why)"
         case .tooLarge(let size): "it has \(size) bytes, more than a segment of the log can hold"
         }

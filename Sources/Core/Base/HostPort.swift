@@ -9,6 +9,7 @@ public struct HostPort: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Nil when `text` is no HOST:PORT.
+    @_disfavoredOverload
     public init?(_ text: String) {
         do { try self.init(parsing: text, mayBeAnyPort: true) } catch { return nil }
     }
@@ -98,13 +99,20 @@ public struct NamedAddress: Sendable, Hashable {
 
     /// Nil when `text` is no NAME=HOST:PORT.
     public init?(_ text: String) {
-        guard let sign = text.firstIndex(of: "="), let address = HostPort(String(text[text.index(after: sign)...]))
+        guard let sign = text.firstIndex(of: "="), let address = HostPort(String(text[text.index(after: sign)...]).bareAddress)
         else { return nil }
         self.init(name: String(text[..<sign]), address: address)
     }
 }
 
 extension String {
+    /// A typed address without surrounding blanks and, if it is an HTTP or HTTPS URL, without its scheme and trailing slash.
+    public var bareAddress: String {
+        let text = self[...].trimmed
+        guard let scheme = ["http://", "https://"].first(where: { text.lowercased().hasPrefix($0) }) else { return String(text) }
+        return String(text.dropFirst(scheme.count).dropLast(text.hasSuffix("/") ? 1 : 0))
+    }
+
     /// HOST of HOST:PORT.
     public var withoutPort: Substring { self[..<(lastIndex(of: ":") ?? endIndex)] }
 }

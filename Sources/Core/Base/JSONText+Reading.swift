@@ -30,7 +30,7 @@ extension JSONText {
         reader.allowsTrailingCommas = allowsTrailingCommas
         self = try reader.readValue(depth: 0)
         reader.skipBlanks()
-        guard reader.isAtEnd else { throw Failure("something behind the value", at: reader.offset) }
+        guard reader.isAtEnd else { throw Failure("unexpected data after the value", at: reader.offset) }
     }
 
     /// Values that stand one behind the other, read as strictly. The rest behind `limit` of them is not read.
@@ -118,17 +118,17 @@ private struct JSONReader {
         if take("}") { return .object(members) }
         repeat {
             skipBlanks()
-            guard next == UInt8(ascii: "\"") else { throw failure("no member's name") }
+            guard next == UInt8(ascii: "\"") else { throw failure("expected a field name") }
             let name = try readString()
             guard name.utf8.count <= JSONText.maxNameBytes else { throw failure("a name of more than \(JSONText.maxNameBytes) bytes") }
             guard members.count < JSONText.maxMembers else { throw failure("an object of more than \(JSONText.maxMembers) members") }
             guard !members.contains(where: { $0.0.hasSameBytes(as: name) }) else { throw failure("'\(name)' occurs twice in one object") }
             skipBlanks()
-            guard take(":") else { throw failure("no colon behind a member's name") }
+            guard take(":") else { throw failure("expected a colon after the field name") }
             members.append((name, try readValue(depth: depth + 1)))
             skipBlanks()
         } while takeComma(before: "}")
-        guard take("}") else { throw failure("an object that does not end") }
+        guard take("}") else { throw failure("unterminated object") }
         return .object(members)
     }
 
@@ -141,7 +141,7 @@ private struct JSONReader {
             values.append(try readValue(depth: depth + 1))
             skipBlanks()
         } while takeComma(before: "]")
-        guard take("]") else { throw failure("an array that does not end") }
+        guard take("]") else { throw failure("unterminated array") }
         return .array(values)
     }
 
@@ -177,12 +177,12 @@ private struct JSONReader {
                 offset += 1
             }
         }
-        throw failure("a string that does not end")
+        throw failure("unterminated string")
     }
 
     private mutating func readEscape(into text: inout [UInt8]) throws(JSONText.Failure) {
         offset += 1
-        guard let kind = next else { throw failure("a string that does not end") }
+        guard let kind = next else { throw failure("unterminated string") }
         offset += 1
         switch kind {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "/"): text.append(kind)
@@ -194,14 +194,14 @@ private struct JSONReader {
         case UInt8(ascii: "u"):
             var code = try readFourDigits()
             if code >> 10 == 0x36 {
-                guard take("\\"), take("u") else { throw failure("half a surrogate pair") }
+                guard take("\\"), take("u") else { throw failure("unpaired surrogate") }
                 let low = try readFourDigits()
-                guard low >> 10 == 0x37 else { throw failure("half a surrogate pair") }
+                guard low >> 10 == 0x37 else { throw failure("unpaired surrogate") }
                 code = 0x1_0000 + (code & 0x3ff) << 10 + low & 0x3ff
             }
-            guard let scalar = Unicode.Scalar(code) else { throw failure("half a surrogate pair") }
+            guard let scalar = Unicode.Scalar(code) else { throw failure("unpaired surrogate") }
             text.append(contentsOf: scalar.utf8)
-        default: throw JSONText.Failure("an escape that JSON does not have", at: offset - 1)
+        default: throw JSONText.Failure("invalid escape sequence", at: offset - 1)
         }
     }
 
@@ -209,7 +209,7 @@ private struct JSONReader {
         var code: UInt32 = 0
         for _ in 0..<4 {
             guard let byte = next, let digit = Character(Unicode.Scalar(byte)).hexDigitValue else {
-                throw failure("not four hexadecimal digits")
+                throw failure("expected four hexadecimal digits")
             }
             code = code << 4 | UInt32(digit)
             offset += 1

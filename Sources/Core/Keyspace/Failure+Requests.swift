@@ -19,21 +19,23 @@ extension Failure {
         .unavailable, "no leader is known: ask another member; a majority of them must be up and reach each other")
     public static let needsUpgrade = Failure(
         .unavailable,
-        "some member runs an older version, which knows neither comparisons nor a past of the store: upgrade all members. Or this one is still catching up"
+        "comparisons and history are unavailable: a member runs an older version (upgrade all members), or this one is still catching up"
     )
     public static let leasesUnknown = Failure(
-        .unavailable, "some member runs an older version, which knows no leases: upgrade all members. Or this one is still catching up")
+        .unavailable, "leases are unavailable: a member runs an older version (upgrade all members), or this one is still catching up")
     public static let rangesUnknown = Failure(
         .unavailable,
-        "some member runs an older version, which neither reads nor deletes ranges in transactions: upgrade all members. Or this one is still catching up"
+        "range reads and deletes in transactions are unavailable: a member runs an older version (upgrade all members), or "
+            + "this one is still catching up"
     )
     public static let usersUnknown = Failure(
-        .unavailable, "some member runs an older version, which knows no users: upgrade all members. Or this one is still catching up")
+        .unavailable,
+        "users and roles are unavailable: a member runs an older version (upgrade all members), or this one is still catching up")
     public static let mirrors = OperationFailure(operation: 0, reason: .mirrors).refusal(inTransaction: false)
     /// To whoever brings what changed there.
     public static let mirrorsNothing = Failure(
-        .failedPrecondition, "this store follows no etcd, or no longer: it takes the writes of clients")
-    public static let noRequest = Failure(.invalidArgument, "nobody may ask for an entry of this kind")
+        .failedPrecondition, "this store is not mirroring an etcd cluster: it accepts client writes")
+    public static let noRequest = Failure(.invalidArgument, "entries of this kind cannot be proposed")
     public static let behind = Failure(
         .unavailable, "this member lags behind the leader and has not caught up in time: ask another one")
     public static let removed = Failure(
@@ -52,7 +54,7 @@ extension Failure {
     public static let tooLarge = Failure(
         .resourceExhausted, "the request is larger than one log entry can be: send it in parts")
     public static let overtaken = Failure(
-        .unavailable, "another leader's entry took the place of this write, which is not applied: try again")
+        .unavailable, "the write was not applied because a new leader replaced its entry: try again")
     public static let transferTimedOut = Failure(
-        .deadlineExceeded, "the other member did not take over in time; the leader has not changed")
+        .deadlineExceeded, "the target member did not take over in time; the leader has not changed")
 }

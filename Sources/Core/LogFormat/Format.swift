@@ -96,10 +96,10 @@ struct Envelope {
 
     /// Checks everything but the fields.
     func open(_ bytes: UnsafeRawBufferPointer, member: MemberID) throws(RecordFault) {
-        guard bytes.count >= size else { throw .unreadable("the file ends here") }
+        guard bytes.count >= size else { throw .unreadable("unexpected end of file") }
         let record = UnsafeRawBufferPointer(rebasing: bytes[..<size])
         guard matchesMagic(record) else {
-            throw isBlank(record) ? .blank : .unreadable("no record begins like this")
+            throw isBlank(record) ? .blank : .unreadable("invalid record header")
         }
         let crc = UInt32(littleEndian: record.loadUnaligned(fromByteOffset: size - 4, as: UInt32.self))
         guard crc == Format.checksum(UnsafeRawBufferPointer(rebasing: record[..<(size - 4)]), of: member) else {
@@ -107,7 +107,7 @@ struct Envelope {
         }
         let version = UInt16(littleEndian: record.loadUnaligned(fromByteOffset: 4, as: UInt16.self))
         guard version <= self.version else { throw .newerFormat(Int(version)) }
-        guard version > 0 else { throw .invalid("there is no format 0") }
+        guard version > 0 else { throw .invalid("invalid format version 0") }
     }
 }
 

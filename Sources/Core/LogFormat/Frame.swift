@@ -61,12 +61,12 @@ public struct FrameHeader: Sendable, Equatable {
         blankSectors = Int(bytes.number(48, UInt32.self))
         payloadChecksum = bytes.number(52)
         let flags = bytes.number(56, UInt32.self)
-        guard flags & 0xFFFC == 0 else { throw .invalid("a flag that does not exist") }
+        guard flags & 0xFFFC == 0 else { throw .invalid("unknown flag") }
         restarts = flags & 1 != 0
         isShared = flags & 2 != 0
         group = UInt64(flags >> 16)
-        guard sequence > 0, firstIndex > 0 else { throw .invalid("a frame counts from 1") }
-        guard firstIndex.rawValue <= .max - UInt64(count) else { throw .invalid("indexes run over") }
+        guard sequence > 0, firstIndex > 0 else { throw .invalid("frame numbering must start at 1") }
+        guard firstIndex.rawValue <= .max - UInt64(count) else { throw .invalid("index overflow") }
         let uncommitted = bytes.number(12, UInt32.self)
         if format > 1, uncommitted < .max { committed = Index(lastIndex.rawValue - min(lastIndex.rawValue, UInt64(uncommitted))) }
     }
@@ -169,12 +169,12 @@ public enum Frame {
         while !rest.isEmpty {
             let part = try FrameHeader(decoding: rest, member: member)
             guard !part.isShared, part.sequence == header.sequence, part.extent <= rest.count else {
-                throw .invalid("a group's part of the frame belongs elsewhere")
+                throw .invalid("a group's part does not match its frame")
             }
             parts.append((part, rest[0..<part.extent]))
             rest = rest[part.extent..<rest.count]
         }
-        guard parts.count == header.count else { throw .invalid("the frame does not hold as many parts as its header announces") }
+        guard parts.count == header.count else { throw .invalid("the frame's part count does not match its header") }
         return parts
     }
 
@@ -197,7 +197,7 @@ public enum Frame {
                 let entry = try Entry(unpacking: try reader.readLengthDelimited())
                 if header.format > 1 { _ = try reader.read(UInt64.self) }
                 guard entry.index == expected else {
-                    throw RecordFault.invalid("entry \(expected) was expected and entry \(entry.index) found")
+                    throw RecordFault.invalid("expected entry \(expected), found entry \(entry.index)")
                 }
                 entries.append(entry)
                 expected = expected.next
@@ -208,7 +208,7 @@ public enum Frame {
             throw .invalid("entry \(expected) cannot be decoded")
         }
         guard entries.count == header.count, (entries.last?.term ?? 0) == header.lastTerm else {
-            throw .invalid("the frame does not hold the entries that its header announces")
+            throw .invalid("the frame's entries do not match its header")
         }
         return entries
     }

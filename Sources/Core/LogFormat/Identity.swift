@@ -50,7 +50,7 @@ extension Identity {
 
     /// What `encode` wrote: all of `bytes`.
     public init(decoding bytes: Bytes) throws(RecordFault) {
-        guard bytes.count <= Self.maxBytes else { throw .unreadable("no identity is that large") }
+        guard bytes.count <= Self.maxBytes else { throw .unreadable("the identity record is too large") }
         let (member, cluster, name, configuration) = try bytes.withUnsafeBytes {
             (buffer) throws(RecordFault) -> (MemberID, ClusterID, Bytes, Bytes) in
             guard buffer.count >= Self.fixedBytes + 4 else { throw .unreadable("the file is too short") }
@@ -59,14 +59,14 @@ extension Identity {
             let nameEnd = Self.fixedBytes + Int(buffer.number(32, UInt32.self))
             let end = nameEnd + Int(buffer.number(36, UInt32.self))
             guard buffer.number(8, UInt64.self) == UInt64(buffer.count), end + 4 == buffer.count else {
-                throw .invalid("its lengths contradict each other")
+                throw .invalid("inconsistent length fields")
             }
             return (
                 member, ClusterID(buffer.number(24, UInt64.self)), bytes[Self.fixedBytes..<nameEnd],
                 bytes[nameEnd..<end]
             )
         }
-        guard let text = name.utf8String, member != 0 else { throw .invalid("no member is called that") }
+        guard let text = name.utf8String, member != 0 else { throw .invalid("invalid member name") }
         self.init(member: member, name: text, cluster: cluster, configuration: configuration)
     }
 }

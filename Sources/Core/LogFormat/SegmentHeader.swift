@@ -28,10 +28,10 @@ public struct SegmentHeader: Sendable, Equatable {
 
     public init(decoding bytes: Bytes) throws(RecordFault) {
         self = try bytes.withUnsafeBytes { (bytes) throws(RecordFault) in
-            guard bytes.count >= 24 else { throw .unreadable("the file ends here") }
+            guard bytes.count >= 24 else { throw .unreadable("unexpected end of file") }
             let member = MemberID(bytes.number(16, UInt64.self))
             try Self.envelope.open(bytes, member: member)
-            guard let size = Int(exactly: bytes.number(24, UInt64.self)) else { throw .invalid("no file is that large") }
+            guard let size = Int(exactly: bytes.number(24, UInt64.self)) else { throw .invalid("invalid file size") }
             return SegmentHeader(segment: bytes.number(8), member: member, size: size)
         }
     }

@@ -36,7 +36,7 @@ public struct SnapshotHeader: Sendable, Equatable {
     public init(decoding bytes: Bytes, member: MemberID) throws(RecordFault) {
         self = try bytes.withUnsafeBytes { (bytes) throws(RecordFault) in
             try Self.envelope.open(bytes, member: member)
-            guard let length = Int(exactly: bytes.number(24, UInt64.self)) else { throw .invalid("no file is that large") }
+            guard let length = Int(exactly: bytes.number(24, UInt64.self)) else { throw .invalid("invalid file size") }
             return SnapshotHeader(
                 index: Index(bytes.number(8, UInt64.self)), term: Term(bytes.number(16, UInt64.self)), member: member,
                 length: length)

@@ -47,11 +47,11 @@ public struct StateSlot: Sendable, Equatable {
 
     public init(decoding bytes: Bytes) throws(RecordFault) {
         self = try bytes.withUnsafeBytes { (bytes) throws(RecordFault) in
-            guard bytes.count >= 24 else { throw .unreadable("the file ends here") }
+            guard bytes.count >= 24 else { throw .unreadable("unexpected end of file") }
             let member = MemberID(bytes.number(16, UInt64.self))
             try Self.envelope.open(bytes, member: member)
             let hasVoted = bytes.number(40, UInt32.self)
-            guard hasVoted <= 1, bytes.number(8, UInt64.self) > 0 else { throw .invalid("no slot is written like this") }
+            guard hasVoted <= 1, bytes.number(8, UInt64.self) > 0 else { throw .invalid("invalid state slot") }
             var slot = StateSlot(
                 number: bytes.number(8), member: member, term: Term(bytes.number(24, UInt64.self)),
                 votedFor: hasVoted == 1 ? MemberID(bytes.number(32, UInt64.self)) : nil, salt: bytes.number(44))

@@ -132,10 +132,10 @@ public struct Bootstrap: Sendable {
         if let difference = difference(from: hello) {
             let advice =
                 hello.configuration == nil
-                ? "No cluster begins before all members have the same: restart those that are wrong"
-                : "Its cluster has begun with that list: restart this member with the same. If the list is wrong and nothing was written "
-                    + "yet, start \(hello.name) with an empty data directory and the right one"
-            return "was given another --initial-cluster: \(difference). \(advice)"
+                ? "The cluster cannot form until all members have the same list: correct the flag and restart those that differ"
+                : "Its cluster was formed with that list: restart this member with the same list. If the list is wrong and "
+                    + "nothing has been written yet, start \(hello.name) with an empty data directory and the correct list"
+            return "has a different --initial-cluster: \(difference). \(advice)"
         }
         // The cluster has begun, with this member in it: whoever else was to be met may be gone for good.
         if let known = hello.configuration { join(hello.cluster, known) } else { contacts[place].id = hello.from }
@@ -182,7 +182,7 @@ public struct Bootstrap: Sendable {
             return Configuration.Member(id: id, name: founder.name, address: founder.address.description)
         }
         guard Set(members.map(\.id)).count == members.count else {
-            result = .failure(.usage("two names of --initial-cluster lead to the same member: check its addresses"))
+            result = .failure(.usage("two names in --initial-cluster resolve to the same member: check the addresses"))
             return
         }
         let configuration = Configuration(members: members)

@@ -204,7 +204,7 @@ extension Forward {
 }
 
 extension Failure {
-    static let answerUnreadable = inDoubt("the leader answered the write unreadably")
-    static let answersTooLarge = inDoubt("the answers to the writes of one call are too large")
+    static let answerUnreadable = inDoubt("the leader's response to the write is malformed")
+    static let answersTooLarge = inDoubt("the responses to a batch of forwarded writes are too large")
     static let leaderSilent = inDoubt("the connection to the leader broke after the write was sent")
 }

@@ -70,7 +70,7 @@ extension Node {
             return "belongs to cluster \(hello.cluster), not to this one, \(identity.cluster): start it with an empty data directory "
                 + "and --join \(address)"
         }
-        if !hello.protocolVersions.contains(Hello.protocolVersion) { return "speaks none of our protocol versions" }
+        if !hello.protocolVersions.contains(Hello.protocolVersion) { return "has no protocol version in common with this member" }
         if let objection = objection(toLevelOf: hello) { return objection }
         return nil
     }

@@ -113,7 +113,7 @@ extension Node {
         // A second greeting may have been under way: one is enough.
         guard let peer = peer(id), peer.isConnected, !peer.isGreeted else { return }
         switch answer {
-        case .failure(let failure): complain(id, "does not greet: \(failure.reason)", into: &effects)
+        case .failure(let failure): complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)
         case .success(let hello):
             update(id) { $0.hello = hello }
             if let objection = objection(to: hello, from: id) { return complain(id, objection, into: &effects) }
@@ -121,7 +121,8 @@ extension Node {
             note(id, contradicts: disputed, into: &effects)
             if let first = disputed?.lowerBound {
                 return complain(
-                    id, "has committed other entries from \(first) on: a directory was put back (docs/RECOVERY.md)", into: &effects)
+                    id, "has committed different entries from index \(first): a data directory was rolled back (docs/RECOVERY.md)",
+                    into: &effects)
             }
             for group in turns.indices {
                 turns[group].greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota))
@@ -149,9 +150,9 @@ extension Node {
 
     private func objection(to hello: Hello, from id: MemberID) -> String? {
         if hello.from != id { return "is member \(hello.from), not \(id): its disk was replaced" }
-        if hello.cluster == 0 { return "has not met the others yet" }
+        if hello.cluster == 0 { return "has not completed cluster bootstrap" }
         if hello.cluster != identity.cluster { return "belongs to cluster \(hello.cluster)" }
-        return hello.protocolVersions.contains(Hello.protocolVersion) ? nil : "speaks none of our protocol versions"
+        return hello.protocolVersions.contains(Hello.protocolVersion) ? nil : "has no protocol version in common with this member"
     }
 
     func objection(toLevelOf hello: Hello) -> String? {
@@ -184,7 +185,7 @@ extension Node {
     mutating func streamEnded(_ id: MemberID, _ reason: String, _ turns: inout [Turn], into effects: inout NodeEffects) {
         guard peer(id)?.isGreeted == true else { return }
         lose(id, &turns)
-        complain(id, "ended the stream of entries: \(reason)", into: &effects)
+        complain(id, "closed the replication stream: \(reason)", into: &effects)
     }
 
     /// Whoever answers there next may be of another version.

@@ -49,7 +49,7 @@ extension Node {
                 // The group waits for no word of a transfer in a term that is over.
                 close(transfer, into: &effects)
             } else if transfer.expiry <= now {
-                fail(transfer, "nothing was heard of it for too long", &turns, into: &effects)
+                fail(transfer, "the transfer timed out", &turns, into: &effects)
             } else if transfer.sendAgainAt <= now, let piece = transfer.sent {
                 post(piece, of: transfer.number, into: &effects)
             }
@@ -92,7 +92,7 @@ extension Node {
     private mutating func take(_ piece: SnapshotPiece, _ turns: inout [Turn], into effects: inout NodeEffects) {
         guard let place = transfers.firstIndex(where: { $0.number == piece.id }), let offset = transfers[place].reading else { return }
         guard let bytes = piece.bytes, !bytes.isEmpty else {
-            return fail(transfers[place], "a newer one has taken its place on the disk", &turns, into: &effects)
+            return fail(transfers[place], "a newer snapshot has replaced it", &turns, into: &effects)
         }
         transfers[place].reading = nil
         transfers[place].ahead = Transfer.Piece(offset: offset, bytes: bytes)
@@ -123,7 +123,7 @@ extension Node {
         case .success(.wait): transfers[place].sendAgainAt = now + limits.piecePause
         case .success(.next(let offset)):
             guard offset >= 0, offset < transfer.send.length else {
-                return fail(transfer, "the other side asks for what lies behind the end", &turns, into: &effects)
+                return fail(transfer, "the peer requested data past the end of the snapshot", &turns, into: &effects)
             }
             transfers[place].sent = nil
             transfers[place].next = offset

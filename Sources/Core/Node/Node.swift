@@ -182,13 +182,13 @@ public struct Node: ~Copyable {
         if header.to != identity.member { return "this is member \(identity.member), not \(header.to): was its disk replaced?" }
         guard let certified else { return nil }
         if let name = peers.first(where: { $0.id == header.from })?.name ?? replica.configuration[header.from]?.name {
-            return name == certified ? nil : "this message says that it is \(name)'s, and its certificate that it is \(certified)'s"
+            return name == certified ? nil : "the message claims to be from \(name), but the certificate is \(certified)'s"
         }
         // A member that lags must listen to a leader that its configuration does not name yet (dissertation 4.1). But it does so only
         // after it has waited in vain for one that it knows, or as a newcomer that knows none.
         let alone = min(now - startedAt, replica.leaderHeard(before: now) ?? now - startedAt)
         guard replica.leader != header.from, !replica.configuration.members.isEmpty, alone < limits.strangerPatience else { return nil }
-        return "\(certified) is no member of this cluster, as far as this member knows"
+        return "\(certified) is not a known member of this cluster"
     }
 
     /// Whether a message that begins an exchange may leave: the peer has said who it is. Answers go back the way the question came.

@@ -68,13 +68,13 @@ extension Repair {
             let holders = answers.count { $0.peer.isVoter && $0.holdings.activity != .repairing && $0.holdings.end >= own.end }
             if holders >= configuration.quorum, try remains.discardData() {
                 own.snapshots = []
-                return endRound("the disk is full: this member gives up its copies, as a quorum runs with all that it had")
+                return endRound("the disk is full: discarding the local copies, because a running quorum has all of this member's data")
             }
             let isSafe = answers.contains { $0.holdings.activity != .repairing && $0.holdings.committed >= plan.base.index }
             let oldest = isSafe ? min(plan.base.index, remains.snapshots.last?.index ?? 0) : 0
             try remains.makeRoom(keepingSnapshotsFrom: oldest)
             own.snapshots.removeAll { $0.index < oldest }
-            endRound("the disk needs room for a whole copy of the snapshot and the log (\(error.message))", isCostly: true)
+            endRound("the disk needs room for a full copy of the snapshot and the log (\(error.message))", isCostly: true)
         } catch {
             result = .failure(.disk(error))
         }

@@ -247,7 +247,7 @@ public struct Repair {
             verdict = nil
         }
         if let verdict, now >= verdict.first + limits.repairPatience { result = .failure(.lost(verdict.loss)) }
-        if hasHeardAll { return endRound("no whole copy yet of \(loss.summary)") }
+        if hasHeardAll { return endRound("no intact copy yet of \(loss.summary)") }
         let silent = silentVoters.map(\.name).sorted().joined(separator: ", ")
         guard silent.isEmpty else { return endRound("waiting for a leader, or for \(silent)") }
         endRound("waiting for another member to call. If the cluster does not list this member, join with an empty data directory")

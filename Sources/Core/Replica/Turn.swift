@@ -130,7 +130,7 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
         switch self {
         case .storage(let failure): failure.description
         case .forked(let entries): RecoveryFailure.forked(entries).description
-        case .diverged(let index): "this member's store differs from that of most others at entry \(index): check this machine's memory"
+        case .diverged(let index): "this member's store differs from the majority's at entry \(index): check this machine's memory"
         case .unapplicable(.unknownKind(let index, _)): "a later version of swiftwaterd wrote entry \(index): start that version"
         case .unapplicable(let failure): "a committed entry cannot be applied: \(failure)"
         }

@@ -37,7 +37,7 @@ extension RecoveryReader {
             let bytes = try bytes(file, place, Format.sectorBytes)
             do throws(RecordFault) {
                 let slot = try StateSlot(decoding: bytes)
-                guard member == nil || slot.member == member else { throw RecordFault.invalid("it belongs elsewhere") }
+                guard member == nil || slot.member == member else { throw RecordFault.invalid("it is misplaced") }
                 slots.append(slot)
             } catch {
                 if case .newerFormat(let version) = error { throw .newerFormat(file, version: version) }
@@ -82,6 +82,6 @@ extension StateSlot {
     /// A term is durable before any entry of it: a slot with an earlier term is an old one.
     func check(lastTerm: Term, in file: DiskFile) throws(RecoveryFailure) {
         guard lastTerm > term else { return }
-        throw .damaged(file, at: 0, "it knows term \(term), and the log or its snapshot holds an entry of term \(lastTerm)")
+        throw .damaged(file, at: 0, "it records term \(term), but the log or its snapshot has an entry of term \(lastTerm)")
     }
 }

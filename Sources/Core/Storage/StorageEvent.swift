@@ -59,15 +59,15 @@ public struct Damage: Error, Sendable, Equatable, CustomStringConvertible {
 
     public var description: String {
         """
-        \(file.name) is damaged at byte \(offset): \(reason). Nothing was changed. What this member acknowledged may be \
-        lost here, so it must not vote again with this directory. \(Self.advice)
+        \(file.name) is damaged at byte \(offset): \(reason). Nothing was changed. Acknowledged writes may be missing, so this \
+        member must not vote again with this directory. \(Self.advice)
         """
     }
 
     /// How to go on when a member cannot start. Whether others have its data, the directory alone cannot tell.
     public static let advice = """
-        If most members of its cluster run: remove this one, and add it again with an empty data directory; they send it \
-        everything. If it is the only member, or most are lost: keep this directory, it may be the only copy; 'swiftwater restore' makes \
-        a new cluster of what can be read of it (docs/RECOVERY.md)
+        If a majority of the cluster is running, remove this member and add it again with an empty data directory. If it is \
+        the only member, or the majority is lost, keep this directory: it may be the only copy. 'swiftwater restore' creates a \
+        new cluster from its readable data (docs/RECOVERY.md)
         """
 }

@@ -9,7 +9,7 @@ struct MessageAssembler: ~Copyable {
 
         var status: Status {
             switch self {
-            case .badFlag(let flag): Status(.internal, "a message begins with the flag \(flag), which gRPC does not know")
+            case .badFlag(let flag): Status(.internal, "a gRPC message has the invalid flag \(flag)")
             case .tooLong(let length, let limit):
                 Status(.resourceExhausted, "a message of \(length) bytes is over the limit of \(limit)")
             }

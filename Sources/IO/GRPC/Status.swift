@@ -120,5 +120,5 @@ enum PercentEncoding {
 }
 
 extension Status {
-    public static let noSuchMethod = Status(.unimplemented, "there is no such method")
+    public static let noSuchMethod = Status(.unimplemented, "unknown method")
 }

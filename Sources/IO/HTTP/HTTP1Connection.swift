@@ -91,11 +91,11 @@ final class HTTP1Connection {
             case .end:
                 (request.isArriving, request.awaitsContinue) = (false, false)
                 call?.endBody()
-            case .malformed(let status): refuse(status, status == 431 ? "the request's head is too long\n" : "malformed HTTP request\n")
+            case .malformed(let status): refuse(status, status == 431 ? "the request headers are too long\n" : "malformed HTTP request\n")
             }
         }
         isAdvancing = false
-        if hasInputEnded, request.isArriving { refuse(400, "the request ends before its body does\n") }
+        if hasInputEnded, request.isArriving { refuse(400, "the request body is truncated\n") }
         throttle()
         proceed()
     }
@@ -114,7 +114,7 @@ final class HTTP1Connection {
         request.chunks += 1
         request.bodyBytes += piece.count
         if request.chunks > HTTPLimits.chunkCount, request.bodyBytes < request.chunks * HTTPLimits.chunkBytes {
-            refuse(400, "the body comes in pieces of a few bytes: send larger ones\n")
+            refuse(400, "the body's chunks are too small: send larger ones\n")
         } else if request.bodyBytes > server.limits.bodyBytes + HTTPLimits.discardedBytes {
             refuse(413, "the body is over \(server.limits.bodyBytes) bytes\n")
         } else {

@@ -82,17 +82,11 @@ public struct CertificateReport: Sendable {
     /// Of every certificate in a file.
     public static func all(in file: String) throws(TLSFailure) -> [CertificateReport] {
         ERR_clear_error()
-        guard let bio = BIO_new_file(file, "r") else { throw .ofOpenSSL("\(file) cannot be read") }
-        defer {
-            BIO_free(bio)
-            ERR_clear_error()
-        }
         var found: [CertificateReport] = []
-        while let certificate = PEM_read_bio_X509(bio, nil, nil, nil) {
+        try PEMFile(file).forEachCertificate { certificate, _ in
             found.append(CertificateReport(certificate))
-            X509_free(certificate)
+            return true
         }
-        guard !found.isEmpty else { throw TLSFailure("\(file) holds no certificate") }
         return found
     }
 

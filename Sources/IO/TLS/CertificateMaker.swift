@@ -22,13 +22,13 @@ public struct CertificateMaker: ~Copyable {
     /// An authority that exists.
     public init(_ pair: Pair) throws(TLSFailure) {
         guard let certificate = Self.reading(pair.certificate, { PEM_read_bio_X509($0, nil, nil, nil) }) else {
-            throw .ofOpenSSL("the authority's certificate cannot be read")
+            throw .ofOpenSSL("cannot read the CA certificate")
         }
         guard let key = Self.reading(pair.key, { PEM_read_bio_PrivateKey($0, nil, { _, _, _, _ in -1 }, nil) }),
             X509_check_private_key(certificate, key) == 1
         else {
             X509_free(certificate)
-            throw .ofOpenSSL("the authority's key cannot be read, or is another one's")
+            throw .ofOpenSSL("the CA key cannot be read, or does not match the CA certificate")
         }
         (self.certificate, self.key) = (certificate, key)
     }
@@ -67,7 +67,7 @@ public struct CertificateMaker: ~Copyable {
     /// A list of revoked certificates: those of `earlier`, and one more. All in PEM.
     public func revocations(_ earlier: String?, adding revoked: String?) throws(TLSFailure) -> String {
         guard let list = earlier.map({ Self.reading($0) { PEM_read_bio_X509_CRL($0, nil, nil, nil) } }) ?? X509_CRL_new() else {
-            throw .ofOpenSSL("the list of revoked certificates cannot be read")
+            throw .ofOpenSSL("cannot read the certificate revocation list")
         }
         let now = X509_gmtime_adj(nil, 0)
         defer {
@@ -78,7 +78,7 @@ public struct CertificateMaker: ~Copyable {
             let other = Self.reading(revoked) { PEM_read_bio_X509($0, nil, nil, nil) }
             defer { X509_free(other) }
             guard other != nil, X509_verify(other, key) == 1 else {
-                throw TLSFailure("this is no certificate that the authority has signed")
+                throw TLSFailure("the certificate was not signed by this authority")
             }
             let entry = X509_REVOKED_new()
             X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(other))
@@ -89,7 +89,7 @@ public struct CertificateMaker: ~Copyable {
         X509_CRL_set_issuer_name(list, X509_get_subject_name(certificate))
         X509_CRL_set1_lastUpdate(list, now)
         X509_CRL_set1_nextUpdate(list, X509_get0_notAfter(certificate))
-        guard X509_CRL_sign(list, key, EVP_sha256()) > 0 else { throw .ofOpenSSL("the list cannot be signed") }
+        guard X509_CRL_sign(list, key, EVP_sha256()) > 0 else { throw .ofOpenSSL("cannot sign the certificate revocation list") }
         return Self.writing { PEM_write_bio_X509_CRL($0, list) }
     }
 
@@ -108,7 +108,7 @@ public struct CertificateMaker: ~Copyable {
         _ name: String, days: Int, extensions: [(Int32, String)], issuer: (certificate: OpaquePointer, key: OpaquePointer)?
     ) throws(TLSFailure) -> Pair {
         ERR_clear_error()
-        guard let key = swiftwater_new_p256_key(), let certificate = X509_new() else { throw .ofOpenSSL("no key can be made") }
+        guard let key = swiftwater_new_p256_key(), let certificate = X509_new() else { throw .ofOpenSSL("cannot generate a key") }
         defer {
             EVP_PKEY_free(key)
             X509_free(certificate)
@@ -130,7 +130,7 @@ public struct CertificateMaker: ~Copyable {
         X509V3_set_ctx(&context, issuer?.certificate ?? certificate, certificate, nil, nil, 0)
         for (kind, value) in extensions {
             guard let made = X509V3_EXT_conf_nid(nil, &context, kind, value) else {
-                throw .ofOpenSSL("'\(value)' cannot stand in a certificate")
+                throw .ofOpenSSL("'\(value)' is not allowed in a certificate")
             }
             X509_add_ext(certificate, made, -1)
             X509_EXTENSION_free(made)

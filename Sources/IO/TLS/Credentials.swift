@@ -28,7 +28,7 @@ public final class Credentials: @unchecked Sendable {
     public init(_ files: CredentialFiles) throws(TLSFailure) {
         ERR_clear_error()
         revoked = try files.revocations.map(Self.revoked) ?? []
-        guard let context = SSL_CTX_new(TLS_method()) else { throw .ofOpenSSL("TLS cannot begin") }
+        guard let context = SSL_CTX_new(TLS_method()) else { throw .ofOpenSSL("cannot initialize TLS") }
         do throws(TLSFailure) {
             try Self.setUp(context)
             try Self.trust(files.authorities, context)
@@ -43,7 +43,7 @@ public final class Credentials: @unchecked Sendable {
     deinit { SSL_CTX_free(context) }
 
     private static func setUp(_ context: OpaquePointer) throws(TLSFailure) {
-        guard swiftwater_tls_set_up(context) != 0 else { throw .ofOpenSSL("TLS cannot begin") }
+        guard swiftwater_tls_set_up(context) != 0 else { throw .ofOpenSSL("cannot initialize TLS") }
         SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256")
         // A server asks for a certificate and takes connections without one: what they may do is for others to say. A client insists.
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil)
@@ -52,25 +52,22 @@ public final class Credentials: @unchecked Sendable {
         let name: [UInt8] = Array("swiftwater".utf8)
         SSL_CTX_set_session_id_context(context, name, UInt32(name.count))
         SSL_CTX_set_alpn_select_cb(context, chooseProtocol, nil)
-        // Nobody is there to be asked for a password.
-        SSL_CTX_set_default_passwd_cb(context) { _, _, _, _ in -1 }
     }
 
     private static func trust(_ file: String, _ context: OpaquePointer) throws(TLSFailure) {
-        guard SSL_CTX_load_verify_locations(context, file, nil) == 1 else {
-            throw .ofOpenSSL("no authority's certificate can be read from \(file)")
+        try PEMFile(file).forEachCertificate { authority, _ in
+            // The names are told to clients, which choose their certificate by them.
+            X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority) == 1 && SSL_CTX_add_client_CA(context, authority) == 1
         }
-        // Told to clients, which choose their certificate by it.
-        SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(file))
     }
 
     /// The file is the operator's, as the authorities' is: neither the lists' signatures nor their dates are checked.
     static func revoked(in file: String) throws(TLSFailure) -> Set<String> {
         ERR_clear_error()
-        guard let bio = BIO_new_file(file, "r") else { throw .ofOpenSSL("\(file) cannot be read") }
-        defer { BIO_free(bio) }
+        let pem = try PEMFile(file)
+        defer { withExtendedLifetime(pem) {} }
         var (revoked, lists) = (Set<String>(), 0)
-        while let list = PEM_read_bio_X509_CRL(bio, nil, nil, nil) {
+        while let list = PEM_read_bio_X509_CRL(pem.bio, nil, nil, nil) {
             let entries = X509_CRL_get_REVOKED(list)
             for place in 0..<max(OPENSSL_sk_num(entries), 0) {
                 let serial = X509_REVOKED_get0_serialNumber(OpaquePointer(OPENSSL_sk_value(entries, place)))
@@ -81,7 +78,7 @@ public final class Credentials: @unchecked Sendable {
         }
         // Any other end is that of a file that is half written.
         guard lists > 0, ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE else {
-            throw .ofOpenSSL("no list of revoked certificates can be read from \(file)")
+            throw .ofOpenSSL("cannot read a certificate revocation list from \(file)")
         }
         ERR_clear_error()
         return revoked
@@ -89,11 +86,14 @@ public final class Credentials: @unchecked Sendable {
 
     private static func identify(_ files: CredentialFiles, _ context: OpaquePointer) throws(TLSFailure) -> Certificate? {
         guard let certificate = files.certificate, let key = files.key else { return nil }
-        guard SSL_CTX_use_certificate_chain_file(context, certificate) == 1 else {
-            throw .ofOpenSSL("no certificate can be read from \(certificate)")
+        try PEMFile(certificate).forEachCertificate { link, isOwn in
+            // The second call is the macro SSL_CTX_add1_chain_cert.
+            isOwn ? SSL_CTX_use_certificate(context, link) == 1 : SSL_CTX_ctrl(context, SSL_CTRL_CHAIN_CERT, 1, .init(link)) == 1
         }
-        guard SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) == 1, SSL_CTX_check_private_key(context) == 1 else {
-            throw .ofOpenSSL("no key that fits \(certificate) can be read from \(key)")
+        let privateKey = try PEMFile(key).privateKey()
+        defer { EVP_PKEY_free(privateKey) }
+        guard SSL_CTX_use_PrivateKey(context, privateKey) == 1, SSL_CTX_check_private_key(context) == 1 else {
+            throw .ofOpenSSL("the private key \(key) does not match \(certificate)")
         }
         guard let shown = SSL_CTX_get0_certificate(context) else { return nil }
         var own = Certificate(shown)

@@ -13,6 +13,6 @@ public struct TLSFailure: Error, Hashable, Sendable, CustomStringConvertible {
     static var lastComplaint: String {
         defer { ERR_clear_error() }
         let code = ERR_peek_last_error()
-        return ERR_reason_error_string(code).map { String(cString: $0) } ?? "OpenSSL does not say why"
+        return ERR_reason_error_string(code).map { String(cString: $0) } ?? "unknown OpenSSL error"
     }
 }

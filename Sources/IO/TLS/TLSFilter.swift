@@ -221,7 +221,7 @@ public final class TLSFilter: ByteFilter {
             guard let other = $0 as? TLSFilter, let number = other.halfSentNumber, number < oldest else { return nil }
             other.halfSentNumber = nil
             other.count("crowded")
-            return FilterFailure("too many handshakes wait for the rest of a message")
+            return FilterFailure("too many incomplete handshakes")
         }
     }
 
@@ -246,7 +246,7 @@ public final class TLSFilter: ByteFilter {
         if !isReady {
             isHalfSent = true
         } else if type == Self.handshakeRecord {
-            objection = "it tries to renegotiate"
+            objection = "it attempted to renegotiate"
             SSL_set_shutdown(connection, SSL_RECEIVED_SHUTDOWN)
         }
     }

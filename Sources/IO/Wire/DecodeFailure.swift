@@ -41,23 +41,23 @@ extension Wire {
         public var message: String {
             switch self {
             case .malformed(let name):
-                "these bytes are not a \(name): is the program built from another version of the .proto files?"
+                "cannot decode the message as \(name): check that both sides use the same version of the .proto files"
             case .tooComplex(let name):
-                "this \(name) unfolds to more than \(Arena.limit >> 20) MiB: send it in smaller parts"
+                "this \(name) decodes to more than \(Arena.limit >> 20) MiB: send it in smaller parts"
             case .emptyKey:
-                "the key is empty: a key has 1 to \(Wire.maxKeySize) bytes"
+                "the key is empty: a key must have 1 to \(Wire.maxKeySize) bytes"
             case .keyTooLong(let size):
-                "the key has \(size) bytes: a key has 1 to \(Wire.maxKeySize) bytes"
+                "the key has \(size) bytes: a key must have 1 to \(Wire.maxKeySize) bytes"
             case .tooLong(let field, let size):
                 "\(field) has \(size) bytes: at most \(Wire.maxKeySize) are allowed"
             case .missing(let field):
                 "\(field) is missing"
             case .notUTF8(let field):
-                "\(field) is not valid UTF-8: bytes that are not text belong in data"
+                "\(field) is not valid UTF-8: use data for binary values"
             case .unknownValue(let name, let value):
                 "\(value) is not a known \(name)"
             case .misplaced(let field):
-                "\(field) cannot stand in an operation of a transaction"
+                "\(field) is not allowed in an operation of a transaction"
             case .noOperations:
                 "the transaction has neither operations nor comparisons"
             case .tooManyOperations(let count, let most):
@@ -69,9 +69,9 @@ extension Wire {
             case .inComparison(let number, let failure):
                 "comparison \(number): \(failure.message)"
             case .tooDeep:
-                "more than \(Transaction.maxDepth) transactions stand in one another"
+                "transactions nest at most \(Transaction.maxDepth) deep"
             case .noTimeToLive(let milliseconds):
-                "\(milliseconds) ms is no time to live: a lease has 1 second to 365 days"
+                "invalid time to live of \(milliseconds) ms: it must be 1 second to 365 days"
             case .inconsistent(let what):
                 what
             case .etcd(let objection):

@@ -14,7 +14,7 @@ final class CredentialWatch {
     private var warnAt = Instant.zero
 
     private static let pause = Interval.seconds(1)
-    static let complaint = "the certificates have changed and cannot be used; the old ones stay"
+    static let complaint = "the changed certificates cannot be used; keeping the old ones"
 
     init(_ loop: Loop, _ store: CredentialStore, log: Logger) {
         (self.loop, self.store, self.log) = (loop, store, log)
@@ -34,7 +34,7 @@ final class CredentialWatch {
         TLSLedger.revoke(store.revoked, on: loop)
         switch found {
         case .success?:
-            log.notice("new certificates: new connections use them")
+            log.notice("loaded new certificates for new connections")
             warnAt = .zero
         case .failure(let failure)?: log.error("\(Self.complaint): \(failure)")
         case nil: break
@@ -48,11 +48,11 @@ final class CredentialWatch {
         let days = own.secondsLeft / 86_400
         guard own.secondsLeft < Certificate.warnedSeconds else { return }
         warnAt = loop.now + .seconds(UInt64(own.secondsLeft < 0 ? 3600 : min(own.secondsLeft + 1, 3600)))
-        let advice = "Replace \(store.files.certificate ?? ""), and its authority if that ends first; no restart is needed"
+        let advice = "Replace \(store.files.certificate ?? ""), and its CA certificate if that expires first; no restart is needed"
         if own.secondsLeft < 0 {
-            log.error("this member's certificate has ended, so nobody can connect. \(advice)")
+            log.error("this member's certificate has expired, so new connections fail. \(advice)")
         } else {
-            log.warning("this member's certificate ends in \(days) days. \(advice)")
+            log.warning("this member's certificate expires in \(days) days. \(advice)")
         }
     }
 }

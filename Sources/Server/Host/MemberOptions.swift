@@ -67,7 +67,7 @@ public struct MemberOptions: Sendable {
     /// Flags that contradict each other or could never work: exit code 64.
     public func validate() throws(StartFailure) {
         if let name, !Self.isName(name) {
-            throw .usage("--name '\(name)' is no name: use 1 to 64 letters, digits, '-', '_' or '.'")
+            throw .usage("--name '\(name)' is not a valid name: use 1 to 64 letters, digits, '-', '_' or '.'")
         }
         guard !dataDirectory.isEmpty else { throw .usage("--data-dir is empty") }
         guard parameters.areSensible else {
@@ -75,14 +75,14 @@ public struct MemberOptions: Sendable {
         }
         try validateLimits()
         guard join == nil || initialCluster.isEmpty else {
-            throw .usage("--join is for a cluster that exists, --initial-cluster for one that begins: not both")
+            throw .usage("use --join for an existing cluster or --initial-cluster for a new one, not both")
         }
         // The first release accepted wildcard addresses everywhere.
         if PlaintextExemption(directory: dataDirectory) == nil { try validateReachability() }
-        guard !isLearner || join != nil else { throw .usage("--learner goes with --join") }
-        guard auditLog != nil || !auditsData else { throw .usage("--audit-data goes with --audit-log") }
+        guard !isLearner || join != nil else { throw .usage("--learner requires --join") }
+        guard auditLog != nil || !auditsData else { throw .usage("--audit-data requires --audit-log") }
         guard (0...1).contains(traceSample) else { throw .usage("--trace-sample must be between 0 and 1") }
-        guard traceEndpoint != nil || traceSample == 0 else { throw .usage("--trace-sample goes with --trace-endpoint") }
+        guard traceEndpoint != nil || traceSample == 0 else { throw .usage("--trace-sample requires --trace-endpoint") }
         try validateCluster()
         try checkExposure()
         if let name { try checkCertificate(of: name) }
@@ -90,12 +90,12 @@ public struct MemberOptions: Sendable {
 
     private func validateReachability() throws(StartFailure) {
         guard join == nil || advertise != nil || !listen.isUnspecified else {
-            throw .usage("the others cannot reach a member at --listen \(listen): say --advertise HOST:PORT too")
+            throw .usage("peers cannot reach a member at --listen \(listen): add --advertise HOST:PORT")
         }
-        if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is no address at which others find anybody") }
+        if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is not an address that peers can connect to") }
         for member in initialCluster {
             guard !member.address.isUnspecified else {
-                throw .usage("the others cannot reach '\(member.name)' at \(member.address): --initial-cluster needs its own address")
+                throw .usage("peers cannot reach '\(member.name)' at \(member.address): --initial-cluster needs its own address")
             }
         }
     }
@@ -105,7 +105,7 @@ public struct MemberOptions: Sendable {
         var names: Set<String> = []
         var addresses: Set<String> = []
         for member in initialCluster {
-            guard Self.isName(member.name) else { throw .usage("'\(member.name)' in --initial-cluster is no name") }
+            guard Self.isName(member.name) else { throw .usage("'\(member.name)' in --initial-cluster is not a valid name") }
             guard names.insert(member.name).inserted else {
                 throw .usage("'\(member.name)' occurs twice in --initial-cluster")
             }

@@ -37,7 +37,7 @@ extension Fetch {
 }
 
 extension Status {
-    static let noMember = Status(.permissionDenied, "this certificate is no member's")
+    static let noMember = Status(.permissionDenied, "this certificate does not belong to a member")
 }
 
 extension ChannelOptions {

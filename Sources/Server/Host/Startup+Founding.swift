@@ -17,7 +17,7 @@ extension Startup {
     /// Leaves an empty cluster when the flags name another.
     func leaveEmptyCluster(_ recovered: Recovered, in directory: RealDirectory) throws(StartFailure) -> Recovered {
         guard let mistake = mistake(in: recovered) else { return recovered }
-        log.notice("\(mistake). This member holds no data, and goes to the cluster that the flag names")
+        log.notice("\(mistake). This member holds no data, so it is joining the cluster that the flag names")
         var identity = recovered.identity
         identity.cluster = 0
         identity.configuration = Bytes()
@@ -35,7 +35,7 @@ extension Startup {
     /// Why the member's cluster is not the one that the operator meant; nil when the member must stay in it.
     private func mistake(in recovered: Recovered) -> String? {
         if options.initialCluster.count > 1 || options.join != nil, recovered.isAloneAndEmpty {
-            return "this member was started before without --initial-cluster or --join, and so began a cluster of one"
+            return "this member was first started without --initial-cluster or --join, and formed a cluster of one"
         }
         guard options.initialCluster.count > 1, let first = recovered.bootstrap, !first.members.isEmpty, recovered.hasSeenNoElection,
             let difference = Founders(options.initialCluster).difference(from: Founders(first), there: "the earlier start")
@@ -48,20 +48,21 @@ extension Startup {
         if let other = options.join, configuration.members.map(\.id) == [member] {
             log.warning(
                 """
-                --join \(other) is ignored: this member is the only one of its own cluster, and holds data. If it should be in the other \
-                one, start it with an empty data directory
+                --join \(other) is ignored: this member is a cluster of one and holds data. To join the other cluster, start \
+                it with an empty data directory
                 """)
         }
         guard !options.initialCluster.isEmpty,
             let difference = Founders(options.initialCluster).difference(from: Founders(configuration), there: "the cluster")
         else { return }
         guard configuration.members.count == 1, options.initialCluster.count > 1 else {
-            return log.notice("--initial-cluster only helps to find moved peers, as this member belongs to a cluster: \(difference)")
+            return log.notice(
+                "this member already belongs to a cluster, so --initial-cluster is only used to find moved peers: \(difference)")
         }
         log.warning(
             """
-            --initial-cluster is ignored: this member is a cluster of one, which holds data. To keep the data, start the \
-            other members with --join and empty data directories. Else start this one with an empty data directory
+            --initial-cluster is ignored: this member is a cluster of one and holds data. To keep the data, start the other \
+            members with --join and empty data directories. Otherwise start this one with an empty data directory
             """)
     }
 }
@@ -75,7 +76,7 @@ extension Startup {
     ) async throws(StartFailure) -> Identity {
         var bootstrap = Bootstrap(identity, at: address, with: options.initialCluster, version: softwareVersion)
         if let other = options.join {
-            log.info("asking \(other) to which cluster it belongs")
+            log.info("asking \(other) which cluster it belongs to")
             bootstrap = Bootstrap(identity, at: address, joining: other, version: softwareVersion)
         } else if bootstrap.result == nil {
             log.info("waiting to meet \(bootstrap.contacts.compactMap(\.name).joined(separator: ", "))")
@@ -127,7 +128,7 @@ extension Startup {
     /// Until the member knows its cluster it says who it is, and that everything else must wait.
     private func serveHello(_ own: Hello, on server: GRPCServer, _ faults: Faults?) {
         let codec = Wire.Codec()
-        server.unknownMethod = Status(.unavailable, "this member does not know its cluster yet: it waits for the others")
+        server.unknownMethod = Status(.unavailable, "this member has not joined a cluster yet: it is waiting for the other members")
         server.register(reading: Wire.Path.raftHello) { call, span throws(Wire.DecodeFailure) in
             var answer = own
             let peer = try codec.decodeHello(span)

@@ -21,7 +21,7 @@ extension Startup {
         self.repair = repair
         http?.noteRepair()
         log.error(
-            "the data directory is damaged: this member repairs it, and neither votes nor serves until then. Look after the disk",
+            "the data directory is damaged: this member will not vote or serve until it has repaired it. Check the disk",
             metadata: ["found": "\(damage.summary)"])
         return repair.identity
     }
@@ -31,9 +31,9 @@ extension Startup {
         var told: String?
         while repair?.result == nil {
             let obstacle = repair?.obstacle
-            if let obstacle, obstacle != told { log.warning("the repair cannot go on yet: \(obstacle)") }
+            if let obstacle, obstacle != told { log.warning("the repair is blocked: \(obstacle)") }
             told = obstacle
-            server.unknownMethod = Status(.unavailable, "this member repairs its damaged disk\(obstacle.map { ": " + $0 } ?? "")")
+            server.unknownMethod = Status(.unavailable, "this member is repairing its damaged disk\(obstacle.map { ": " + $0 } ?? "")")
             askForRepair()
             await pause()
         }
@@ -100,8 +100,8 @@ extension Startup {
         guard other?.from == own.from else { return }
         throw .identity(
             """
-            \(own.name) runs already, at \(known), and \(options.dataDirectory) is a copy of its directory. To move the member, stop it \
-            first and copy its directory then. To add a member, start one with an empty data directory and --join
+            \(own.name) is already running at \(known), and \(options.dataDirectory) is a copy of its directory. To move the \
+            member, stop it before copying its directory. To add a member, start one with an empty data directory and --join
             """)
     }
 }

@@ -103,12 +103,12 @@ public actor Startup {
         case .member(let recovered):
             try checkName(of: recovered.identity)
             if let cut = recovered.cut {
-                log.notice("the end of the log was never acknowledged and is cut", metadata: ["at": "\(cut.file.name):\(cut.offset)"])
+                log.notice("truncated the end of the log, which was never acknowledged", metadata: ["at": "\(cut.file.name):\(cut.offset)"])
             }
             for damage in recovered.harmless {
                 wasDamaged = true
                 log.warning(
-                    "the disk has damaged data that this member does not need: it starts. Look after the disk",
+                    "the disk has damaged data that this member does not need; starting anyway. Check the disk",
                     metadata: ["at": "\(damage.file.name):\(damage.offset)", "found": "\(damage.reason)"])
             }
             log.info(
@@ -132,7 +132,7 @@ public actor Startup {
             throw .usage(
                 """
                 the data directory \(options.dataDirectory) belongs to '\(identity.name)', not to '\(name)': \
-                a member keeps its name
+                a member cannot be renamed
                 """)
         }
     }
@@ -144,8 +144,8 @@ public actor Startup {
         guard let name = names.first else { return }
         throw .identity(
             """
-            \(options.dataDirectory) holds no member, but other files, such as '\(name)'. A new member needs a directory of its own: \
-            name an empty or a new one with --data-dir
+            \(options.dataDirectory) has no member data but contains other files, such as '\(name)'. A member needs its own directory: \
+            choose an empty or new one with --data-dir
             """)
     }
 
@@ -180,7 +180,7 @@ public actor Startup {
     private func reachedAt(_ address: HostPort, _ known: Configuration.Member?) -> String {
         guard let known, known.address != address.description, options.advertise == nil else { return address.description }
         if HostPort(known.address)?.port != address.port {
-            log.warning("it listens at \(address), but others look for it at \(known.address): --advertise tells them")
+            log.warning("listening at \(address), but peers expect this member at \(known.address): set --advertise")
         }
         return known.address
     }
@@ -216,15 +216,15 @@ public actor Startup {
             let hidden: Set<Bytes> = options.enableFaults ? [] : [Wire.faultFile]
             _ = try ReflectionService(on: server, files: Wire.fileDescriptorSet, except: hidden)
         } catch {
-            preconditionFailure("the descriptors that were built in cannot be read: \(error)")
+            preconditionFailure("the built-in descriptors cannot be read: \(error)")
         }
     }
 
     private func enableFaults(on server: GRPCServer, _ identity: Identity, _ first: Configuration?) -> Faults {
         log.warning(
             """
-            FAULTS ARE ENABLED (--enable-faults): whoever reaches this address can cut this member off from its cluster. \
-            Never start a member like this where anything depends on it
+            FAULTS ARE ENABLED (--enable-faults): anyone who can reach this address can cut this member off from its cluster. \
+            Never use this flag in production
             """)
         let own = identity.name
         let names = Set(options.initialCluster.map(\.name) + (first?.members.map(\.name) ?? []))

@@ -25,7 +25,7 @@ extension Faults {
 
     public func expireTimer() throws(Failure) {
         if let failure = expireElectionTimer() { throw failure }
-        log.warning("fault: the election timer runs out")
+        log.warning("fault: forcing an election timeout")
     }
 
     private func checkPeers(_ names: [String]) throws(Failure) {
@@ -59,9 +59,9 @@ extension Faults {
 
 extension Failure {
     fileprivate static func stranger(_ name: String) -> Failure {
-        Failure(.invalidArgument, "'\(name)' is no other member of this cluster")
+        Failure(.invalidArgument, "'\(name)' is not a peer of this member")
     }
 
     fileprivate static let tooManyDrops = Failure(
-        .resourceExhausted, "\(Faults.maxDrops) orders to drop messages stand already: heal, or wait until they are used up")
+        .resourceExhausted, "the limit of \(Faults.maxDrops) pending drop rules is reached: heal, or wait until they are used up")
 }

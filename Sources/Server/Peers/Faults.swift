@@ -138,9 +138,9 @@ extension Wire.Link {
     fileprivate var words: String {
         if isWhole { return "is whole" }
         var words: [String] = []
-        if dropsTo { words.append("drops what goes there") }
-        if dropsFrom { words.append("drops what comes from there") }
-        if delayMs > 0 { words.append("delays what goes there by \(delayMs) ms") }
+        if dropsTo { words.append("drops outgoing messages") }
+        if dropsFrom { words.append("drops incoming messages") }
+        if delayMs > 0 { words.append("delays outgoing messages by \(delayMs) ms") }
         return words.joined(separator: ", ")
     }
 }

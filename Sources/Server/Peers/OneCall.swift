@@ -49,7 +49,7 @@ extension UnaryResult {
         do throws(Wire.DecodeFailure) {
             return .success(try message.withSpan { span throws(Wire.DecodeFailure) in try decode(span) })
         } catch {
-            return .failure(CallFailure("it answers unreadably: \(error.message)", isUndone: false))
+            return .failure(CallFailure("malformed response: \(error.message)", isUndone: false))
         }
     }
 

@@ -125,7 +125,7 @@ final class PeerConnection {
             guard message.from == id else { return peers.log.warning("\(peers.name(of: id)) answered in another member's name") }
             peers.engine.input.turn.messages.append(message)
         } catch {
-            peers.log.warning("\(peers.name(of: id)) sent an unreadable answer: \(error.message)")
+            peers.log.warning("\(peers.name(of: id)) sent a malformed response: \(error.message)")
             stream?.cancel()
         }
     }
@@ -159,7 +159,7 @@ final class TransferConnection {
         do throws(Wire.DecodeFailure) {
             peers.engine.input.heard.append(.pieceAnswered(number, .success(try peers.codec.decodeSnapshotAnswer(span))))
         } catch {
-            end("its answer cannot be read: \(error.message)")
+            end("malformed response: \(error.message)")
         }
     }
 

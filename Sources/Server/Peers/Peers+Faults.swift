@@ -23,9 +23,9 @@ extension Peers {
             for transfer in transfers.values where transfer.to == peer.id { transfer.end("its connection broke") }
         }
         faults.expireElectionTimer = { [unowned self] in
-            guard engine.node.replica.role != .leader else { return .cannotCampaign("this member leads: it has no election timer") }
+            guard engine.node.replica.role != .leader else { return .cannotCampaign("this member is the leader: it has no election timer") }
             guard engine.node.replica.configuration[engine.node.identity.member]?.isVoter == true else {
-                return .cannotCampaign("this member has no vote: it has no election timer")
+                return .cannotCampaign("this member is not a voter: it has no election timer")
             }
             engine.input.turn.electionTimerExpires = true
             return nil
@@ -51,7 +51,7 @@ extension Peers {
     func answerInVain(_ call: ServerCall) {
         guard faults != nil else { return }
         afterSilence {
-            call.fail(Status(.unavailable, "the answer was lost on its way (a fault on purpose)"))
+            call.fail(Status(.unavailable, "the response was dropped by an injected fault"))
         }
     }
 

@@ -53,7 +53,7 @@ final class RaftService {
             let peer = try codec.decodeHello(span)
             guard peers.faults?.answersHello(of: peer.name) ?? true else { return }
             if let caller = call.certificate, caller.name != peer.name, !peer.name.isEmpty {
-                let contradiction = "this member says that it is '\(peer.name)', and its certificate '\(caller.name)'"
+                let contradiction = "the peer claims to be '\(peer.name)', but its certificate names '\(caller.name)'"
                 return call.fail(Status(.permissionDenied, contradiction))
             }
             // What its clients wait for comes by it, and heartbeats when it leads.
@@ -70,7 +70,7 @@ final class RaftService {
             guard case .requestVote(let request) = message.body else { return }
             let key = VoteCall(candidate: message.from, isPreVote: request.preVote)
             // A candidate waits for its newest question of either kind.
-            voteCalls.updateValue(call, forKey: key)?.fail(Status(.aborted, "a newer request took its place"))
+            voteCalls.updateValue(call, forKey: key)?.fail(Status(.aborted, "superseded by a newer request"))
             // A stranger may name any number of members: none of these tables keeps a call that has ended.
             call.onCancel = { [unowned self] in if voteCalls[key] === call { voteCalls[key] = nil } }
             engine.input.turn.messages.append(message)
@@ -236,7 +236,7 @@ final class RaftService {
     private func take(_ chunk: SnapshotChunk, _ header: Header, from call: ServerCall) {
         guard accepts(header, call) else { return peers.answerInVain(call) }
         guard snapshotCalls.numbers(where: { $0.call === call }).isEmpty else {
-            return call.fail(Status(.resourceExhausted, "the piece before this one was not answered yet"))
+            return call.fail(Status(.resourceExhausted, "the previous chunk has not been acknowledged yet"))
         }
         call.countAsActive()
         var chunk = chunk

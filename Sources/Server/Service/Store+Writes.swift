@@ -18,7 +18,7 @@ extension Store {
         _ call: Call, encoded: Bytes, _ command: Command? = nil, id: Wire.RequestID? = nil, then: @escaping (Outcome) -> Void
     ) {
         if let id, id.sessionID == 0 || id.sequence == 0 {
-            return call.fail(Failure(.invalidArgument, "a request_id has a session_id from OpenSession, and a sequence from 1 on"))
+            return call.fail(Failure(.invalidArgument, "a request_id needs a session_id from OpenSession and a sequence of at least 1"))
         }
         let body = Request.Body.write(encoded, session: id?.sessionID ?? 0, sequence: id?.sequence ?? 0, awaited: id?.lowestAwaited ?? 0)
         requests.submit(body, for: call, .outcome(call, inTransaction: command?.isTransaction == true, then)) { request in

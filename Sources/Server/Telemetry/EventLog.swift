@@ -51,31 +51,31 @@ final class EventLog {
         case .removed(let index):
             log.warning(
                 """
-                this member was removed from its cluster: it campaigns no more and serves only what it has. Stop it; to let it in \
-                again, start it with an empty data directory and --join ADDRESS-OF-A-MEMBER
+                this member was removed from its cluster and serves only stale local data. Stop it; to add it again, start it \
+                with an empty data directory and --join ADDRESS-OF-A-MEMBER
                 """, metadata: ["index": "\(index)"])
         case .lostEntries(let peer, let through):
             log.error(
                 """
-                \(name(of: peer)) lost entries that it had acknowledged, and is sent them again. Its disk is not to be trusted, or \
-                an older copy of its directory was put back
+                \(name(of: peer)) lost entries that it had acknowledged; resending them. Its disk is unreliable, or its \
+                directory was rolled back to an older copy
                 """, metadata: ["through": "\(through)"])
         case .regainedEntries(let peer, let through):
-            log.notice("\(name(of: peer)) has the entries again that it had lost", metadata: ["through": "\(through)"])
+            log.notice("\(name(of: peer)) has recovered its lost entries", metadata: ["through": "\(through)"])
         case .tookLeave(let peer):
-            log.info("\(name(of: peer)) was removed and is spoken to no more")
+            log.info("stopped replicating to removed member \(name(of: peer))")
         case .sendingSnapshot(let peer, let index):
             log.info("\(name(of: peer)) needs a snapshot", metadata: ["index": "\(index)"])
         case .installed(let index, let term):
-            log.notice("a snapshot from the leader is installed", metadata: ["index": "\(index)", "term": "\(term)"])
+            log.notice("installed a snapshot from the leader", metadata: ["index": "\(index)", "term": "\(term)"])
         case .compacted(let through):
-            log.info("the log is cut behind a snapshot", metadata: ["through": "\(through)"])
+            log.info("compacted the log after a snapshot", metadata: ["through": "\(through)"])
         case .entryRefused(let index, let from, let objection):
             log.error(
-                "this member cannot follow the log any further: entry \(index) from \(name(of: from)) is refused: \(objection)",
+                "this member cannot follow the log any further: refused entry \(index) from \(name(of: from)): \(objection)",
                 metadata: ["last_index": "\(engine.node.replica.view.lastIndex)"])
         case .featureLevelRaised(let level):
-            log.notice("all members can follow feature level \(level): what is new in it is used from now on")
+            log.notice("all members support feature level \(level): its features are now enabled")
         case .ignored(let from, let kind, let reason) where reason.isWorthALine:
             log.warning("a \(kind.rawValue) from \(name(of: from)) was ignored: \(reason.rawValue)")
         default:
@@ -87,23 +87,26 @@ final class EventLog {
         switch event {
         case .diskFull:
             log.error(
-                "the disk is full: this member takes no writes and falls behind until there is space again, and then goes on by itself")
+                "the disk is full: this member accepts no writes and falls behind; it resumes automatically when space is freed")
         case .spaceReturned:
             log.notice("the disk has space again")
         case .snapshotLacksSpace(let index):
             log.warning(
-                "the disk has no space for a snapshot, so the log keeps growing. Make room on the disk: the member will try again",
+                "the disk has no space for a snapshot, so the log keeps growing. Free some space; the member will retry",
                 metadata: ["index": "\(index)"])
         case .diskHangs:
             log.error(
-                "the disk has finished no write for \(store.options.parameters.diskPatience.nanoseconds / 1_000_000) ms, and another member's has"
+                """
+                the disk has completed no write for \(store.options.parameters.diskPatience.nanoseconds / 1_000_000) ms, \
+                but another member's has
+                """
             )
         case .damageFound(let place):
             log.error(
-                "the data directory is damaged: this member replaces the data from its memory. Look after the disk",
+                "the data directory is damaged: this member is rewriting the data from memory. Check the disk",
                 metadata: ["found": "\(place)"])
         case .damageMended:
-            log.notice("the damaged data is replaced")
+            log.notice("replaced the damaged data")
         case .awaitsHolder(let through):
             guard leaderlessLog.campaigns(at: store.loop.now) != nil else { return }
             log.error(
@@ -114,8 +117,8 @@ final class EventLog {
         case .toldOfLoss(let through):
             log.error(
                 """
-                this member lost entries that it had acknowledged: its disk forgot, or an older copy of its directory was put back. It \
-                gets them again from the leader, and helps elect no member that lacks them
+                this member lost entries that it had acknowledged: its disk lost writes, or its directory was rolled back to \
+                an older copy. It will fetch them from the leader, and will not vote for a member that lacks them
                 """, metadata: ["through": "\(through)"])
         default:
             if logsEveryEvent { log.trace("\(event)") }
@@ -147,10 +150,10 @@ final class EventLog {
                 metadata: ["index": "\(index)", "bytes": "\(bytes)", "ms": "\(time.milliseconds)"])
         case .snapshotFailed(let peer, let index, let bytes, let reason):
             log.warning(
-                "a snapshot for \(name(of: peer)) did not arrive: \(reason)", metadata: ["index": "\(index)", "bytes": "\(bytes)"])
+                "failed to send a snapshot to \(name(of: peer)): \(reason)", metadata: ["index": "\(index)", "bytes": "\(bytes)"])
         case .differs(let peer, let index):
             log.error(
-                "the stores of this member and \(name(of: peer)) differ: the one that a majority contradicts fetches theirs",
+                "the stores of this member and \(name(of: peer)) differ: the member in the minority will fetch the majority's copy",
                 metadata: ["index": "\(index)"])
         case .found(let peer, let address): log.notice("found \(name(of: peer)) at another address", metadata: ["address": "\(address)"])
         case .enrolled: log.notice("this member belongs to the cluster", metadata: ["address": "\(engine.node.address)"])

@@ -15,7 +15,7 @@ public final class MemberLog: Sendable {
     public init(member: String, style: LogStyle, level: Logger.Level) {
         (self.member, self.style, self.level) = (member, style, level)
         writer = LineWriter(to: .descriptor(STDERR_FILENO)) { count in
-            let message = "lines of this log are missing here: they came faster than they were read"
+            let message = "dropped log lines: they were written faster than they were read"
             return LogLine(level: .warning, message: message, fields: ["lines": "\(count)"]).text(in: style, of: member)
         }
     }

@@ -87,6 +87,6 @@ final class SpanExporter {
         isPosting = false
         guard let failure else { return counts.exported += count }
         counts.dropped += count
-        log.warning("spans do not reach the collector, and are dropped: \(failure)", metadata: ["collector": "\(endpoint.address)"])
+        log.warning("dropping spans that cannot be sent to the collector: \(failure)", metadata: ["collector": "\(endpoint.address)"])
     }
 }

@@ -24,7 +24,7 @@ struct Bench: Sendable {
         }.reduce(0, +)
         if connected > 0 {
             if settings.fill {
-                progress("giving \(BenchReport.grouped(UInt64(settings.keys))) keys their values …")
+                progress("preloading \(BenchReport.grouped(UInt64(settings.keys))) keys …")
                 _ = await onEach(pairs) { number, load, done in
                     load.fill(first: number, step: pairs.count) { done(()) }
                 }

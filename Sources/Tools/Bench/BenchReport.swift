@@ -40,13 +40,13 @@ struct BenchReport: Sendable {
             }
             lines += table.lines
         } else {
-            lines.append("Not one operation succeeded.")
+            lines.append("No operation succeeded.")
         }
         if connected < settings.clients {
             lines += ["", "\(connected) of \(settings.clients) connections were open when the load began"]
         }
         if statistics.repeated > 0 {
-            lines += ["", "\(Self.grouped(statistics.repeated)) times a request was sent again elsewhere"]
+            lines += ["", "\(Self.grouped(statistics.repeated)) retries went to another endpoint"]
         }
         if statistics.failed == 0 { return lines + ["", "no errors"] }
         lines += ["", "\(Self.grouped(statistics.failed)) errors:"]

@@ -42,15 +42,15 @@ struct BenchSettings: Equatable, Sendable {
         func require(_ holds: Bool, _ message: String) throws(UsageError) {
             if !holds { throw UsageError(message) }
         }
-        try require((1...20_000).contains(clients), "--clients is a number from 1 to 20,000, not \(clients)")
-        try require((1...10_000).contains(inflight), "--inflight is a number from 1 to 10,000, not \(inflight)")
+        try require((1...20_000).contains(clients), "--clients must be from 1 to 20,000, not \(clients)")
+        try require((1...10_000).contains(inflight), "--inflight must be from 1 to 10,000, not \(inflight)")
         try require(
-            clients * inflight <= 1_000_000, "--clients times --inflight is at most 1,000,000, not \(clients * inflight)")
-        try require((0...1 << 20).contains(valueSize), "--value-size is 0 to 1,048,576 bytes, not \(valueSize)")
-        try require((1...Self.maxKeys).contains(keys), "--keys is a number from 1 to 1,000,000,000, not \(keys)")
-        try require((0...1).contains(reads), "--reads is a share from 0.0 to 1.0, not \(reads)")
-        try require(seconds >= 0.1 && seconds <= 86_400, "--seconds is a number from 0.1 to 86,400, not \(seconds)")
-        try require((1...64).contains(threads), "--threads is a number from 1 to 64, not \(threads)")
+            clients * inflight <= 1_000_000, "--clients times --inflight must be at most 1,000,000, not \(clients * inflight)")
+        try require((0...1 << 20).contains(valueSize), "--value-size must be 0 to 1,048,576 bytes, not \(valueSize)")
+        try require((1...Self.maxKeys).contains(keys), "--keys must be from 1 to 1,000,000,000, not \(keys)")
+        try require((0...1).contains(reads), "--reads must be a fraction from 0.0 to 1.0, not \(reads)")
+        try require(seconds >= 0.1 && seconds <= 86_400, "--seconds must be from 0.1 to 86,400, not \(seconds)")
+        try require((1...64).contains(threads), "--threads must be from 1 to 64, not \(threads)")
         try require(!watches || threads == 1, "--watch needs one thread")
     }
 

@@ -7,18 +7,18 @@ import Simulation
 struct CheckHistoryArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater check-history",
-        abstract: "Judge what clients saw: could it have happened one operation at a time?",
+        abstract: "Check a history of client operations for linearizability.",
         discussion: """
-            FILE holds one JSON object a line for each operation, as simulate --history writes it: \
-            {"process","op","key","arg","out","start","end","ok"}, and if known "rev", "local", "member". Times are \
-            nanoseconds on one clock. "ok" is null when nobody knows what became of it; then "end" and "out" are null too.
+            FILE has one JSON object per line for each operation, as written by simulate --history: \
+            {"process","op","key","arg","out","start","end","ok"}, and optionally "rev", "local", "member". Times are \
+            nanoseconds on a single clock. If the outcome is unknown, "ok", "end" and "out" are null.
 
-            Prints `FILE: ok, N operations, K keys` and ends with 0; or with 1 and what is wrong: the operations that no \
-            order fits, a line that cannot be read, or that the search was given up.
+            Prints `FILE: ok, N operations, K keys` and exits with 0. Exits with 1 and prints the reason if the operations are \
+            not linearizable, a line is malformed, or the search reaches its step limit.
             """)
 
     @Argument(help: "The history.") var file: String
-    @Option(help: ArgumentHelp("Steps after which the search for an order is given up (default: 2000000).", valueName: "N"))
+    @Option(help: ArgumentHelp("Maximum number of search steps (default: 2000000).", valueName: "N"))
     var budget: Int = Linearizability.standardBudget
 }
 
@@ -61,8 +61,6 @@ extension CheckHistoryArguments: Tool {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw UsageError("cannot read \(path): \(String(cString: strerror(errno)))") }
         defer { close(descriptor) }
-        guard let text = readAll(descriptor, limit: maxHistory + 1) else { throw UsageError("cannot read \(path)") }
-        guard text.count <= maxHistory else { throw UsageError("\(path) is longer than a gibibyte") }
-        return Bytes(text)
+        return Bytes(try TextReader(descriptor, named: path).remainingText(limit: maxHistory))
     }
 }

@@ -27,7 +27,7 @@ extension Lab {
         }
         await sleep(Self.watching)
         let after = try Self.newest(try await self.members())
-        let lead = after.leader.isEmpty ? "nobody leads yet" : "\(after.leader) leads"
+        let lead = after.leader.isEmpty ? "there is no leader yet" : "\(after.leader) leads"
         let what =
             after.term == before.term
             ? "The term is still \(after.term), and \(lead): the others hear their leader, and refuse even the pre-vote."
@@ -40,11 +40,11 @@ extension Lab {
         _ = try await faults(of: members)
         let before = try Self.newest(members)
         guard let leader = members.first(where: { $0.name == before.leader }) else {
-            throw Failure("nobody leads: there is no vote to split", hint: "try again when there is a leader: \(command("heal"))")
+            throw Failure("cannot split the vote: there is no leader", hint: "try again when there is a leader: \(command("heal"))")
         }
         let others = members.filter { $0.name != leader.name && $0.status != nil }
         guard others.count > 1 else {
-            throw Failure("\(others.count) other members answer: a vote is split among two at least")
+            throw Failure("\(others.count) other members are reachable: a split vote needs at least two")
         }
         _ = try await cut([[leader.name], members.map(\.name).filter { $0 != leader.name }], members)
         await sleep(Self.deafness)
@@ -60,14 +60,15 @@ extension Lab {
         let skipped = after.leader.isEmpty ? 0 : after.term - before.term - 1
         let split =
             after.leader.isEmpty
-            ? "No leader within \(Durations.short(Self.electionPatience)): they still try, in term \(after.term)."
+            ? "No leader within \(Durations.short(Self.electionPatience)): the election continues in term \(after.term)."
             : skipped == 0
-                ? "\(after.leader) won in term \(after.term) all the same: one was faster than the others. Heal, and try again."
-                : "The vote was split: \(skipped == 1 ? "a term" : "\(skipped) terms") went by without a leader. Then one timer, drawn at random, was the first, and \(after.leader) won in term \(after.term)."
+                ? "\(after.leader) won in term \(after.term) before the vote could split. Heal, and try again."
+                : "The vote was split: \(skipped == 1 ? "a term" : "\(skipped) terms") passed without a leader. Randomized "
+                    + "timeouts then broke the tie, and \(after.leader) won in term \(after.term)."
         return printed(
             ["\(leader.name) is cut off, and the timers of all others ran out at once.", split],
             Self.facts(before, after) + [("terms_without_leader", skipped)],
-            hint: "Let \(leader.name) in again: \(command("heal"))")
+            hint: "To reconnect \(leader.name): \(command("heal"))")
     }
 
     /// The newest term that anybody knows, and its leader as far as anybody answers who knows it.

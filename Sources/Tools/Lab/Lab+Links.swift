@@ -11,14 +11,14 @@ extension Lab {
         let rest = members.map(\.name).filter { name in !named.joined().contains(name) }
         let sides = rest.isEmpty ? named : named + [rest]
         guard sides.count > 1 else {
-            throw Failure("all members are on one side", hint: "to make all links whole: \(command("heal"))")
+            throw Failure("all members are on one side", hint: "to restore all links: \(command("heal"))")
         }
         _ = try await faults(of: members)
         let silent = try await cut(sides, members)
         let words = sides.map { $0.joined(separator: ", ") }.joined(separator: " and ")
         return printed(
-            ["\(words) do not hear each other."], [("sides", sides)], silent: silent,
-            hint: "Ask both sides: \(style == .prompt ? "status" : "swiftwater status"). Make them one again: \(command("heal"))")
+            ["\(words) cannot reach each other."], [("sides", sides)], silent: silent,
+            hint: "Compare both sides: \(style == .prompt ? "status" : "swiftwater status"). Reconnect them: \(command("heal"))")
     }
 
     /// Each member is told of all others, so that a partition takes the place of the one before it.
@@ -45,10 +45,12 @@ extension Lab {
             try await client.heal(at: member.endpoint)
         }
         return printed(
-            ["All links are whole, and nothing more is dropped."],
+            ["All links are restored, and no more messages are dropped."],
             [("healed", members.map(\.name).filter { !silent.contains($0) })], silent: silent,
             hint: silent.isEmpty
-                ? nil : "A stopped member comes back healed: \(command("restart NAME")); a frozen one: \(command("resume"))")
+                ? nil
+                : "Restarting a stopped member clears its faults: \(command("restart NAME")); to resume a frozen one: "
+                    + "\(command("resume"))")
     }
 
     func drop(_ kind: Wire.MessageKind, from: String?, to: String, _ count: UInt64) async throws(Failure) -> Printed {
@@ -56,7 +58,7 @@ extension Lab {
         try check((from.map { [$0] } ?? []) + (to.isEmpty ? [] : [to]), among: members)
         // Nobody sends to itself.
         let senders = members.filter { from == nil ? $0.name != to : $0.name == from }
-        guard from != to, !senders.isEmpty else { throw Failure("nobody sends messages to itself") }
+        guard from != to, !senders.isEmpty else { throw Failure("a member sends no messages to itself") }
         let silent = try await tell(senders) { client, member throws(ClientError) in
             try await client.dropNext(Wire.Drop(kind: kind, peer: to, count: count), at: member.endpoint)
         }
@@ -94,7 +96,7 @@ extension Lab {
             return printed([], [("members", facts), ("processes", states)], silent: silent)
         }
         return Printed(
-            lines: (lines.isEmpty ? ["All links are whole, and nothing is dropped."] : lines)
+            lines: (lines.isEmpty ? ["All links are up, and no messages are dropped."] : lines)
                 + silent.map { name in
                     let state = processes.first { $0.name == name }?.state
                     return "\(name) does not answer"
@@ -107,11 +109,11 @@ extension Lab {
         if link.dropsTo, link.dropsFrom {
             words.append("cut off from \(link.peer)")
         } else if link.dropsTo {
-            words.append("what goes to \(link.peer) is lost")
+            words.append("messages to \(link.peer) are dropped")
         } else if link.dropsFrom {
-            words.append("what comes from \(link.peer) is lost")
+            words.append("messages from \(link.peer) are dropped")
         }
-        if link.delayMs > 0 { words.append("what goes to \(link.peer) is \(link.delayMs) ms late") }
+        if link.delayMs > 0 { words.append("messages to \(link.peer) are delayed by \(link.delayMs) ms") }
         return words.joined(separator: ", ")
     }
 

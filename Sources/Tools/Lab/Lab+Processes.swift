@@ -18,7 +18,7 @@ extension Lab {
         let hint: String? =
             switch verb {
             case .stop, .terminate: "Start it again: \(command("restart \(name)"))"
-            case .freeze: "Let it go on: \(command("resume \(name)"))"
+            case .freeze: "Resume it: \(command("resume \(name)"))"
             case .resume, .restart: nil
             }
         return printed(
@@ -38,8 +38,8 @@ extension Lab {
         } catch {
             guard error.isAbsent else { throw Failure("\(error)", code: .noAnswer) }
             throw Failure(
-                "no `swiftwater up` runs in \(directory): only the one that started the members can stop and restart them",
-                hint: "name its directory with --data-dir; members that were started otherwise end with kill -9, and freeze with kill -STOP"
+                "no `swiftwater up` is running in \(directory): only the process that started the members can stop and restart them",
+                hint: "pass its directory with --data-dir; for members started another way, use kill -9 to stop and kill -STOP to freeze"
             )
         }
         let words = answer.split(maxSplits: 1, omittingEmptySubsequences: false) { $0 == " " || $0 == "\n" }

@@ -72,7 +72,7 @@ struct Lab: Sendable {
             } catch {
                 guard case .rejected(let status) = error.kind, status.code == .unimplemented else { continue }
                 throw Failure(
-                    "\(member.name) was started without --enable-faults: its links cannot be disturbed",
+                    "\(member.name) was started without --enable-faults: faults cannot be injected",
                     hint: "start the cluster again with: swiftwater up --enable-faults")
             }
         }
@@ -122,7 +122,7 @@ struct Lab: Sendable {
         guard style != .json else {
             return Printed(line: JSONText.of(facts + [("silent", silent)]).text)
         }
-        let unheard = silent.map { "\($0) does not answer: it could not be told" }
+        let unheard = silent.map { "\($0) does not answer: its faults are unchanged" }
         return Printed(lines: lines + unheard + (hint.map { [$0] } ?? []))
     }
 

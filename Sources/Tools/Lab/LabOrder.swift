@@ -64,7 +64,7 @@ extension LabOrder {
         }
         var seen: Set<String> = []
         if let twice = sides.joined().first(where: { !seen.insert($0).inserted }) {
-            throw UsageError("lab partition: \(twice) is named twice", hint: "each member stands on one side")
+            throw UsageError("lab partition: \(twice) is named twice", hint: "put each member on one side only")
         }
         return sides
     }
@@ -77,6 +77,6 @@ extension LabOrder {
         let names = Wire.MessageKind.allCases.map(\.name)
         let near = Nearest.to(plain(typed), among: names.map(plain)).flatMap { near in names.first { plain($0) == near } }
         throw UsageError(
-            "there is no message '\(word)'", hint: near.map { "did you mean: \($0)" } ?? "there are: \(names.joined(separator: ", "))")
+            "unknown message type '\(word)'", hint: near.map { "did you mean: \($0)" } ?? "there are: \(names.joined(separator: ", "))")
     }
 }

@@ -70,7 +70,7 @@ final class LabRig: Sendable {
     /// The first member that ended by itself, with its last words.
     func casualty() -> String? {
         let ended = state.withLock { $0.children.filter { !$0.value.isRunning }.keys.min() }
-        return ended.map { "\($0) ended by itself: \(Up.lastLines(of: log(of: $0)).joined(separator: " | "))" }
+        return ended.map { "\($0) exited unexpectedly: \(Up.lastLines(of: log(of: $0)).joined(separator: " | "))" }
     }
 
     /// Ends every process, waits for that, and removes the directory. A second call does nothing.
@@ -97,7 +97,7 @@ final class LabRig: Sendable {
         let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var path = Array("\(parent)/swiftwater-lab-XXXXXX".utf8CString)
         guard mkdtemp(&path) != nil else {
-            throw Failure(cannot: "make a directory in", parent)
+            throw Failure(cannot: "create a directory in", parent)
         }
         return String(decoding: path.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
@@ -116,7 +116,7 @@ final class LabRig: Sendable {
             held.append(descriptor)
             if bindSocket(descriptor, to: Endpoint(host: "127.0.0.1", port: UInt16(port))) == 0 { ports.append(UInt16(port)) }
         }
-        guard ports.count == count else { throw Failure("\(count) free ports cannot be found") }
+        guard ports.count == count else { throw Failure("cannot find \(count) free ports") }
         return ports
     }
 }

@@ -34,13 +34,16 @@ extension LabReporter {
         }
         for stage in idle {
             let local =
-                stage.probe.localRead ? "A LOCAL read was still answered, with what that member had." : "Even LOCAL reads were refused."
+                stage.probe.localRead ? "A LOCAL read was still served from that member's own data." : "Even LOCAL reads were refused."
             answer.append(
                 "With \(stage.alive) of \(count) a write was \(stage.probe.write == .unknown ? "not acknowledged, its outcome unknown" : stage.probe.write.rawValue) (\"\(stage.probe.reason)\") and a linearizable read \(stage.probe.read ? "answered" : "refused"); \(stage.leader.isEmpty ? "nobody led" : "\(stage.leader) led"). \(local)"
             )
         }
         if let last = stages.last, last.alive == count {
-            answer.append(last.works ? "When all ran again, everything worked again." : "When all ran again, not everything worked again.")
+            answer.append(
+                last.works
+                    ? "After all members restarted, everything worked again." : "After all members restarted, some operations still failed."
+            )
         }
         return answer
     }

@@ -69,7 +69,7 @@ struct Simulate {
             Self.result(of: $0, trace: nil).violation
         }
         if settings.shrinks {
-            progress("making the failing run smaller …")
+            progress("shrinking the failing run …")
             shrinker.shrink()
             progress("")
         }

@@ -6,42 +6,42 @@ import Simulation
 struct SimulateArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater simulate",
-        abstract: "Run whole clusters under faults of every kind, in virtual time, from a seed.",
+        abstract: "Simulate clusters under faults, deterministically and in virtual time.",
         discussion: """
-            The members are the production's, on a virtual network, virtual disks and virtual clocks. A seed decides \
-            everything: the same one gives the same run, whose trace has the same hash, in every process. \
-            Checkers look at every step; after the storm comes a calm in which the cluster must recover.
+            Runs the production code on a virtual network with virtual disks and clocks. The same seed always gives the same \
+            run and the same trace hash. Invariants are checked at every step. A fault phase (the storm) is followed by a calm \
+            phase in which the cluster must recover.
 
-            The last line is `seed N: ok, trace HASH` or `seed N: FAILED: CHECKER: WHAT, trace HASH`; of several \
-            seeds that pass, `seeds A..B: ok, HASH`. Ends with 0, or with 1 when a seed fails. A failing run is made smaller \
-            for ten seconds; told are the faults that are left, what led to the failure, and the command that \
-            repeats the small run.
+            The last line is `seed N: ok, trace HASH` or `seed N: FAILED: CHECKER: WHAT, trace HASH`, or `seeds A..B: ok, \
+            HASH` when several seeds pass. Exits with 0, or with 1 if a seed fails. A failing run is shrunk for ten seconds; \
+            the report lists the remaining faults, the events before the failure, and the command that reproduces it.
             """)
 
-    @Option(help: ArgumentHelp("Which run (default: 1).", valueName: "N")) var seed: UInt64?
-    @Option(help: ArgumentHelp("Many runs, on all cores, up to the first that fails.", valueName: "A..B")) var seeds: String?
+    @Option(help: ArgumentHelp("Seed to run (default: 1).", valueName: "N")) var seed: UInt64?
+    @Option(help: ArgumentHelp("Range of seeds to run on all cores; stops at the first failure.", valueName: "A..B")) var seeds: String?
     @Option(help: ArgumentHelp("1, 3, 5 or 7 (default: 5, or as the planted bug needs).", valueName: "M")) var members: Int?
     @Option(
         help: ArgumentHelp(
-            "Some of network, process, disk, membership; or none (default: all, or as the planted bug needs).", valueName: "F,…"))
+            "Any of network, process, disk, membership; or none (default: all, or as the planted bug needs).", valueName: "F,…"))
     var faults: String?
     @Option(
         help: ArgumentHelp(
-            "How long the storm is, in virtual time (default: 120s, or as the planted bug needs).", valueName: "120s"))
+            "Length of the fault phase in virtual time (default: 120s, or as the planted bug needs).", valueName: "120s"))
     var duration: String?
-    @Flag(help: "Clients do nothing but append, and ask again until they are answered: in the end each item must be there once.")
+    @Flag(help: "Clients only append, retrying until they get a response; each item must appear exactly once.")
     var appends = false
-    @Option(help: ArgumentHelp("Plant a bug in every member: it should be found.", valueName: "NAME")) var sabotage: String?
-    @Flag(help: "With --sabotage: run what would find the bug, without the bug.") var uproot = false
-    @Flag(help: "List the bugs that can be planted: NAME, pitfall, what it breaks; with tabs between.") var listSabotage = false
-    @Option(help: ArgumentHelp("Of the faults only these, by number, like 3,7-9; or none.", valueName: "I,…")) var onlyFaults: String?
-    @Flag(help: "Tell of a failing run as it is, without making it smaller.") var noShrink = false
+    @Option(help: ArgumentHelp("Plant a bug in every member, to test that the checkers find it.", valueName: "NAME")) var sabotage: String?
+    @Flag(help: "With --sabotage: run the same scenario without the bug.") var uproot = false
+    @Flag(help: "List the bugs that can be planted, tab-separated: NAME, pitfall, what it breaks.") var listSabotage = false
+    @Option(help: ArgumentHelp("Inject only the faults with these numbers, such as 3,7-9; or none.", valueName: "I,…")) var onlyFaults:
+        String?
+    @Flag(help: "Report a failing run without shrinking it.") var noShrink = false
     @Option(
-        help: ArgumentHelp("Write what happened to FILE, a line each; of several seeds that of the one that fails.", valueName: "FILE"))
+        help: ArgumentHelp("Write the trace to FILE, one event per line. With --seeds, only for the failing seed.", valueName: "FILE"))
     var trace: String?
     @Option(
         help: ArgumentHelp(
-            "Write what clients asked for and were told to FILE, as lines of JSON; of several seeds that of the one that fails.",
+            "Write client requests and responses to FILE as JSON Lines. With --seeds, only for the failing seed.",
             valueName: "FILE"))
     var history: String?
 
@@ -81,10 +81,11 @@ struct SimulateArguments: ParsableCommand {
             let seed = seed ?? 1
             return seed...seed
         }
-        guard seed == nil else { throw UsageError("--seed and --seeds cannot stand together") }
+        guard seed == nil else { throw UsageError("--seed and --seeds are mutually exclusive") }
         guard let range = Self.range(seeds, separator: ".."), range.count <= SimulateSettings.maxSeeds else {
             throw UsageError(
-                "--seeds takes the first and the last of at most \(BenchReport.grouped(UInt64(SimulateSettings.maxSeeds))) seeds, like 1..100, not '\(seeds)'"
+                "--seeds takes a range of at most \(BenchReport.grouped(UInt64(SimulateSettings.maxSeeds))) seeds, like "
+                    + "1..100, not '\(seeds)'"
             )
         }
         return range
@@ -100,7 +101,7 @@ struct SimulateArguments: ParsableCommand {
 
     private func memberCount() throws(UsageError) -> Int? {
         guard let members else { return nil }
-        guard [1, 3, 5, 7].contains(members) else { throw UsageError("--members is 1, 3, 5 or 7, not \(members)") }
+        guard [1, 3, 5, 7].contains(members) else { throw UsageError("--members must be 1, 3, 5 or 7, not \(members)") }
         return members
     }
 
@@ -110,7 +111,7 @@ struct SimulateArguments: ParsableCommand {
         var groups = FaultGroups.none
         for name in faults.split(separator: ",", omittingEmptySubsequences: false) {
             guard let group = FaultGroups.named.first(where: { $0.name == name }) else {
-                throw UsageError("--faults takes some of network, process, disk, membership, or none, not '\(name)'")
+                throw UsageError("--faults takes any of network, process, disk, membership, or none, not '\(name)'")
             }
             groups.insert(group.group)
         }
@@ -125,7 +126,7 @@ struct SimulateArguments: ParsableCommand {
         if let bug = PlantableBug.all.first(where: { $0.name == sabotage }) { return bug }
         let near = Nearest.to(sabotage, among: PlantableBug.all.map(\.name)).map { "did you mean: \($0)" }
         throw UsageError(
-            "there is no bug '\(sabotage)' to plant", hint: near ?? "all are listed by: swiftwater simulate --list-sabotage")
+            "unknown bug '\(sabotage)'", hint: near ?? "to list them: swiftwater simulate --list-sabotage")
     }
 
     private func faultNumbers() throws(UsageError) -> [Int]? {

@@ -46,7 +46,7 @@ def check_a_partition_has_two_sides_and_one_that_works(cluster):
 def check_members_that_are_not_named_are_one_more_side(cluster):
     equal(cluster.lab("partition", "n5")["sides"], [["n5"], ["n1", "n2", "n3", "n4"]])
     code, out, _ = cluster.run("lab", "partition", "n1,n2", "/", "n3,n4,n5")
-    equal((code, out.splitlines()[0]), (0, "n1, n2 and n3, n4, n5 do not hear each other."))
+    equal((code, out.splitlines()[0]), (0, "n1, n2 and n3, n4, n5 cannot reach each other."))
     true("swiftwater lab heal" in out, out)
     code, out, _ = cluster.run("lab", "show")
     true("n1: cut off from n5" in out and "n1: cut off from n2" not in out, "a partition takes the place of the one before")
@@ -176,7 +176,7 @@ def check_ctrl_c_ends_frozen_members_too_and_the_control_is_gone(cluster):
     equal(cluster.stop(), 0)
     wait_until_gone(numbers, 1)
     code, _, errors = cluster.run("lab", "stop", "n1", "--data-dir", str(cluster.directory))
-    true(code == 2 and "no `swiftwater up` runs in" in errors and "--data-dir" in errors, errors)
+    true(code == 2 and "no `swiftwater up` is running in" in errors and "--data-dir" in errors, errors)
 
 
 def a_cluster_without_the_switch_says_how_to_get_it(binaries):

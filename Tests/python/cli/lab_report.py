@@ -101,7 +101,7 @@ def check_all_promises_were_kept_and_each_was_tried(laboratory, found):
     true(report["sound"], report["verdict"])
     equal([experiment["number"] for experiment in report["experiments"]], ["1", "2", "3", "4a", "4b", "5"])
     texts = [claim["text"] for experiment in report["experiments"] for claim in experiment["claims"]]
-    equal(sum(text.startswith("What was acknowledged is there") for text in texts), 5)
+    equal(sum(text.startswith("Acknowledged writes are in the store") for text in texts), 5)
     true(any(text.startswith("No term had two leaders") for text in (claim["text"] for claim in report["claims"])), "one leader a term")
     for experiment in report["experiments"][1:5]:
         first = experiment["writers"][0]
@@ -115,7 +115,7 @@ def check_each_answer_says_what_was_measured(laboratory, found):
     for step, entries in [("PUT a list", 1), ("APPEND an item", 1), ("GET", 0)]:
         before, after = (int(number) for number in rows[step][1].split(" → "))
         equal(after - before, entries)
-    true(re.search(r"n\d led in term \d+|One after the other led", answers["1"]), answers["1"])
+    true(re.search(r"n\d led in term \d+|Successive leaders", answers["1"]), answers["1"])
     true(re.search(r"no acknowledgement for [\d.]+ m?s: from", answers["2"]), answers["2"])
     true(re.search("election timer ran out|end of the leader's connections", answers["2"]) and "was acknowledged by a cluster without" in answers["2"], answers["2"])
     stages = tables["3"][0]["rows"]

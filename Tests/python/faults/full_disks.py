@@ -196,7 +196,7 @@ def check_a_repair_needs_no_room_for_a_second_copy_while_a_quorum_runs(options):
             draft.unlink()
         foreign.write_bytes(bytes(shutil.disk_usage(member.data).free - 100_000))
         store.start(member)
-        says(member, "gives up its copies", "is repaired")
+        says(member, "discarding the local copies", "is repaired")
         foreign.unlink()
         store.verify(member, seconds=30)
 
@@ -271,7 +271,7 @@ def check_the_next_start_is_clean_whichever_system_call_fails(options):
         equal(store.run("--endpoints", store.endpoints(), "history", "--bytes", "1MiB").returncode, 0)
         member.stop()
         calls = live_with(store, library)
-        true("a snapshot from the leader is installed" in member.log.read_text(), "no snapshot was installed")
+        true("installed a snapshot from the leader" in member.log.read_text(), "no snapshot was installed")
         faults = [(name, nth, code) for name, count in sorted(calls.items()) for nth in sorted({1, min(2, count), -(-count // 2), count})
                   for code in ([errno.EIO] if name.startswith("pread") else [errno.ENOSPC, errno.EIO, errno.EDQUOT])]
         chosen, struck = random.sample(faults, options.faults or len(faults)), 0

@@ -61,14 +61,14 @@ def check_a_member_keeps_and_names_committed_entries_that_the_others_went_on_wit
         store.start(restored, away)
         store.wait_for_leader()
         store.start(leader)
-        ends(leader, "went on without entries", "keeps those entries", "replace this member")
+        ends(leader, "continued without entries", "preserve those entries", "replace this member")
         # Nor does their snapshot replace them, nor a repair.
         wait_for("their logs are cut", lambda: store.write("k", 20, size=100_000) or store.wait_for_leader().status().first_log_index > 150)
         store.start(leader)
-        ends(leader, "went on without entries")
+        ends(leader, "continued without entries")
         flip(*find(segments(leader), "last/000000"))
         store.start(leader)
-        ends(leader, "went on without entries")
+        ends(leader, "continued without entries")
         equal(sum("only-here/" in line for line in store.run("inspect", leader.data, "--records").stdout.splitlines()), 100)
 
 
@@ -98,7 +98,7 @@ def check_a_fork_is_seen_whatever_the_terms_and_after_the_others_have_cut_their_
                 store.kill()
                 store.start(restored, away)
             store.start(holder)
-            ends(holder, "went on without entries")
+            ends(holder, "continued without entries")
             records = store.run("inspect", holder.data, "--records").stdout.splitlines()
             equal([sum(prefix in line for line in records) for prefix in ("only-here/", "new/")], [100, 0])
             store.verify(restored, away)
@@ -130,10 +130,10 @@ def check_a_repair_does_not_stop_for_one_member_on_the_other_side_of_a_fork(opti
         damaged.stop()
         flip(*find(segments(damaged), "new/000003"))
         store.start(holder, restored)
-        says(restored, "has committed other entries")
+        says(restored, "has committed different entries")
         store.start(damaged)
         store.verify(restored, damaged, seconds=30)
-        ends(holder, "went on without entries")
+        ends(holder, "continued without entries")
 
 
 def check_a_restored_cluster_repairs_its_first_snapshot_block_by_block(options):
@@ -188,7 +188,7 @@ def check_a_founders_copy_from_when_it_was_alone_stops_and_the_others_go_on(opti
         founder.kill()
         put_back()
         store.start(founder)
-        ends(founder, "went on without")
+        ends(founder, "continued without")
         store.verify(*others)
 
 
@@ -203,7 +203,7 @@ def check_a_leader_outlives_a_flipped_byte_in_an_old_entry_that_a_follower_needs
         flip(*find(segments(leader), "k/000003"))
         store.start(lagging)
         store.verify()
-        says(leader, "the data directory is damaged", "the damaged data is replaced")
+        says(leader, "the data directory is damaged", "replaced the damaged data")
         leader.kill()
         store.start(leader)
         store.verify()
@@ -217,7 +217,7 @@ def lose_last_segment(store, member):
     for path in segments(member)[1:]:
         path.unlink()
     found = store.run("inspect", member.data)
-    true(found.returncode == 65 and "the end of the log is gone" in found.stdout, found.stdout)
+    true(found.returncode == 65 and "the end of the log is missing" in found.stdout, found.stdout)
     store.start(member)
     return found.stdout
 
@@ -232,7 +232,7 @@ def check_a_vanished_last_segment_comes_back_from_the_others(options):
 def check_the_only_member_misses_its_last_segment_and_says_what_to_do(options):
     with Store(options.binaries, 1) as store:
         true("only member" in lose_last_segment(store, store["n1"]), "inspect does not say that nobody can help")
-        ends(store["n1"], "whatever followed entry", "swiftwater restore")
+        ends(store["n1"], "any entries after", "swiftwater restore")
 
 
 def check_members_that_all_lose_their_last_segments_stop_rather_than_serve_less(options):
@@ -246,7 +246,7 @@ def check_members_that_all_lose_their_last_segments_stop_rather_than_serve_less(
                 path.unlink()
         store.start()
         for member in store.members:
-            ends(member, "no member has a whole copy of")
+            ends(member, "no member has an intact copy of")
 
 
 def check_no_write_is_acknowledged_into_a_segment_that_was_removed(options):
@@ -293,7 +293,7 @@ def check_a_copy_does_not_start_beside_its_original_nor_a_new_member_among_forei
         store.start(store["n2"])
         store.verify()
         address = f"127.0.0.1:{free_ports(1)[0]}"
-        for words, text in ([copy], "runs already"), ([copy, "--advertise", address], "runs already"), ([store.scratch], "other files"):
+        for words, text in ([copy], "already running"), ([copy, "--advertise", address], "already running"), ([store.scratch], "other files"):
             done = subprocess.run([store.binaries / "swiftwaterd", "--listen", address, "--data-dir", *words],
                                   capture_output=True, text=True, timeout=60, check=False)
             true(done.returncode == 65 and text in done.stderr, done.stderr)
@@ -313,10 +313,10 @@ def check_a_repair_waits_for_the_member_with_the_last_copy_and_says_so_everywher
         says(first, "waiting for a leader, or for n3")
         equal(http(first, "/livez")[0], 200)
         status, text = http(first, "/readyz")
-        true(status == 503 and "repairs" in text, text)
+        true(status == 503 and "is repairing" in text, text)
         true("\nswiftwater_disk_repairing 1" in http(first, "/metrics")[1], "the metrics do not say it")
         told = store.run("--endpoints", first.endpoint, "--timeout", "1s", "status")
-        true("repairs" in told.stdout + told.stderr, told)
+        true("is repairing" in told.stdout + told.stderr, told)
         store.start(store["n3"])
         store.verify()
         says(first, "fetched_entries=1 ")
@@ -334,7 +334,7 @@ def check_an_entry_that_is_damaged_everywhere_stops_all_members_and_is_named(opt
         before = [path.read_bytes() for path in segments(store["n1"])]
         store.start()
         for member in store.members:
-            ends(member, f"no member has a whole copy of entry {index}.")
+            ends(member, f"no member has an intact copy of entry {index}.")
         true([path.read_bytes() for path in segments(store["n1"])] == before, "the directory has changed")
 
 
@@ -356,7 +356,7 @@ def check_the_scrubber_finds_and_replaces_damage_before_anybody_needs_the_data(o
         store.write("k", 500)
         for count, files in (1, segments), (2, snapshots):
             flip(*find(reversed(files(member)), "k/000100"))
-            wait_for("mended", lambda: member.log.read_text().count("the damaged data is replaced") == count)
+            wait_for("mended", lambda: member.log.read_text().count("replaced the damaged data") == count)
         true("\nswiftwater_disk_damage_found_total 2" in http(member, "/metrics")[1], "the metrics do not count it")
         store.kill()
         store.start()
@@ -390,7 +390,7 @@ def check_a_member_whose_store_differs_steps_aside_and_takes_that_of_the_others(
         snapshots(member)[-1].write_bytes(data)
         store.start(member)
         store.write("more", 1)
-        says(member, "store differs from that of most others")
+        says(member, "store differs from the majority")
         store.verify()
 
 

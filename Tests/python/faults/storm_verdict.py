@@ -163,8 +163,8 @@ def figures(history, cluster, timeline, seconds, able):
     logs = "".join(member.log.read_text(errors="replace") for member in cluster.members)
     for words, what in [("became leader", "elections won"), ("stepped down", "leaders stepped down"), ("campaigning", "campaigns"),
                         ("asking whether", "pre-votes asked"), ("lost the connection", "connections lost"),
-                        ("are replaced", "times entries without a majority were replaced"), ("a snapshot from the leader is installed", "snapshots installed"),
-                        ("the log is cut behind", "times a log was cut behind a snapshot")]:
+                        ("truncated uncommitted entries", "times entries without a majority were replaced"), ("installed a snapshot from the leader", "snapshots installed"),
+                        ("compacted the log", "times a log was cut behind a snapshot")]:
         lines.append(f"  {logs.count(words)} {what}")
     terms = re.findall(r"became leader term=(\d+)", logs)
     if len(terms) != len(set(terms)):

@@ -80,7 +80,7 @@ def check_a_stop_lets_a_long_answer_be_read_to_its_end_and_cuts_off_one_that_is_
             eventually(lambda: "shutting down" in alone.logs(), "the member stops")
             equal(list_answer(reading), (200, 1400))
             equal(alone.processes[0].wait(10), 0)
-        true("stopping took too long" not in alone.logs(), alone.logs())
+        true("shutdown timed out" not in alone.logs(), alone.logs())
 
 
 def check_slow_readers_and_paused_watchers_keep_their_connections(cluster, members):

@@ -96,9 +96,9 @@ def check_certificates_that_are_missing_or_do_not_fit(world):
     certs = world.directory / "certs"
     for words in (["ca"], ["member", "a", "localhost"], ["member", "b", "localhost"]):
         subprocess.run([str(world.binaries / "swiftwater"), "certs", *words, "--dir", certs], check=True, capture_output=True)
-    refused(world, USAGE, ["--cert, --key and --ca go together"], *fresh(world), "--cert", certs / "a.crt")
+    refused(world, USAGE, ["--cert, --key and --ca must be given together"], *fresh(world), "--cert", certs / "a.crt")
     refused(world, USAGE, ["missing.crt"], *fresh(world), "--cert", certs / "missing.crt", "--key", certs / "a.key", "--ca", certs / "ca.crt")
-    refused(world, USAGE, ["no key that fits", "b.key"], *fresh(world), "--cert", certs / "a.crt", "--key", certs / "b.key", "--ca", certs / "ca.crt")
+    refused(world, USAGE, ["does not match", "b.key"], *fresh(world), "--cert", certs / "a.crt", "--key", certs / "b.key", "--ca", certs / "ca.crt")
 
 
 def check_anothers_or_a_clients_certificate(world):

@@ -134,7 +134,7 @@ def check_a_misspelt_variable_is_an_error_and_those_of_others_are_not():
     refused("", "Did you mean SWIFTWATER_DATA_DIR", "^SWIFTWATER_LEARNER: .*true or false", SWIFTWATER_DATADIR="x", SWIFTWATER_LEARNER="2")
     others = ["PORT", "PORT_7401_TCP_ADDR", "SERVICE_HOST", "PEERS_SERVICE_PORT", "ENDPOINTS", "TOKEN", "COLOUR"]
     done = run("--check-config", "--config", "f", **{variable(name): "x" for name in others})
-    equal((done.returncode, done.stderr), (0, "SWIFTWATER_COLOUR is no setting, and is ignored\n"))
+    equal((done.returncode, done.stderr), (0, "SWIFTWATER_COLOUR is not a known setting and is ignored\n"))
     true(not pathlib.Path("swiftwater-data").exists(), "a check makes no data directory")
 
 

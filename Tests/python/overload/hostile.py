@@ -184,7 +184,7 @@ def check_what_waits_for_a_hundred_connections_that_read_nothing_is_bounded_for_
             connection.connect((host, int(port)))
             with contextlib.suppress(ConnectionError, TimeoutError):
                 connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + rejected)
-        eventually(lambda: "bytes of answers wait for clients" in world.cluster.logs(), "some of them are dropped", 30)
+        eventually(lambda: "bytes of responses are unread" in world.cluster.logs(), "some of them are dropped", 30)
         world.honest()
 
 

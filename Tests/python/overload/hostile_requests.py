@@ -510,7 +510,7 @@ def check_unread_ranges_of_the_past_pay_for_their_copies(cluster):
         for _ in range(60):
             stack.enter_context(reading_nothing(cluster)).sendall(
                 call(1, b"/etcdserverpb.KV/Range", field(1, b"k") + field(2, b"l") + field(4, revision) + field(8, 1)))
-        eventually(lambda: "bytes of answers wait for clients" in cluster.logs(), "some are dropped", 30)
+        eventually(lambda: "bytes of responses are unread" in cluster.logs(), "some are dropped", 30)
 
 
 def check_the_answer_to_a_strangers_proposals_is_bounded(cluster):

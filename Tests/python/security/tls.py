@@ -335,7 +335,7 @@ def check_members_bound_to_a_cluster(binaries, directory):
         certificates.is_right = True
         certificates.member("n3")
         patiently(lambda: set_key(kv_of(channel), b"a"), 20)
-        patiently(lambda: true("certificate ends in 19 days" in log.read_text(), log.read_text()), 20)
+        patiently(lambda: true("certificate expires in 19 days" in log.read_text(), log.read_text()), 20)
 
 
 def check_dates_and_revocation(cluster, certificates):
@@ -373,7 +373,7 @@ def check_ended_member(cluster, certificates):
     certificates.forge("n3", extensions, ends=86_400 * 10 + 600)
     patiently(lambda: true("its certificate ends in 10 days" in status(), status()), 15)
     certificates.forge("n3", extensions, ends=2)
-    patiently(lambda: true("certificate has ended" in (cluster.directory / "n3.log").read_text(), "the log says so"), 15)
+    patiently(lambda: true("certificate has expired" in (cluster.directory / "n3.log").read_text(), "the log says so"), 15)
     true("expired" in status(), status())
     certificates.member("n3")
     patiently(lambda: true("certificate" not in status(), status()), 15)
@@ -462,7 +462,7 @@ def check_renegotiation(cluster, certificates):
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as client:
         client.stdin.write(b"R\n")
         client.stdin.flush()
-        patiently(lambda: true("it tries to renegotiate" in (cluster.directory / "n1.log").read_text(), "the log says why"), 10)
+        patiently(lambda: true("it attempted to renegotiate" in (cluster.directory / "n1.log").read_text(), "the log says why"), 10)
     equal(curl(certificates, f"https://{cluster.endpoints[0]}/livez")[0], "ok\n")
 
 
@@ -606,7 +606,7 @@ def check_half_written(cluster, certificates):
     key = pathlib.Path(certificates.file("n1.key"))
     right = key.read_bytes()
     key.write_bytes(right[:100])
-    patiently(lambda: true("cannot be used; the old ones stay" in (cluster.directory / "n1.log").read_text(), "the log"), 15)
+    patiently(lambda: true("cannot be used; keeping the old ones" in (cluster.directory / "n1.log").read_text(), "the log"), 15)
     with certificates.channel(cluster.endpoints[0], "ann") as channel:
         set_key(kv_of(channel), b"still", b"there")
     # The list of revoked certificates is read all the same.

@@ -33,7 +33,7 @@ struct Fields {
     init(_ json: JSONText, _ allowed: [String] = []) throws {
         try self.init(ignoringUnknown: json)
         if case .object(let members) = json, let (name, _) = members.first(where: { !allowed.contains($0.0) }) {
-            throw fail("there is no field '\(name)' here")
+            throw fail("unknown field '\(name)'")
         }
     }
 

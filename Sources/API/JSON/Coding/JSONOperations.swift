@@ -7,7 +7,7 @@ import Wire
 extension Value: JSONReadable, JSONWritable {
     init(json: JSONText) throws {
         let fields = try Fields(json, ["data", "list"])
-        guard fields.has("data") != fields.has("list") else { throw fields.fail("a value has either 'data' or 'list'") }
+        guard fields.has("data") != fields.has("list") else { throw fields.fail("a value must have either 'data' or 'list'") }
         self = fields.has("data") ? .data(try fields.get("data")) : .list(try fields.get("list"))
     }
 
@@ -89,7 +89,7 @@ extension Fields {
     }
 
     fileprivate func append() throws -> Operation {
-        guard has("suffix") != has("item") else { throw fail("an append has either 'suffix' or 'item'") }
+        guard has("suffix") != has("item") else { throw fail("an append must have either 'suffix' or 'item'") }
         if let suffix = try find("suffix", as: Bytes.self) {
             return .append(key: try key(), suffix: suffix)
         }

@@ -6,7 +6,7 @@ import Keyspace
 extension Fields {
     func transaction(depth: Int) throws -> Transaction {
         guard depth < Transaction.maxDepth else {
-            throw fail("at most \(Transaction.maxDepth) transactions may stand in one another")
+            throw fail("transactions nest at most \(Transaction.maxDepth) deep")
         }
         func operations(_ name: String) throws -> [Operation] {
             try find(name) { try $0.items { try Operation(step: $0, depth: depth + 1) } } ?? []
@@ -24,7 +24,7 @@ extension Fields {
 extension Operation {
     fileprivate init(step json: JSONText, depth: Int) throws {
         guard case .object(let members) = json, members.count == 1, let name = OperationName(rawValue: members[0].0) else {
-            throw BadRequest(value: ": an operation is an object with one member, its name")
+            throw BadRequest(value: ": an operation must be an object with one field, named after the operation")
         }
         self = try BadRequest.within(name.rawValue) { try name.decode(members[0].1, depth: depth).operation }
     }
@@ -38,10 +38,10 @@ private struct JSONComparison: JSONReadable {
 
     init(json: JSONText) throws {
         let fields = try Fields(json, Self.keys + ["relation"] + Self.targets)
-        guard Self.keys.count(where: fields.has) == 1 else { throw fields.fail("a comparison has one of 'key', 'prefix' and 'span'") }
+        guard Self.keys.count(where: fields.has) == 1 else { throw fields.fail("a comparison must have one of 'key', 'prefix' and 'span'") }
         let found = Self.targets.filter(fields.has)
         guard found.count == 1 else {
-            throw fields.fail("a comparison has one of 'value', 'version', 'created', 'modified' and 'lease'")
+            throw fields.fail("a comparison must have one of 'value', 'version', 'created', 'modified' and 'lease'")
         }
         let relation = try fields.relation()
         let target: Condition.Target
@@ -49,7 +49,7 @@ private struct JSONComparison: JSONReadable {
         case "value":
             let value = try fields.get("value", as: Value.self)
             if case .list = value, relation == .greater || relation == .less {
-                throw fields.fail("relation", "a list is only EQUAL or NOT_EQUAL to another")
+                throw fields.fail("relation", "lists can only be compared with EQUAL or NOT_EQUAL")
             }
             target = .value(value)
         case "version": target = .version(try fields.get("version"))

@@ -69,7 +69,7 @@ final class EtcdRoute {
     private static func messages(in body: Bytes, for types: Schema.Call) throws -> [Bytes] {
         var objects: Int { body.withUnsafeBytes { $0.count { $0 == UInt8(ascii: "{") } } }
         guard !types.asksInStream || body.count <= streamBodyBytes && objects <= streamObjects else {
-            throw BadRequest("a stream's requests have at most \(streamBodyBytes) bytes and \(streamObjects) objects together")
+            throw BadRequest("the requests of a stream are limited to \(streamBodyBytes) bytes and \(streamObjects) objects in total")
         }
         do {
             // A value beyond `streamObjects` is no object: it is read in order to be refused.

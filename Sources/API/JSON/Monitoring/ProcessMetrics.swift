@@ -6,13 +6,14 @@ enum ProcessMetrics {
     static func text() -> String {
         var page = MetricsPage(prefix: "process_")
         let field = statFields()
-        page.add("cpu_seconds_total", .counter, "User and system time.", field(14).flatMap { user in field(15).map { seconds(user + $0) } })
-        page.add("threads", .gauge, "Threads of the process.", field(20))
-        page.add("start_time_seconds", .gauge, "When the process started, since 1970.", field(22).map { bootTime + seconds($0) })
-        page.add("virtual_memory_bytes", .gauge, "Address space in use.", field(23))
-        page.add("resident_memory_bytes", .gauge, "Memory in use.", field(24).map { $0 * sysconf(Int32(_SC_PAGESIZE)) })
+        page.add(
+            "cpu_seconds_total", .counter, "User and system CPU time.", field(14).flatMap { user in field(15).map { seconds(user + $0) } })
+        page.add("threads", .gauge, "Number of threads.", field(20))
+        page.add("start_time_seconds", .gauge, "Process start time since the Unix epoch.", field(22).map { bootTime + seconds($0) })
+        page.add("virtual_memory_bytes", .gauge, "Virtual memory size.", field(23))
+        page.add("resident_memory_bytes", .gauge, "Resident memory size.", field(24).map { $0 * sysconf(Int32(_SC_PAGESIZE)) })
         page.add("open_fds", .gauge, "Open file descriptors.", openDescriptors())
-        page.add("max_fds", .gauge, "The limit of file descriptors.", sysconf(Int32(_SC_OPEN_MAX)))
+        page.add("max_fds", .gauge, "Maximum number of open file descriptors.", sysconf(Int32(_SC_OPEN_MAX)))
         return page.text
     }
 

@@ -35,7 +35,9 @@ enum ClusterAPI {
 
     static func transfer(_ call: Call, _ body: Bytes) {
         call.decode(body, change) { request in
-            guard !request.isLearner, !request.isForced else { throw BadRequest("there is no field 'learner' or 'force' here") }
+            guard !request.isLearner, !request.isForced else {
+                throw BadRequest("the fields 'learner' and 'force' are not allowed in this request")
+            }
             call.store.cluster.transferLeadership(call, request) { call.respond($0.fields) }
         }
     }
@@ -44,8 +46,8 @@ enum ClusterAPI {
     static func addServer(_ call: Call, _ body: Bytes) {
         call.decode(body, change) { request in
             guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
-            guard HostPort(request.address) != nil else { throw BadRequest("'address' must be HOST:PORT") }
-            guard !request.isForced else { throw BadRequest("there is no field 'force' here") }
+            guard HostPort(request.address.bareAddress) != nil else { throw BadRequest("'address' must be HOST:PORT") }
+            guard !request.isForced else { throw BadRequest("the field 'force' is not allowed in this request") }
             call.store.cluster.add(call, request) { call.respond($0.fields) }
         }
     }
@@ -53,7 +55,7 @@ enum ClusterAPI {
     static func removeServer(_ call: Call, _ body: Bytes) {
         call.decode(body, change) { request in
             guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
-            guard !request.isLearner else { throw BadRequest("there is no field 'learner' here") }
+            guard !request.isLearner else { throw BadRequest("the field 'learner' is not allowed in this request") }
             call.store.cluster.remove(call, request) { call.respond($0.fields) }
         }
     }
@@ -63,7 +65,9 @@ enum ClusterAPI {
         let request = try Wire.ChangeRequest(
             name: fields.find("name") ?? "", address: fields.find("address") ?? "", isLearner: fields.find("learner") ?? false,
             isForced: fields.find("force") ?? false)
-        guard request.name.utf8.count + request.address.utf8.count <= 1 << 10 else { throw fields.fail("name and address have over 1 KiB") }
+        guard request.name.utf8.count + request.address.utf8.count <= 1 << 10 else {
+            throw fields.fail("name and address are over the limit of 1 KiB")
+        }
         return request
     }
 }

@@ -58,7 +58,7 @@ extension Fields {
 
     /// A set, with a lease or without.
     func set(_ key: Bytes, _ value: Value) throws -> Operation {
-        guard !has("lease") || !has("ttl_ms") else { throw fail("a set has either 'lease' or 'ttl_ms'") }
+        guard !has("lease") || !has("ttl_ms") else { throw fail("'lease' and 'ttl_ms' are mutually exclusive") }
         if has("ttl_ms") { return .setLeased(key: key, value: value, lease: .own(ttlMs: try timeToLive("ttl_ms"))) }
         return .setting(key, to: value, try find("lease", as: UInt64.self).map { .granted(id: $0) })
     }

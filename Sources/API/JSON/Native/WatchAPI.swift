@@ -33,23 +33,23 @@ enum WatchAPI {
         let keys: KeyRange
         if let key = query["key"] {
             guard query["prefix"] == nil else { throw BadRequest("either 'key' or 'prefix'") }
-            guard 1...longestKey ~= key.count else { throw BadRequest("a key has 1 to \(longestKey) bytes") }
+            guard 1...longestKey ~= key.count else { throw BadRequest("a key must be 1 to \(longestKey) bytes long") }
             keys = .key(key)
         } else {
             keys = .prefix(query["prefix"] ?? Bytes())
         }
         let previous = query["previous"]
-        guard previous == nil || previous == "true" || previous == "false" else { throw BadRequest("'previous' is true or false") }
+        guard previous == nil || previous == "true" || previous == "false" else { throw BadRequest("'previous' must be true or false") }
         let only: KeyChange.Kind?
         switch query["only"] {
         case nil: only = nil
         case "SET": only = .set
         case "DELETE": only = .delete
-        default: throw BadRequest("'only' is SET or DELETE")
+        default: throw BadRequest("'only' must be SET or DELETE")
         }
         var from = try query.number("from") ?? 0
         if let last = asked.head["last-event-id"] {
-            guard let last = UInt64(last), last < .max else { throw BadRequest("Last-Event-ID is no revision") }
+            guard let last = UInt64(last), last < .max else { throw BadRequest("Last-Event-ID must be a revision number") }
             from = last + 1
         }
         return (WatchRequest(keys, wantsBefore: previous == "true", only: only), from)

@@ -40,7 +40,7 @@ extension Keyspace {
             let tombstones = contents.history.deleted.count
             guard tombstones == 0 || contents.tombstones(seenBy: .transact(transaction)) <= max(tombstones, limits.passedTombstones) else {
                 return Failure(
-                    .resourceExhausted, "the transaction's reads of the past would pass too many deleted keys: read them one by one")
+                    .resourceExhausted, "the transaction's historical reads would scan too many deleted keys: send them separately")
             }
             let appended = appendedValues(of: transaction)
             guard appended.bytes <= limits.appendedBytes || appended.count == 1 else {
@@ -93,7 +93,7 @@ extension Keyspace {
 
     private static func refusal(for condition: Condition, _ limits: Limits) -> Failure? {
         if case .value(.list) = condition.target, condition.relation == .greater || condition.relation == .less {
-            return Failure(.invalidArgument, "a list is only EQUAL or NOT_EQUAL to another")
+            return Failure(.invalidArgument, "lists can only be compared with EQUAL or NOT_EQUAL")
         }
         return refusal(of: condition.keys, limits)
     }
@@ -133,7 +133,7 @@ extension Keyspace {
             size = value.size
         case .setLeased(_, let value, let lease):
             if case .own(let ttlMs) = lease, !Lease.timesToLive.contains(ttlMs) {
-                return Failure(.invalidArgument, "a time to live is 1 second to 365 days")
+                return Failure(.invalidArgument, "the time to live must be 1 second to 365 days")
             }
             size = value.size
         case .delete:

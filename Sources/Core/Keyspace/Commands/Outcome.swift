@@ -147,48 +147,49 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case .resultTooLarge:
             return Failure(
                 .resourceExhausted,
-                "\(place)the results would be over \(Outcome.resultCeiling) bytes or \(Outcome.keysCeiling) keys"
-                    + "\(nothing); ask for less at a time")
+                "\(place)the results would be over \(Outcome.resultCeiling) bytes or \(Outcome.keysCeiling) keys\(nothing); "
+                    + "split the request")
         case .sessionExpired(let session):
             return Failure(
                 .failedPrecondition,
-                "session expired: \(session) is unknown or was not used for too long; an earlier attempt of this "
-                    + "request may have been applied, this one was not; open another session", notApplied: false)
+                "session expired: \(session) is unknown or was idle for too long; this attempt was not applied, but an earlier "
+                    + "one may have been applied; open a new session", notApplied: false)
         case .sequenceForgotten(let sequence):
             return Failure(
                 .failedPrecondition,
-                "sequence \(sequence) was given up, or is too far behind the newest of its session: it was not applied now, "
-                    + "and whether it was before is forgotten", notApplied: false)
+                "sequence \(sequence) was abandoned or is too far behind its session's newest: this attempt was not applied, "
+                    + "and the outcome of earlier attempts is unknown", notApplied: false)
         case .answerForgotten(let sequence):
             return Failure(
                 .failedPrecondition,
-                "sequence \(sequence) was applied before, once; its answer was too large to be kept", notApplied: false)
+                "sequence \(sequence) was already applied once; its response was too large to be kept", notApplied: false)
         case .looksTooMuch:
             return Failure(
                 .resourceExhausted,
-                "the comparisons and reads at a revision would look at more than \(Condition.costCeiling) keys (512 bytes of a value count "
-                    + "as one more, a read at a revision as \(Condition.pastCost)), or more than \(KeyRange.mostDeleted) would be deleted; nothing was applied: ask for less at a time"
+                "the comparisons and historical reads would scan more than \(Condition.costCeiling) keys (every 512 bytes of a "
+                    + "value count as one key, a historical read as \(Condition.pastCost)), or more than \(KeyRange.mostDeleted) "
+                    + "keys would be deleted; nothing was applied: split the request"
             )
         case .revisionCompacted(let earliest):
-            return Failure(.outOfRange, "\(place)that revision is compacted: the earliest that can be read is \(earliest)\(nothing)")
+            return Failure(.outOfRange, "\(place)that revision is compacted: the earliest available is \(earliest)\(nothing)")
         case .revisionAhead(let newest):
-            return Failure(.outOfRange, "\(place)the store has not come to that revision: the newest is \(newest)\(nothing)")
+            return Failure(.outOfRange, "\(place)that revision is in the future: the newest is \(newest)\(nothing)")
         case .keyMissing(let key):
-            return Failure(.failedPrecondition, "\(place)there is no key \(key.brief), so nothing of it can be kept\(nothing)")
+            return Failure(.failedPrecondition, "\(place)key \(key.brief) not found, so its value or lease cannot be kept\(nothing)")
         case .leaseUnknown(let id):
-            return Failure(.notFound, "\(place)there is no lease \(id), or no more: grant another one\(nothing)")
+            return Failure(.notFound, "\(place)lease \(id) not found or expired: grant a new one\(nothing)")
         case .leaseExists(let id):
-            return Failure(.alreadyExists, "there is a lease \(id) already: choose another id, or none")
+            return Failure(.alreadyExists, "lease \(id) already exists: choose another id, or omit it")
         case .noSpace:
             return .noSpace
         case .auth(let refusal):
             return refusal.failure
         case .overAllowance:
-            return Failure(.unavailable, "the write would cost more than was set aside for it; nothing was applied: try again")
+            return Failure(.unavailable, "the write exceeded the resources reserved for it; nothing was applied: try again")
         case .mirrors:
             return Failure(
                 .unavailable,
-                "this store takes no writes: it follows an etcd that it will take the place of, or has handed over to one (swiftwater mirror --help)"
+                "this store takes no writes: it is mirroring an etcd cluster, or has handed over to one (swiftwater mirror --help)"
             )
         }
     }

@@ -41,10 +41,10 @@ public struct HistoryChange: Sendable, Equatable {
     /// Why nobody may ask for that; nil when somebody may.
     public var refusal: Failure? {
         if let ageMs, ageMs != 0, !Self.ages.contains(ageMs) {
-            return Failure(.invalidArgument, "the past can be kept for a second to 366 days, not for \(ageMs) ms")
+            return Failure(.invalidArgument, "history retention must be 1 second to 366 days, not \(ageMs) ms")
         }
         if let bytes, bytes != 0, !Self.sizes.contains(bytes) {
-            return Failure(.invalidArgument, "the past can have 1 MiB to 1 TiB, or 0 bytes: then none is kept; not \(bytes) bytes")
+            return Failure(.invalidArgument, "history size must be 1 MiB to 1 TiB, or 0 to keep no history, not \(bytes) bytes")
         }
         return nil
     }

@@ -100,17 +100,17 @@ public struct BackupDecoder: ~Copyable {
             if case .truncated = error { throw .truncated(at: byteCount) }
             throw BackupFault(error)
         }
-        try BackupFormat.open(end, BackupFormat.endMagic, at: place, "a backup's end")
+        try BackupFormat.open(end, BackupFormat.endMagic, at: place, "a backup file trailer")
         let (length, sum) = end.withUnsafeBytes {
             (
                 UInt64(littleEndian: $0.loadUnaligned(fromByteOffset: 8, as: UInt64.self)),
                 UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: 16, as: UInt32.self))
             )
         }
-        guard length == content.byteCount else { throw .damaged(at: place, "it ends another content than this") }
-        guard sum == running.value else { throw .damaged(at: place, "the checksum of the whole does not match") }
+        guard length == content.byteCount else { throw .damaged(at: place, "the trailer does not match the content") }
+        guard sum == running.value else { throw .damaged(at: place, "the file checksum does not match") }
         guard contentHead.index == head.index else {
-            throw .damaged(at: 0, "it announces entry \(head.index) and holds entry \(contentHead.index)")
+            throw .damaged(at: 0, "the header names entry \(head.index), but the content is at entry \(contentHead.index)")
         }
         checksum = sum
         return contentHead

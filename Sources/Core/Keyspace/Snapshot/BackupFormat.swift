@@ -28,7 +28,7 @@ public struct BackupHead: Sendable, Equatable {
     }
 
     init(decoding bytes: Bytes) throws(BackupFault) {
-        try BackupFormat.open(bytes, BackupFormat.headMagic, at: 0, "a backup's head")
+        try BackupFormat.open(bytes, BackupFormat.headMagic, at: 0, "a backup file header")
         self = bytes.withUnsafeBytes { bytes in
             func number(_ offset: Int) -> UInt64 {
                 UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
@@ -116,11 +116,11 @@ public enum BackupFormat {
                 UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: $0.count - 4, as: UInt32.self))
             )
         }
-        guard found == magic else { throw .damaged(at: offset, "this is not \(what)") }
+        guard found == magic else { throw .damaged(at: offset, "not \(what)") }
         guard CRC32C.of(bytes[0..<bytes.count - 4]) == sum else {
             throw .damaged(at: offset, "the checksum of \(what) does not match")
         }
         guard version <= Self.version else { throw .newerFormat(Int(version), at: offset) }
-        guard version > 0 else { throw .damaged(at: offset, "there is no format 0") }
+        guard version > 0 else { throw .damaged(at: offset, "invalid format version 0") }
     }
 }

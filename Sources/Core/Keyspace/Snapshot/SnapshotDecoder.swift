@@ -81,7 +81,7 @@ public struct SnapshotDecoder: ~Copyable {
     @discardableResult
     public mutating func finishChecking() throws(SnapshotFault) -> SnapshotHead {
         guard kind == .end, let head else { throw .truncated(at: byteCount) }
-        guard pending.isEmpty else { throw damaged("something stands behind the end") }
+        guard pending.isEmpty else { throw damaged("unexpected data after the end") }
         return head
     }
 
@@ -94,7 +94,7 @@ public struct SnapshotDecoder: ~Copyable {
                 UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: 8, as: UInt32.self))
             )
         }
-        guard magic == SnapshotFormat.magic else { throw damaged("no chunk begins here") }
+        guard magic == SnapshotFormat.magic else { throw damaged("invalid chunk header") }
         guard length <= SnapshotFormat.maxChunkBytes else { throw damaged("a chunk of \(length) bytes") }
         return SnapshotFormat.chunkHeadBytes + Int(length)
     }
@@ -114,13 +114,13 @@ public struct SnapshotDecoder: ~Copyable {
         guard let next = SnapshotFormat.ChunkKind(rawValue: chunk[6]), chunk[7] <= 1,
             kind == nil ? next == .head : next >= kind! && kind != .end && (next != .head || isContinued),
             !isContinued || next == kind
-        else { throw damaged("a chunk of a kind that does not belong here") }
+        else { throw damaged("unexpected chunk type") }
         kind = next
         checksum = sum
         isContinued = chunk[7] == 1
         let payload = chunk[SnapshotFormat.chunkHeadBytes..<chunk.count]
         if isContinued {
-            guard partial.count <= Value.sizeCeiling else { throw damaged("a record without an end") }
+            guard partial.count <= Value.sizeCeiling else { throw damaged("truncated record") }
             partial = partial.appending(payload)
         } else {
             let records = partial.isEmpty ? payload : partial.appending(payload)

@@ -20,7 +20,7 @@ struct LeadershipTransfer: ~Copyable {
                 core.raft.role != .leader
                 ? Failure.notLeader
                 : Failure(
-                    .failedPrecondition, current == nil ? "no other voter is in contact" : "leadership is being handed over already")
+                    .failedPrecondition, current == nil ? "no other voter is in contact" : "a leadership transfer is already in progress")
             core.answer(request, size: 0, .failed(failure), into: &effects)
             return
         }
@@ -53,12 +53,12 @@ extension Failure {
         switch refusal {
         case .notLeader: self = .notLeader
         case .transferring, nil:
-            self.init(.failedPrecondition, "leadership is being handed over already: try again in a moment", notApplied: true)
+            self.init(.failedPrecondition, "a leadership transfer is already in progress: try again in a moment", notApplied: true)
         case .notVoter:
-            self.init(.failedPrecondition, "that member cannot lead: it is no voter of this cluster", notApplied: true)
+            self.init(.failedPrecondition, "that member cannot lead: it is not a voter in this cluster", notApplied: true)
         case .silent:
             self.init(
-                .failedPrecondition, "that member cannot lead now: the leader has not heard from it lately", notApplied: true)
+                .failedPrecondition, "that member cannot lead now: the leader has not heard from it recently", notApplied: true)
         }
     }
 }

@@ -129,8 +129,8 @@ struct MemberChanges: ~Copyable {
         let place = "entry \(peer?.match ?? 0) of \(core.raft.lastIndex), in round \(peer?.catchUpRound ?? 1) of catching up"
         return Failure(
             .deadlineExceeded,
-            "\(member.name) is a learner now and has not caught up yet: it has \(place). It becomes a voter as soon as it "
-                + "has; remove it if it is not to",
+            "\(member.name) is a learner now and has not caught up yet: it has \(place). It becomes a voter once it catches "
+                + "up; remove it to cancel",
             notApplied: false)
     }
 }
@@ -169,7 +169,7 @@ extension Configuration {
 
 extension Failure {
     static let changeNotBegun = Failure(
-        .deadlineExceeded, "an earlier change of members is not committed yet: nothing was changed")
+        .deadlineExceeded, "an earlier membership change is not committed yet: nothing was changed")
     static let changeUnknown = Failure(
         .unknown, "leadership was lost before the change was committed: it may or may not take effect", notApplied: false)
     static let newcomerRemoved = Failure(
@@ -182,14 +182,13 @@ extension Failure {
                 "the name \(other.name) belongs to member \(other.id) at \(other.address); remove that one first to replace it"
             case .idTaken(let other): "member \(other.id) is called \(other.name)"
             case .addressTaken(let other):
-                "\(other.name) is reached at \(other.address) already; if another one has taken its place there, first: remove-server "
+                "\(other.name) already uses the address \(other.address); to replace that member, first run: remove-server "
                     + other.name
             case .unknown(let name): "no member is called \(name)"
             case .lastVoter(let name): "\(name) is the last voter"
             case .removed(let id):
-                "member \(id) was removed from this cluster and does not come back with the disk that it had: start it with an "
-                    + "empty data directory"
-            case .tooMany: "there are \(Configuration.maxMembers) members already"
+                "member \(id) was removed from this cluster and cannot rejoin with its old data: start it with an empty data directory"
+            case .tooMany: "the cluster is at its limit of \(Configuration.maxMembers) members"
             }
         self.init(.failedPrecondition, text, notApplied: true)
     }
@@ -198,12 +197,12 @@ extension Failure {
     init(_ refusal: Consensus.Refusal, _ members: Configuration) {
         switch refusal {
         case .notLeader: self = .notLeader
-        case .transferring: self.init(.unavailable, "leadership is being handed over", notApplied: true)
+        case .transferring: self.init(.unavailable, "a leadership transfer is in progress", notApplied: true)
         case .overloaded: self = .tooManyWaiting
         case .changeInProgress:
             self.init(
                 .failedPrecondition,
-                "an earlier change of members, or the first entry of this leader's term, is not committed yet: try again",
+                "an earlier membership change, or the first entry of this leader's term, is not committed yet: try again",
                 notApplied: true)
         case .quorumSilent(let silent): self = .lossOfQuorum(silent, of: members, "cannot be reached")
         case .quorumBehind(let behind):
@@ -217,8 +216,8 @@ extension Failure {
         let names = missing.map { members[$0]?.name ?? "member \($0)" }.joined(separator: " and ")
         return Failure(
             .failedPrecondition,
-            "the cluster would be lost: of those who remain, \(names) \(fault), and the others are no majority. Bring them back, or "
-                + "remove them first",
+            "the cluster would lose its quorum: \(names) \(fault), and the other remaining voters are not a majority. Recover "
+                + "those members, or remove them first",
             notApplied: true)
     }
 }

@@ -58,7 +58,7 @@ extension Replica {
             }
         }
         guard let head = decoder.head, head.index == header.index, head.term == header.term else {
-            throw .damaged(Damage(file, at: SnapshotHeader.contentStart, "it does not hold what its head announces"))
+            throw .damaged(Damage(file, at: SnapshotHeader.contentStart, "its content does not match its header"))
         }
         let configuration: Configuration
         do { configuration = try Configuration(decoding: head.configuration) } catch {

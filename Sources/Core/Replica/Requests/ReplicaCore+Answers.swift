@@ -53,7 +53,7 @@ extension ReplicaCore {
             let failure = OperationFailure(operation: 0, reason: .overAllowance(needed: UInt64(work)))
             return .outcome(Outcome(revision: keyspace.revision, result: .failed(failure)))
         }
-        guard work == 0 || budget.reads > 0 else { return .failed(.inDoubt("the member is too busy to repeat a long answer")) }
+        guard work == 0 || budget.reads > 0 else { return .failed(.inDoubt("the member is too busy to resend a large response")) }
         budget.reads -= work
         return keyspace.answer(to: proposal.sequence, in: proposal.sessionID).map(Answer.Result.outcome)
     }

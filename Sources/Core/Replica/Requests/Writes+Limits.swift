@@ -21,7 +21,7 @@ extension Writes {
                 return core.keyspace.isMirror || batch.begins || !batch.released.isEmpty ? nil : .mirrorsNothing
             case .command:
                 guard proposal.sessionID == 0 || proposal.sequence > 0 else {
-                    return Failure(.invalidArgument, "a session's sequences begin at 1")
+                    return Failure(.invalidArgument, "a session's sequence numbers begin at 1")
                 }
                 return try core.keyspace.refusal(encoded: proposal.data, version: proposal.version, limits: core.limits.keyspace)
             case .openSession:

@@ -63,7 +63,7 @@ struct SnapshotInstaller: ~Copyable {
         if chunk.index <= core.keyspace.appliedIndex { return .installed }
         if let current = incoming, current.index != chunk.index || current.term != chunk.indexTerm {
             if current.point != nil { return .wait }
-            giveUp("a newer snapshot came", &core, into: &effects)
+            giveUp("a newer snapshot arrived", &core, into: &effects)
         }
         if incoming == nil {
             // What found no space is not written again and again as fast as it comes.

@@ -173,7 +173,7 @@ extension Storage {
                 guard error == .blank else { return damage(at: place, error.description) }
                 return found.isEmpty ? nextSegment(after: place) : .found(found, place)
             }
-            guard header.segment == place.segment else { return damage(at: place, "the frame belongs elsewhere") }
+            guard header.segment == place.segment else { return damage(at: place, "the frame is misplaced") }
             guard header.isShared || header.group == group && header.lastIndex >= place.index else {
                 place.offset += header.extent
                 continue

@@ -219,7 +219,10 @@ private struct Inspector<Image: DirectoryImage> {
 
     private mutating func noteIfGone(_ part: SegmentReading<Image>) {
         guard let witness = part.witness, witness.sequence > sequence else { return }
-        note(.damaged(part.file, at: witness.offset, "frame \(witness.sequence) was whole once, as its witness says, and it is gone"))
+        note(
+            .damaged(
+                part.file, at: witness.offset, "frame \(witness.sequence) is missing, although its witness shows that it was fully written")
+        )
     }
 
     private mutating func count(
@@ -227,7 +230,7 @@ private struct Inspector<Image: DirectoryImage> {
     ) {
         let (file, offset) = (part.file, part.segment.offset)
         if sequence > 0, frame.header.sequence != sequence + 1 {
-            note(.damaged(file, at: offset, "frame \(sequence + 1) was expected and frame \(frame.header.sequence) found"))
+            note(.damaged(file, at: offset, "expected frame \(sequence + 1), found frame \(frame.header.sequence)"))
         }
         sequence = frame.header.sequence
         segment.frames += 1

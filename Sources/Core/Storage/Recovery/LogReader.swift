@@ -63,7 +63,7 @@ struct LogReader<Image: DirectoryImage> {
     mutating func read() throws(RecoveryFailure) {
         for found in found.dropFirst(superfluous) {
             if let damage = found.damage {
-                widenGap(Gap(damage.file, at: damage.offset, damage.reason, .damaged("later ones are there")))
+                widenGap(Gap(damage.file, at: damage.offset, damage.reason, .damaged("later segments exist")))
                 continue
             }
             var part = SegmentReading(found.segment, in: directory, member: member)
@@ -106,7 +106,8 @@ struct LogReader<Image: DirectoryImage> {
         if gap == nil, let witness = part.witness, witness.sequence > sequence {
             widenGap(
                 Gap(
-                    part.file, at: witness.offset, "frame \(witness.sequence) was whole once, as its witness says", .damaged("it is gone")))
+                    part.file, at: witness.offset, "the witness of frame \(witness.sequence) shows that it was fully written",
+                    .damaged("it is missing")))
         }
         guard isLittered else { return }
         part.segment.offset = end
@@ -143,7 +144,7 @@ struct LogReader<Image: DirectoryImage> {
             throw RecoveryFailure(error, "a frame", in: part.file, at: offset)
         }
         if let witness = part.witness, witness.sequence == header.sequence, !witness.matches(header, at: offset) {
-            throw .damaged(part.file, at: offset, "it is not the frame that was witnessed")
+            throw .damaged(part.file, at: offset, "the frame does not match its witness")
         }
         goOn(behind: PlacedFrame(header: header, offset: offset, supersedes: false), in: &part.segment)
         (witnessed, witnessTurn) = (part.witness?.sequence ?? 0, part.witnessTurn)
@@ -178,7 +179,7 @@ extension LogReader {
         let gap =
             gap
             ?? Gap(
-                file, at: offset, "frame \(sequence + 1) was expected and frame \(header.sequence) found",
+                file, at: offset, "expected frame \(sequence + 1), found frame \(header.sequence)",
                 .damaged(""))
         self.gap = nil
         if header.sequence == sequence + 1 {

@@ -51,7 +51,7 @@ struct LogScan {
         let supersedes = header.restarts || header.firstIndex <= lastIndex
         if header.restarts { begin(at: header.firstIndex) }
         guard header.firstIndex <= lastIndex.next else {
-            throw .invalid("entry \(lastIndex.next) was expected and entry \(header.firstIndex) found")
+            throw .invalid("expected entry \(lastIndex.next), found entry \(header.firstIndex)")
         }
         if supersedes { truncate(from: header.firstIndex) }
         for entry in entries { try add(entry) }

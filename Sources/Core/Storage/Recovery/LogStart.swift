@@ -18,7 +18,7 @@ struct LogStart {
             guard scan.base == 0 else {
                 throw .damaged(
                     .snapshot(scan.base.rawValue), at: 0,
-                    "the log begins behind entry \(scan.base), and no snapshot covers what stood before")
+                    "the log begins after entry \(scan.base), and no snapshot covers the earlier entries")
             }
             (firstIndex, baseTerm, lastIndex, runs, restarts) = (1, 0, scan.lastIndex, scan.runs, false)
             return
@@ -26,7 +26,7 @@ struct LogStart {
         guard scan.base <= snapshot.index else {
             throw .damaged(
                 .snapshot(snapshot.index.rawValue), at: 0,
-                "it covers the log up to entry \(snapshot.index), and the log begins behind entry \(scan.base): a later "
+                "it covers the log up to entry \(snapshot.index), but the log begins after entry \(scan.base): a later "
                     + "snapshot is missing")
         }
         if scan.base == snapshot.index, scan.runs.first?.term ?? snapshot.term >= snapshot.term {
@@ -109,7 +109,7 @@ extension RecoveryReader {
         do {
             header = try SnapshotHeader(decoding: bytes, member: member)
         } catch {
-            throw RecoveryFailure(error, "the head of the snapshot", in: file, at: 0)
+            throw RecoveryFailure(error, "the snapshot header", in: file, at: 0)
         }
         guard header.index == index else {
             throw .damaged(file, at: 0, "it is the snapshot of \(header.index) under another name")

@@ -21,15 +21,15 @@ public struct Loss: Sendable, Equatable, CustomStringConvertible {
     public var summary: String {
         var parts = snapshots.map { "the snapshot of entry \($0)" } + entries.prefix(Self.maxNamed).map(Self.name)
         if entries.count > Self.maxNamed { parts.append("\(entries.count - Self.maxNamed) more ranges of entries") }
-        if let behind { parts.append("whatever followed entry \(behind)") }
+        if let behind { parts.append("any entries after \(behind)") }
         return parts.isEmpty ? "the end of the log" : parts.joined(separator: ", ")
     }
 
     public var description: String {
         """
-        \(isAlone ? "this is the only member, and it has no" : "no member has a") whole copy of \(summary). Keep \
-        \(isAlone ? "this directory: it is the only copy" : "the directories of all members"). 'swiftwater restore' makes a new cluster of a \
-        backup, or of what a directory holds before the first lost entry (docs/RECOVERY.md)
+        \(isAlone ? "this is the only member, and it has no" : "no member has an") intact copy of \(summary). Keep \
+        \(isAlone ? "this directory: it is the only copy" : "the directories of all members"). 'swiftwater restore' creates a \
+        new cluster from a backup, or from a directory's data up to the first lost entry (docs/RECOVERY.md)
         """
     }
 

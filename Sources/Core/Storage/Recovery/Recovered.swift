@@ -88,10 +88,10 @@ public enum RecoveryFailure: Error, Sendable, Equatable, CustomStringConvertible
         case .lost(let loss): loss.description
         case .forked(let entries):
             """
-            the other members went on without \(Loss.name(entries)), which this member knows to be committed: one of their \
-            directories was put back from an older copy, or its disk forgot. This member keeps those entries and stops. \
-            'swiftwater inspect DATA-DIR --records --from \(entries.lowerBound)' lists them. To give them up, replace this member; to \
-            keep them, 'swiftwater restore' makes a new cluster of this directory (docs/RECOVERY.md)
+            the other members continued without \(Loss.name(entries)), which this member knows to be committed: one of their \
+            directories was rolled back to an older copy, or a disk lost writes. This member is stopping to preserve those \
+            entries. 'swiftwater inspect DATA-DIR --records --from \(entries.lowerBound)' lists them. To discard them, replace \
+            this member; to keep them, create a new cluster from this directory with 'swiftwater restore' (docs/RECOVERY.md)
             """
         case .disk(let error): error.description
         }

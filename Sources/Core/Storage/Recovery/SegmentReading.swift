@@ -56,7 +56,7 @@ struct SegmentReading<Image: DirectoryImage> {
             let bytes = try window.bytes(at: Witness.place(turn: turn), count: Format.sectorBytes)
             do {
                 let found = try Witness(decoding: bytes, member: member)
-                guard found.segment == segment.number else { throw RecordFault.invalid("it belongs elsewhere") }
+                guard found.segment == segment.number else { throw RecordFault.invalid("it is misplaced") }
                 let known = witness.map { ($0.sequence, $0.committed) } ?? (0, 0)
                 guard (found.sequence, found.committed) > known else { continue }
                 (witness, witnessTurn) = (found, turn)
@@ -104,7 +104,8 @@ struct SegmentReading<Image: DirectoryImage> {
         let expected = expected ?? bad.header?.sequence ?? 1
         if let witness, witness.sequence >= expected {
             return .damaged(
-                "frame \(witness.sequence) was whole once: its witness has index \(witness.firstIndex), term \(witness.lastTerm) and its checksum"
+                "frame \(witness.sequence) was fully written: its witness has index \(witness.firstIndex), term "
+                    + "\(witness.lastTerm) and its checksum"
             )
         }
         if witnessIsDamaged { return .damaged("its witness cannot be read either") }

@@ -116,7 +116,7 @@ struct RecoveryReader<Image: DirectoryImage> {
         if let witness = try readStateWitness(of: identity.member), witness.sequence > log.sequence {
             throw .damaged(
                 .segment(witness.segment), at: witness.offset,
-                "the end of the log is gone: it went on here, with entry \(witness.firstIndex)")
+                "the end of the log is missing: it continued here with entry \(witness.firstIndex)")
         }
         if let group = log.unknownGroup {
             throw .damaged(.state.of(group), at: 0, "the file is missing, and the log has entries of that group")
@@ -194,7 +194,9 @@ struct RecoveryReader<Image: DirectoryImage> {
     }
 
     private func readIdentity(in file: DiskFile) throws(RecoveryFailure) -> Identity {
-        guard let size = size(of: file) else { throw .damaged(file, at: 0, "the file is missing, and there are others of a member") }
+        guard let size = size(of: file) else {
+            throw .damaged(file, at: 0, "the file is missing, but the directory contains other member files")
+        }
         let bytes = try bytes(file, 0, min(size, Identity.maxBytes + 1))
         do {
             return try Identity(decoding: bytes)

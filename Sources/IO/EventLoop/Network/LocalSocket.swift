@@ -22,7 +22,7 @@ public enum LocalSocket {
     public static func ask(
         _ question: String, in directory: String, within patience: Interval
     ) throws(Failure) -> String {
-        guard question.utf8.count <= maxQuestion else { throw Failure(description: "the question is too long") }
+        guard question.utf8.count <= maxQuestion else { throw Failure(description: "the request is too long") }
         let descriptor = try open(directory) { connect($0, $1, $2) }
         defer { close(descriptor) }
         setPatience(descriptor, patience)
@@ -43,7 +43,7 @@ public enum LocalSocket {
         guard place >= 0 else { throw failure("find", directory) }
         defer { close(place) }
         let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-        guard descriptor >= 0 else { throw failure("make a socket in", directory) }
+        guard descriptor >= 0 else { throw failure("create a socket in", directory) }
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
         withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: "/proc/self/fd/\(place)/\(fileName)".utf8) }

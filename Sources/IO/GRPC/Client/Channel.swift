@@ -132,15 +132,15 @@ public final class Channel: @unchecked Sendable {
         case .transientFailure where !options.waitForReady: return Status(.unavailable, lastFailure)
         case .ready:
             guard let session, session.hasRoom else {
-                return Status(.unavailable, "too many calls wait for \(authority)")
+                return Status(.unavailable, "too many calls are queued for \(authority)")
             }
         default:
             guard queuedCalls < options.maxQueuedCalls else {
-                return Status(.unavailable, "\(queuedCalls) calls wait for a connection to \(authority)")
+                return Status(.unavailable, "\(queuedCalls) calls are waiting for a connection to \(authority)")
             }
         }
         guard mayQueue(call.outgoing.bufferedBytes, on: session) else {
-            return Status(.resourceExhausted, "too many bytes wait to be sent to \(authority)")
+            return Status(.resourceExhausted, "too many bytes are queued for \(authority)")
         }
         return nil
     }

@@ -214,7 +214,7 @@ extension ClientSession: TimeoutTarget {
             ping()
             core.schedule(lifeSign, lifeSign: now + options.keepaliveTimeout)
         } else {
-            fail("no sign of life from \(peer) within \(options.keepaliveTimeout.milliseconds) ms of being asked")
+            fail("\(peer) did not answer a keepalive ping within \(options.keepaliveTimeout.milliseconds) ms")
         }
     }
 }

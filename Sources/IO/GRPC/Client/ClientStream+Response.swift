@@ -29,7 +29,7 @@ extension ClientStream {
         let limit = session.options.maxHeaderListBytes
         head.listBytes += name.count + value.count + 32
         guard head.listBytes <= limit else {
-            cancel(with: Status(.resourceExhausted, "the answer's headers are over the limit of \(limit) bytes"))
+            cancel(with: Status(.resourceExhausted, "the response headers are over the limit of \(limit) bytes"))
             return head.listBytes <= 16 * limit
         }
         switch name.count {
@@ -71,7 +71,7 @@ extension ClientStream {
         if head.httpStatus != 200 {
             return Status(.fromHTTP(status: head.httpStatus), "the server answered with HTTP status \(head.httpStatus)")
         }
-        return Status(.unknown, "the server did not answer in gRPC")
+        return Status(.unknown, "the server's response is not gRPC")
     }
 
     /// A piece of the answer's DATA.
@@ -86,14 +86,14 @@ extension ClientStream {
             } else if self.message == nil {
                 self.message = Bytes(copying: message)
             } else {
-                cancel(with: Status(.internal, "more than one message in the answer to a unary call"))
+                cancel(with: Status(.internal, "more than one message in the response to a unary call"))
             }
         }
         // The handlers may have ended the call, but the stream closes only in a callback of its own.
         session.inboundBytes += assembler.capacity - held
         if !isEnded, session.inboundBytes > session.options.maxInboundBytes, assembler.capacity > held {
             let limit = session.options.maxInboundBytes
-            cancel(with: Status(.resourceExhausted, "answers in transfer are over the limit of \(limit) bytes"))
+            cancel(with: Status(.resourceExhausted, "responses in transit are over the limit of \(limit) bytes"))
         }
         session.consume(bytes.count, stream: id, isHeldBack: isHeldBack)
         if isHeldBack { heldBackBytes += bytes.count }
@@ -103,7 +103,7 @@ extension ClientStream {
         do throws(MessageAssembler.Fault) {
             let message = try assembler.next(from: &rest, limit: session.options.maxMessageBytes)
             guard message != nil, assembler.isCompressed else { return message }
-            cancel(with: Status(.internal, "the server sent a compressed message, which it was not asked for"))
+            cancel(with: Status(.internal, "the server sent a compressed message, but compression was not negotiated"))
             return nil
         } catch {
             cancel(with: error.status)
@@ -119,7 +119,7 @@ extension ClientStream {
         guard let code = head.status else { return fail(notGRPC, neverSent: false) }
         var status = Status(code, head.message)
         if status.isOK, completion != nil, message == nil || assembler.isPartial {
-            status = Status(.internal, "the answer carries no whole message")
+            status = Status(.internal, "the response contains no complete message")
         }
         fail(status, trailers: head.trailers, neverSent: false)
     }
@@ -131,10 +131,11 @@ extension ClientStream {
         let status: Status
         switch error {
         case NGHTTP2_REFUSED_STREAM:
-            return fail(Status(.unavailable, "the server takes no more calls on this connection"), neverSent: true)
+            return fail(Status(.unavailable, "the server accepts no more calls on this connection"), neverSent: true)
         case NGHTTP2_CANCEL: status = Status(.cancelled, "cancelled by the server")
-        case NGHTTP2_ENHANCE_YOUR_CALM: status = Status(.resourceExhausted, "the server asks for calm")
-        case NGHTTP2_INADEQUATE_SECURITY: status = Status(.permissionDenied, "the server asks for more security")
+        case NGHTTP2_ENHANCE_YOUR_CALM: status = Status(.resourceExhausted, "the server reports excessive load (ENHANCE_YOUR_CALM)")
+        case NGHTTP2_INADEQUATE_SECURITY:
+            status = Status(.permissionDenied, "the server requires stronger transport security (INADEQUATE_SECURITY)")
         default: status = Status(.internal, "the stream was reset: \(String(cString: nghttp2_http2_strerror(error.rawValue)))")
         }
         fail(status, neverSent: !isSent)

@@ -112,7 +112,7 @@ public final class ClientStream: ListedCall, @unchecked Sendable {
         guard !isEnded, !outgoing.isEnded, let channel else { return }
         let size = count + MessageQueue.prefixBytes
         guard channel.mayQueue(size, on: session) else {
-            return cancel(with: Status(.resourceExhausted, "the server does not read what it is sent"))
+            return cancel(with: Status(.resourceExhausted, "the server is not reading requests"))
         }
         append(&outgoing)
         session?.outboundBytes += size

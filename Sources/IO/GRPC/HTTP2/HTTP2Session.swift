@@ -170,8 +170,8 @@ class HTTP2Session {
 
     static func describe(_ code: Int32) -> String {
         switch nghttp2_error(rawValue: code) {
-        case NGHTTP2_ERR_BAD_CLIENT_MAGIC: "what came is not HTTP/2"
-        case NGHTTP2_ERR_FLOODED: "flooded with frames that ask for an answer"
+        case NGHTTP2_ERR_BAD_CLIENT_MAGIC: "the received data is not HTTP/2"
+        case NGHTTP2_ERR_FLOODED: "flooded with frames that require acknowledgement"
         case NGHTTP2_ERR_CALLBACK_FAILURE: "refused"
         default: String(cString: nghttp2_strerror(code))
         }

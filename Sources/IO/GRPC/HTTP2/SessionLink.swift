@@ -87,7 +87,7 @@ final class SessionLink: SessionCarrier {
             tcp.onRead = nil
             tcp.onDrain = nil
             tcp.onClose = nil
-            reason = .closed("it does not speak HTTP/2: others take it over")
+            reason = .closed("not HTTP/2: handed to another protocol handler")
             closed(.local)
             onOtherProtocol?(tcp, said)
         }
@@ -229,8 +229,8 @@ final class SessionLink: SessionCarrier {
         case .failed(let error) where error.kind == .reset: .closed("\(error)")
         case .failed(let error): .dropped("\(error)")
         case .refused(let failure): .dropped(failure.reason)
-        case .writeQueueFull: .dropped("the peer does not read")
-        case .loopStopped: .closed("the loop stops")
+        case .writeQueueFull: .dropped("the peer is not reading")
+        case .loopStopped: .closed("the event loop is stopping")
         }
     }
 }

@@ -48,6 +48,7 @@ extension Status {
             ? Status(.unauthenticated, "show a certificate that this cluster's authority has signed")
             : Status(
                 .permissionDenied,
-                "only members of the cluster may call this, whose certificates may serve, and name this cluster if ours does")
+                "only members of the cluster may call this method: the certificate needs serverAuth, and must name this "
+                    + "cluster if this member's certificate does")
     }
 }

@@ -127,7 +127,7 @@ public final class GRPCServer: @unchecked Sendable {
         listeners = []
         for onDeparture in onDepartures { onDeparture() }
         for session in sessions where !session.isPreferred { session.depart() }
-        let timer = Timer(loop) { [unowned self] in closeAll("the server stops and the call took too long") }
+        let timer = Timer(loop) { [unowned self] in closeAll("the server is shutting down and the call did not finish in time") }
         timer.start(after: grace)
         graceTimer = timer
         loop.perform { [self] in stopIfDone() }

@@ -96,10 +96,10 @@ extension ServerCall {
         case "gzip": compression = .gzip
         case "deflate": compression = .zlib
         case "":
-            abort(Status(.internal, "a message is marked as compressed, and grpc-encoding does not say how"))
+            abort(Status(.internal, "a message is marked as compressed, but grpc-encoding names no algorithm"))
             return nil
         default:
-            abort(Status(.unimplemented, "messages may be packed with gzip or deflate, not with \(request.encoding)"))
+            abort(Status(.unimplemented, "unsupported compression \(request.encoding): use gzip or deflate"))
             return nil
         }
         do throws(Compression.Failure) {
@@ -111,11 +111,11 @@ extension ServerCall {
             return unpacked.withUnsafeBytes { $0 }
         } catch .tooLong {
             guard allowed >= limit else { return nil }
-            abort(Status(.resourceExhausted, "a message unpacks to more than the limit of \(limit) bytes"))
+            abort(Status(.resourceExhausted, "a message decompresses to more than the limit of \(limit) bytes"))
         } catch .overdue {
-            abort(Status(.resourceExhausted, "a message takes too long to unpack: send it uncompressed"))
+            abort(Status(.resourceExhausted, "a message takes too long to decompress: send it uncompressed"))
         } catch {
-            abort(Status(.internal, "a message is not what \(request.encoding) packs"))
+            abort(Status(.internal, "a message is not valid \(request.encoding) data"))
         }
         return nil
     }

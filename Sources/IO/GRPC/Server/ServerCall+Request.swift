@@ -256,7 +256,7 @@ extension ServerCall {
     private func endOverloaded(_ session: ServerSession) {
         let limit = session.core.inboundBytesPerConnection
         abort(
-            Status(.resourceExhausted, "requests in transfer on this connection are over the limit of \(limit) bytes"),
+            Status(.resourceExhausted, "requests in transit on this connection are over the limit of \(limit) bytes"),
             isDispatched ? Metadata() : session.core.options.refusalTrailers)
         releaseInput(session)
         request.removeAll()

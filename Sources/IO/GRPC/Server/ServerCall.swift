@@ -270,7 +270,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         } else if now - stalledSince < limit {
             return
         } else if outgoing.isEmpty {
-            abort(Status(.deadlineExceeded, "half a message came, and no more of it for \(limit.milliseconds / 1000) s"))
+            abort(Status(.deadlineExceeded, "timed out after \(limit.milliseconds / 1000) s waiting for the rest of a message"))
         } else {
             // A status would wait behind what the client does not read.
             reset(NGHTTP2_ENHANCE_YOUR_CALM)

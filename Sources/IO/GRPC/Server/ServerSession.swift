@@ -230,7 +230,7 @@ final class ServerSession: HTTP2Session {
     /// still taken, then, a round trip later, the last word (RFC 9113, 6.8).
     func depart() {
         guard departure == .no, let session else { return }
-        guard hasSettings else { return fail("the server stops") }
+        guard hasSettings else { return fail("the server is shutting down") }
         departure = .noticed
         nghttp2_submit_shutdown_notice(session)
         ping()
@@ -264,7 +264,7 @@ extension ServerSession: Occupant {
             carrier?.drop()
             return
         }
-        calls.forEach { $0.abort(Status(.unavailable, "this connection is closed, as \(reason)")) }
+        calls.forEach { $0.abort(Status(.unavailable, "this connection was closed: \(reason)")) }
         isEvicted = true
         core.lifeSigns.schedule(lifeSign, at: core.now + .seconds(1))
         sayLastWord(on: session)
@@ -275,7 +275,7 @@ extension ServerSession: TimeoutTarget {
     /// Half-open connections and those that never shake hands cost memory: they are let go.
     func timeoutExpired(at now: Instant) {
         guard session != nil, failure == nil else { return }
-        guard !isEvicted else { return fail("others need its place") }
+        guard !isEvicted else { return fail("other clients need the slot") }
         let options = core.options
         // The client has sent data that this server has had no time to read: it is not silent.
         let waitsForUs = carrier?.waitsForTurn == true || !longRequests.isEmpty
@@ -299,7 +299,7 @@ extension ServerSession: TimeoutTarget {
             core.lifeSigns.schedule(lifeSign, at: now + options.keepaliveTimeout)
         } else {
             let silence = options.keepaliveTimeout.milliseconds
-            fail("no sign of life within \(silence) ms of being asked; \(outboundBytes) bytes wait for it")
+            fail("no response to a keepalive ping within \(silence) ms; \(outboundBytes) bytes are unsent")
         }
     }
 

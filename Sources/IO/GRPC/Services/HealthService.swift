@@ -46,7 +46,7 @@ public final class HealthService: @unchecked Sendable {
                 call.send(Self.response(serving))
             } else {
                 forget(call, service)
-                call.fail(Status(.resourceExhausted, "the watcher does not read"))
+                call.fail(Status(.resourceExhausted, "the watcher is not reading"))
             }
         }
     }
@@ -86,7 +86,7 @@ public final class HealthService: @unchecked Sendable {
         let calls = watchers.values.flatMap { $0 }
         watchers = [:]
         for call in calls { ledger.release(.healthWatchers, for: call.flow) }
-        for call in calls { call.finish(Status(.unavailable, "the server stops")) }
+        for call in calls { call.finish(Status(.unavailable, "the server is shutting down")) }
     }
 
     // MARK: Messages

@@ -27,7 +27,7 @@ public final class ReflectionService: @unchecked Sendable {
 
     private func answer(_ request: Bytes, on call: ServerCall) {
         guard call.isWritable else {
-            return call.fail(Status(.resourceExhausted, "read some answers before you ask for more"))
+            return call.fail(Status(.resourceExhausted, "too many unread responses: read them before sending more requests"))
         }
         do throws(ByteReader.Failure) {
             call.send(try response(to: request))
@@ -80,7 +80,7 @@ public final class ReflectionService: @unchecked Sendable {
         case 5: try extensionFile(value)
         case 6: extensionNumbers(of: value)
         case 7: (Field.services, services())
-        default: error(.invalidArgument, "the request asks for nothing that is known here")
+        default: error(.invalidArgument, "unsupported reflection request")
         }
     }
 

@@ -10,7 +10,7 @@ extension Schema {
 
     /// The message that a JSON object stands for. Members that the type does not have are passed over, as etcd does.
     public func message(_ json: JSONText, as type: MessageType) throws(Mismatch) -> Bytes {
-        guard case .object(let members) = json else { throw Mismatch(message: "there is no object where \(type.name) should be") }
+        guard case .object(let members) = json else { throw Mismatch(message: "expected an object for \(type.name)") }
         var writer = ByteWriter()
         for field in type.fields {
             guard let value = members.last(where: { $0.0.hasSameBytes(as: field.jsonName) || $0.0.hasSameBytes(as: field.name) })?.1 else {
@@ -21,7 +21,7 @@ extension Schema {
                 try write(value, field, to: &writer)
                 continue
             }
-            guard case .array(let values) = value else { throw Mismatch(message: "'\(field.name)' is no array") }
+            guard case .array(let values) = value else { throw Mismatch(message: "'\(field.name)' must be an array") }
             for value in values { try write(value, field, to: &writer) }
         }
         return writer.finish()
@@ -31,20 +31,20 @@ extension Schema {
         switch field.kind {
         case .message(let type): write(try message(value, as: type), field, to: &writer)
         case .text:
-            guard case .string(let text) = value else { throw Mismatch(message: "'\(field.name)' is no string") }
+            guard case .string(let text) = value else { throw Mismatch(message: "'\(field.name)' must be a string") }
             write(Bytes(utf8: text), field, to: &writer)
         case .bytes:
             guard case .string(let text) = value,
                 let bytes = Bytes(base64: text) ?? Bytes(base64: Self.standardBase64(text), mustBeCanonical: false)
             else {
-                throw Mismatch(message: "'\(field.name)' is not base 64")
+                throw Mismatch(message: "'\(field.name)' is not valid base64")
             }
             write(bytes, field, to: &writer)
         default:
             guard let number = number(value, field.kind) else {
                 // etcd 3.6 skips an unknown enum name as it does an unknown field.
                 if case .choice = field.kind, case .string = value { return }
-                throw Mismatch(message: "'\(field.name)' has no such value: \(value.text)")
+                throw Mismatch(message: "invalid value for '\(field.name)': \(value.text)")
             }
             writer.writeTag(field: field.number, .varint)
             writer.writeVarint(number)

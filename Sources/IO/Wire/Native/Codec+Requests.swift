@@ -135,7 +135,7 @@ extension Swiftwater__V1__SetRequest {
             if isPut { return .put(try put(key)) }
             guard let value else { throw .missing("value") }
             guard lease != 0 || ttl_ms != 0 else { return .set(key: key, value: try value.pointee.value) }
-            guard lease == 0 || ttl_ms == 0 else { throw .inconsistent("lease and ttl_ms exclude each other") }
+            guard lease == 0 || ttl_ms == 0 else { throw .inconsistent("lease and ttl_ms are mutually exclusive") }
             let keyLease: KeyLease = lease != 0 ? .granted(id: lease) : .own(ttlMs: try ttl_ms.timeToLive)
             return .setLeased(key: key, value: try value.pointee.value, lease: keyLease)
         }
@@ -144,9 +144,9 @@ extension Swiftwater__V1__SetRequest {
     private var isPut: Bool { keep_value | keep_lease | with_previous != 0 }
 
     private func put(_ key: Bytes) throws(Wire.DecodeFailure) -> KeyPut {
-        guard ttl_ms == 0 else { throw .inconsistent("ttl_ms goes with neither keep_value, keep_lease nor with_previous") }
-        guard lease == 0 || keep_lease == 0 else { throw .inconsistent("lease and keep_lease exclude each other") }
-        guard (value == nil) == (keep_value != 0) else { throw .inconsistent("a set has either a value or keep_value") }
+        guard ttl_ms == 0 else { throw .inconsistent("ttl_ms cannot be combined with keep_value, keep_lease or with_previous") }
+        guard lease == 0 || keep_lease == 0 else { throw .inconsistent("lease and keep_lease are mutually exclusive") }
+        guard (value == nil) == (keep_value != 0) else { throw .inconsistent("value and keep_value are mutually exclusive") }
         return KeyPut(key, try value?.pointee.value, lease: keep_lease != 0 ? nil : lease, wantsBefore: with_previous != 0)
     }
 }

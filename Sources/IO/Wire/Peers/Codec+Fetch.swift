@@ -24,7 +24,7 @@ extension Wire.Codec {
             if let first = request.first_entry {
                 return (request.header, .entries(from: try first.pointee.checked, through: Index(request.last_index)))
             }
-            guard request.snapshot_index > 0, request.offset < 1 << 60 else { throw .inconsistent("it asks for nothing that can exist") }
+            guard request.snapshot_index > 0, request.offset < 1 << 60 else { throw .inconsistent("invalid fetch range") }
             return (request.header, .snapshot(Index(request.snapshot_index), offset: Int(request.offset)))
         }
     }
@@ -86,7 +86,7 @@ extension Wire.Codec {
 extension Swiftwater__V1__LogPosition {
     fileprivate var checked: LogPosition {
         get throws(Wire.DecodeFailure) {
-            guard index > 0, Index(index) <= .last else { throw .inconsistent("no log has an entry \(index)") }
+            guard index > 0, Index(index) <= .last else { throw .inconsistent("invalid log index \(index)") }
             return LogPosition(index: Index(index), term: Term(term))
         }
     }

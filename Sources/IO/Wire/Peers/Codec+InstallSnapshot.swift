@@ -22,7 +22,7 @@ extension Wire.Codec {
             guard request.data.len <= SnapshotChunk.maxBytes else {
                 throw .inconsistent("a chunk of \(request.data.len) bytes: at most \(SnapshotChunk.maxBytes) are allowed")
             }
-            guard let offset = Int(exactly: request.offset) else { throw .inconsistent("no snapshot is that large") }
+            guard let offset = Int(exactly: request.offset) else { throw .inconsistent("the snapshot size is out of range") }
             let chunk = SnapshotChunk(
                 call: 0, term: request.header.term, index: Index(request.last_index), indexTerm: Term(request.last_term), offset: offset,
                 data: request.data.owned, isLast: request.done != 0)

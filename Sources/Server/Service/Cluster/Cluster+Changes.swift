@@ -16,14 +16,14 @@ extension Cluster {
     public func add(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
         guard isLeader else { return then(response(.notLeader, to: call)) }
         guard MemberOptions.isName(request.name) else {
-            return call.fail(Failure(.invalidArgument, "'\(request.name)' is no name of a member"))
+            return call.fail(Failure(.invalidArgument, "'\(request.name)' is not a valid member name"))
         }
-        guard let address = HostPort(request.address) else {
-            return call.fail(Failure(.invalidArgument, "'\(request.address)' is no HOST:PORT"))
+        guard let address = HostPort(request.address.bareAddress) else {
+            return call.fail(Failure(.invalidArgument, "'\(request.address)' is not a valid HOST:PORT"))
         }
         call.visit?.note("add member \(request.name) at \(address)")
         if let own = call.visit?.memberName, own != request.name, configuration[name: own] == nil {
-            return call.fail(Status(.permissionDenied, "\(own) is no member yet, and may only ask for itself"))
+            return call.fail(Status(.permissionDenied, "\(own) is not a member yet and may only add itself"))
         }
         // The gate judged the call's headers, which may have come long before its message.
         if let refusal = call.store.gate.refusal(of: .administer, to: call) { return call.fail(refusal.failure) }
@@ -46,7 +46,7 @@ extension Cluster {
         guard isLeader else { return then(response(.notLeader, to: call)) }
         let target = configuration[name: request.name]?.id
         guard target != nil || request.name.isEmpty else {
-            return call.fail(Failure(.invalidArgument, "'\(request.name)' is no member of this cluster"))
+            return call.fail(Failure(.invalidArgument, "'\(request.name)' is not a member of this cluster"))
         }
         if let failure = wrongAddress(in: request) { return call.fail(failure) }
         guard target != memberID else { return then(response(.ok, to: call)) }
@@ -97,7 +97,9 @@ extension Cluster {
     }
 
     private func wrongAddress(in request: Wire.ChangeRequest) -> Failure? {
-        guard let known = configuration[name: request.name], !request.address.isEmpty, request.address != known.address else { return nil }
+        guard let known = configuration[name: request.name], !request.address.isEmpty, request.address.bareAddress != known.address else {
+            return nil
+        }
         return Failure(.invalidArgument, "'\(known.name)' is at \(known.address), not at \(request.address)")
     }
 

@@ -64,20 +64,20 @@ public final class Cluster {
     public var isReady: Bool { whyNotReady == nil }
 
     public var whyNotReady: String? {
-        if engine.node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and waits for them" }
-        if engine.node.replica.isLeftBehind { return "this member's disk is full, and the others have gone on" }
+        if engine.node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and is waiting to recover them" }
+        if engine.node.replica.isLeftBehind { return "this member's disk is full, and it has fallen behind" }
         if engine.node.replica.lagsByHungDisk { return Self.hungDisk }
-        if engine.input.turns[0].uncallable != nil { return "this member hears its leader, but cannot connect to it" }
+        if engine.input.turns[0].uncallable != nil { return "this member receives messages from its leader, but cannot connect to it" }
         if engine.node.replica.leader == nil { return "no leader is known" }
         if engine.node.replica.isWarmingUp { return "this member has not caught up since it started" }
         // A leader stays ready. Otherwise all members could be unready at once.
         if engine.node.replica.hasBacklog, engine.node.replica.role != .leader {
             return "this member is over a second behind in applying its log"
         }
-        return engine.node.replica.isStalled ? "this member is behind its leader, and waits for entries or a snapshot" : nil
+        return engine.node.replica.isStalled ? "this member is behind its leader, and is waiting for entries or a snapshot" : nil
     }
 
-    static let hungDisk = "this member's disk finishes no write, and the others have gone on"
+    static let hungDisk = "this member's disk is stalled, and it has fallen behind"
 
     public func status() -> Wire.Status {
         let view = engine.node.replica.view

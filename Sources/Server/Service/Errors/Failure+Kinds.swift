@@ -12,5 +12,5 @@ extension Failure {
     public var isOutOfSpace: Bool { [.diskFull, .disksFull, .noSpace].contains(self) }
 
     /// For a request that outlasts a shutdown.
-    public static let stopsInDoubt = inDoubt("this member stops")
+    public static let stopsInDoubt = inDoubt("this member is stopping")
 }

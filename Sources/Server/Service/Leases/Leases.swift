@@ -84,7 +84,7 @@ public final class Leases {
     private func ask(_ call: Call, _ body: Request.Body, _ then: @escaping Handler) {
         call.store.ask(call, body) { outcome in
             if case .lease(let lease) = outcome.result { return then(lease, outcome.revision) }
-            call.fail(Failure(.unknown, "the leader gave the answer to another question: is it of another version?"))
+            call.fail(Failure(.unknown, "unexpected response type from the leader: check that it runs a compatible version"))
         }
     }
 }

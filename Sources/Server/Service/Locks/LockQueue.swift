@@ -40,7 +40,7 @@ final class LockQueue: WatchListener {
         look { queue throws(Status) in
             let oldest = queue.min { $0.created < $1.created }
             guard oldest?.value.kind == .list else { return oldest }
-            throw Status(.unknown, "election: the oldest key under this name holds a list, and no candidate's value")
+            throw Status(.unknown, "election: the oldest key under this name holds a list, not a candidate's value")
         } then: {
             then($0, $1)
         }

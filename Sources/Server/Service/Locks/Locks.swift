@@ -27,7 +27,7 @@ public struct Locks {
     public func acquire(_ call: Call, _ name: Bytes, lease: UInt64, value: Bytes?, then: @escaping (Place, _ revision: UInt64) -> Void) {
         guard admit(waiter: call) else { return }
         guard name.count <= Self.longestName else {
-            return call.fail(Failure(.invalidArgument, "the name of a lock or an election has at most \(Self.longestName) bytes"))
+            return call.fail(Failure(.invalidArgument, "a lock or election name must be at most \(Self.longestName) bytes"))
         }
         withLease(lease, for: call) { LockWaiter(LockQueue(name, for: call), then: then).enter(lease: $0, value: value) }
     }

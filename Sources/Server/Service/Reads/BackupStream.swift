@@ -66,7 +66,7 @@ final class BackupStream {
     /// Ends this backup in favour of another one, if its client has stopped reading.
     func giveWay() {
         guard loop.now > waitsSince, loop.now - waitsSince >= .seconds(Self.patienceWhenFull) else { return }
-        call.fail(Status(.resourceExhausted, "nothing was read for \(Self.patienceWhenFull) seconds, and another backup needs the place"))
+        call.fail(Status(.resourceExhausted, "nothing was read for \(Self.patienceWhenFull) seconds, and another backup needs the slot"))
     }
 }
 

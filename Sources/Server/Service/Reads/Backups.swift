@@ -59,7 +59,7 @@ public final class Backups {
             guard call.hold(.backups) else { return call.fail(store.ledger.refusal(.backups)) }
             // Its term may be out of the log by now, when a snapshot has just been installed.
             guard let content = store.engine.node.replica.encoder(of: keyspace, chunkBytes: Self.pieceBytes) else {
-                call.fail(Status(.unavailable, "this member has just got a new state: try again"))
+                call.fail(Status(.unavailable, "this member's state has just been replaced: try again"))
                 return store.loop.letGo(of: keyspace)
             }
             let encoder = BackupEncoder(content, cluster: store.cluster.id, member: store.cluster.memberID, takenMs: wallMilliseconds())

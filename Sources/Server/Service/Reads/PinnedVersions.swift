@@ -24,7 +24,7 @@ final class PinnedVersions {
     func review(written: Int) {
         let limit = listings.count > Self.manyListings ? maxBytesKept / 4 : maxBytesKept
         for (call, start) in listings.values where written - start > limit {
-            call.fail(Status(.resourceExhausted, "\(limit >> 20) MiB were written since this listing began: go on behind the last key"))
+            call.fail(Status(.resourceExhausted, "\(limit >> 20) MiB were written since this listing began: resume after the last key"))
         }
         ranges = ranges.compactMap { range in
             let more = min(range.uncharged, max(written - range.written, 0))

@@ -60,9 +60,11 @@ private final class WatchCall: WatchListener {
         send(shared)
         switch shared.news.ending {
         case .compacted(let earliest):
-            end(Failure(.outOfRange, "revision \(shared.news.revision + 1) is compacted: read the keys, and watch from \(earliest + 1) on"))
+            end(
+                Failure(
+                    .outOfRange, "revision \(shared.news.revision + 1) is compacted: read the keys again, then watch from \(earliest + 1)"))
         case .leaderless:
-            end(Failure(.unavailable, "this member has heard from no leader for a while, or its disk lags: go on with another"))
+            end(Failure(.unavailable, "this member has lost contact with the leader, or its disk is lagging: resume on another member"))
         case .forbidden, nil: waitForRoom()
         }
     }

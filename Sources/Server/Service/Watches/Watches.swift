@@ -102,5 +102,5 @@ public final class Watches {
 
 extension Failure {
     public static let pastUnknown = Failure(
-        .unavailable, "some member runs an older version, which cannot tell changes: upgrade all members. Or this one is still catching up")
+        .unavailable, "watches are unavailable: a member runs an older version (upgrade all members), or this one is still catching up")
 }

@@ -15,7 +15,7 @@ extension LabReport {
         lines += ["", "", "## Over all experiments", ""] + claims.map(Self.markdown)
         lines += [
             "",
-            "The same with the timelines drawn is in report.html. Times are seconds since the experiment began; members were asked "
+            "See report.html for the timelines. Times are seconds since the experiment began; members were polled "
                 + "\(LabReporter.looksASecond) times a second.", "",
         ]
         return lines.joined(separator: "\n")

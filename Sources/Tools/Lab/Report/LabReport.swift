@@ -17,8 +17,8 @@ struct LabReport: Equatable, Sendable {
     /// The verdict in a sentence.
     var verdict: String {
         let broken = allClaims.filter { !$0.holds }
-        guard !broken.isEmpty else { return "All \(allClaims.count) promises that were tried were kept." }
-        return "\(broken.count) of \(allClaims.count) promises that were tried were BROKEN: "
+        guard !broken.isEmpty else { return "All \(allClaims.count) tested guarantees held." }
+        return "\(broken.count) of \(allClaims.count) tested guarantees were BROKEN: "
             + broken.map(\.text).joined(separator: " ")
     }
 }

@@ -8,19 +8,17 @@ import Glibc
 struct LabReportArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater lab report",
-        abstract: "Run five experiments on a cluster of its own, and write what was seen.",
+        abstract: "Run five fault experiments on a temporary cluster and write a report.",
         discussion: """
-            Five members are started in a temporary directory, on free ports; they are killed, cut off and started again, \
-            while clients write. What was seen becomes report.md and report.html, a page that needs nothing else: who led, \
-            in which terms, what was acknowledged and refused, how long each gap was, what each side of a partition could do, \
-            and an answer to each question. It takes about a minute, and three at most; nothing of it is left running, \
-            Ctrl-C or not.
+            Starts five members in a temporary directory on free ports, then kills, partitions and restarts them while clients \
+            write. Writes report.md and a self-contained report.html with leaders and terms, acknowledged and refused writes, \
+            the length of each outage, the behaviour of each side of a partition, and an answer to each question. Takes about \
+            a minute, three at most. All members are stopped afterwards, even on Ctrl-C.
 
-            Ends with 0 when every promise that was tried was kept, and with 2 when one was broken, or when the experiments \
-            could not be run to their end.
+            Exits with 0 if every tested guarantee held, and with 2 if one was broken or the experiments could not finish.
             """)
 
-    @Option(help: ArgumentHelp("Where to write the report; made when it is missing.", valueName: "DIR")) var out = "swiftwater-lab-report"
+    @Option(help: ArgumentHelp("Directory for the report; created if missing.", valueName: "DIR")) var out = "swiftwater-lab-report"
 }
 
 extension LabReportArguments: Tool {
@@ -47,7 +45,7 @@ extension LabReportArguments: Tool {
     private func run(_ rig: LabRig) throws(Failure) -> LabReport {
         let interrupts = Interrupts([SIGINT, SIGTERM, SIGHUP]) { signal in
             rig.end()
-            writeErrors("\nswiftwater lab report: interrupted; its members are stopped, and nothing is left of them\n")
+            writeErrors("\nswiftwater lab report: interrupted; its members were stopped and their data removed\n")
             _exit(128 + signal)
         }
         defer {
@@ -82,7 +80,7 @@ extension LabReport {
             ["\(experiment.number) · \(experiment.title)"] + experiment.answer.map { "   " + $0 } + [""]
         } + [
             verdict, "",
-            "The whole report: \(directory)/report.html (with pictures) and \(directory)/report.md; it took \(LabWords.span(seconds)).",
+            "Full report: \(directory)/report.html (with timelines) and \(directory)/report.md; it took \(LabWords.span(seconds)).",
         ]
     }
 }

@@ -48,22 +48,24 @@ extension LabReporter {
             number: "1", title: "Who leads, and can there be two?",
             question: "Who leads, and can there be two? What changes in the status after PUT, APPEND and GET?",
             course:
-                "Everybody was asked \(Self.looksASecond) times a second who they are, while a list was put, appended to and read, and while one follower was made to campaign."
+                "Every member's status was polled \(Self.looksASecond) times a second while a list was put, appended to and "
+                + "read, and while one follower was made to campaign."
         )
         let whoever = seen.map { "\($0.name) in term \($0.term)" }
         experiment.answer.append(
             seen.count == 1 && seen[0].name == leader.name
-                ? "\(leader.name) led in term \(leader.term), and at no moment did anybody else say that it leads."
-                : "One after the other led: \(LabWords.list(whoever)).")
+                ? "\(leader.name) led in term \(leader.term), and no other member ever claimed to be leader."
+                : "Successive leaders: \(LabWords.list(whoever)).")
         experiment.answer.append(
             after.term == leader.term
-                ? "\(tried)'s election timer ran out, and nothing came of it: the term stayed \(after.term). The others still heard their leader and refused even to say that they would vote."
+                ? "\(tried)'s election timer ran out with no effect: the term stayed \(after.term). The others were still in "
+                    + "contact with the leader and refused the pre-vote."
                 : "\(tried)'s election timer ran out, and the term went from \(leader.term) to \(after.term); \(after.name) leads.")
         experiment.answer.append(
             grew.map {
                 "\($0.name) \($0.entries == 0 ? "added no entry" : "added \(LabWords.count($0.entries, "entry", "entries"))") to the log"
             }
-            .joined(separator: ", ") + ". Last, commit and applied index went up together; a read only looks.")
+            .joined(separator: ", ") + ". The last, commit and applied indexes advanced together; a read changes none of them.")
         experiment.tables = [
             LabTable(
                 title: "The status before and after",
@@ -159,7 +161,7 @@ extension LabReporter {
             text += "."
         }
         let rivals = Set(campaigns.map(\.member)).subtracting([new.name]).sorted()
-        if !rivals.isEmpty { text += " \(LabWords.list(rivals)) asked for votes, too, in vain." }
+        if !rivals.isEmpty { text += " \(LabWords.list(rivals)) also campaigned, and lost." }
         return text
     }
 
@@ -199,11 +201,11 @@ extension LabReporter {
         var experiment = LabExperiment(
             number: "3", title: "A follower stops, then the leader too, then one more",
             question: "Stop a follower, then the leader too: what still works? Restart all.",
-            course: "One member after the other was killed, without being asked, until two of five were left; then all were started again.")
+            course: "Members were killed one at a time until two of five were left; then all were restarted.")
         experiment.answer = Self.answer(stages, of: rig.names.count)
         experiment.answer.append(
             "While two were left their term was \(terms); after the restart \(last.name) led in term \(last.term)."
-                + (terms <= second.term ? " Nobody raised terms in vain: members ask first whether an election could be won." : ""))
+                + (terms <= second.term ? " Pre-vote kept the term from rising needlessly." : ""))
         experiment.tables = [
             LabTable(
                 title: "What worked", headings: ["", "run", "leader", "write", "linearizable read", "LOCAL read"], rows: stages.map(\.cells)

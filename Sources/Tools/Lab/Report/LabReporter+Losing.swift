@@ -53,11 +53,13 @@ extension LabReporter {
             outcome.outcome == .acknowledged
             ? "acknowledged" : outcome.outcome == .unknown ? "told that the outcome is unknown" : "told that nothing was done"
         experiment.answer = [
-            "The entry at index \(index), written in term \(before.term) (\(before.words)), stood in \(old.name)'s log and \(before.isCommitted ? "was committed" : "was not committed"); its client was \(told).",
+            "The entry at index \(index), written in term \(before.term) (\(before.words)), was in \(old.name)'s log and "
+                + "\(before.isCommitted ? "was committed" : "was not committed"); its client was \(told).",
             "\(new.name) was elected in term \(new.term) without it. When \(old.name) came back, its log held at index \(index) an entry of term \(after.term) (\(after.words)), \(after.isCommitted ? "committed" : "not committed"), \(after == elsewhere ? "the same as \(new.name)'s" : "while \(new.name)'s is of term \(elsewhere.term)").",
             isThere
                 ? "The value that the entry carried is in the store."
-                : "The value that the entry carried is nowhere in the store: an entry that no majority has may be replaced, and nobody had been promised that it stays.",
+                : "The entry's value is nowhere in the store: it never reached a majority and was never acknowledged, so it "
+                    + "could be replaced.",
         ]
         experiment.tables = [
             LabTable(

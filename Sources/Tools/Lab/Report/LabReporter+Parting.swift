@@ -109,7 +109,7 @@ extension LabReporter {
         return refused + unknown == 0
             ? text + "."
             : text
-                + "; \(refused) \(refused == 1 ? "was" : "were") refused for certain, and of \(unknown) the outcome was unknown to whoever asked."
+                + "; \(refused) \(refused == 1 ? "was" : "were") refused, and \(unknown) had an unknown outcome."
     }
 
     /// How a leader without a majority learns that it is none.
@@ -136,7 +136,7 @@ extension LabReporter {
         let highest = minority.compactMap { during[$0]?.term }.max() ?? 0
         let kept =
             highest <= old.term
-            ? "The two went on asking each other and raised no term: they were still in term \(highest)."
+            ? "The two kept requesting pre-votes and raised no term: they were still in term \(highest)."
             : "The two went from term \(old.term) to \(highest)."
         let after =
             new.name == old.name && new.term == old.term
@@ -146,7 +146,7 @@ extension LabReporter {
 
     private static func table(_ statuses: [String: Wire.Status], _ majority: [String], _ minority: [String]) -> LabTable {
         var table = LabTable(
-            title: "What both sides said of themselves before they were healed",
+            title: "Status of both sides before healing",
             headings: ["member", "side", "role", "term", "leader", "last log index", "commit index", "applied index"])
         for (name, side) in majority.map({ ($0, "three") }) + minority.map({ ($0, "two") }) {
             guard let status = statuses[name] else {

@@ -190,13 +190,13 @@ struct LabReporter: Sendable {
         let refused = split(.refused)
         var claims = [
             LabClaim(
-                text: "What was acknowledged is there: \(acknowledged.there) of \(acknowledged.all) writes.",
+                text: "Acknowledged writes are in the store: \(acknowledged.there) of \(acknowledged.all) writes.",
                 holds: acknowledged.there == acknowledged.all)
         ]
         if refused.all > 0 {
             claims.append(
                 LabClaim(
-                    text: "What was refused is not there: \(refused.there) of \(refused.all) are.", holds: refused.there == 0))
+                    text: "Refused writes are not in the store: \(refused.there) of \(refused.all) were found.", holds: refused.there == 0))
         }
         return claims
     }

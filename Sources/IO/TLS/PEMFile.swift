@@ -1,0 +1,63 @@
+import COpenSSL
+import Glibc
+
+/// A PEM file, read into memory. PEM is ASCII, so dropping NUL and non-ASCII bytes decodes UTF-16 and removes byte order marks,
+/// including those inside concatenated bundles.
+final class PEMFile {
+    private static let maxBytes = 256 << 20
+
+    let bio: OpaquePointer?
+    private let path: String
+
+    init(_ path: String) throws(TLSFailure) {
+        (self.path, bio) = (path, BIO_new(BIO_s_mem()))
+        guard let file = fopen(path, "re") else { throw Self.unreadable(path) }
+        defer { fclose(file) }
+        var (chunk, total) = ([UInt8](repeating: 0, count: 16 << 10), 0)
+        while feof(file) == 0 {
+            let count = Int(fread(&chunk, 1, numericCast(chunk.count), file))
+            guard ferror(file) == 0 else { throw Self.unreadable(path) }
+            total += count
+            guard total <= Self.maxBytes else { throw TLSFailure("\(path) exceeds the limit of \(Self.maxBytes >> 20) MiB") }
+            let text = chunk[..<count].filter { $0 > 0 && $0 < 0x80 }
+            guard text.isEmpty || BIO_write(bio, text, Int32(text.count)) > 0 else { throw .ofOpenSSL("\(path) cannot be read") }
+        }
+    }
+
+    deinit { BIO_free(bio) }
+
+    private static func unreadable(_ path: String) -> TLSFailure {
+        let reason = String(cString: strerror(errno))
+        return TLSFailure("\(path) cannot be read: \(reason)")
+    }
+
+    /// Lends each certificate to `use`, which returns whether OpenSSL accepted it. An empty or half-written file is an error.
+    func forEachCertificate(_ use: (_ certificate: OpaquePointer, _ isFirst: Bool) -> Bool) throws(TLSFailure) {
+        defer { withExtendedLifetime(self) {} }
+        var isFirst = true
+        while let certificate = PEM_read_bio_X509_AUX(bio, nil, { _, _, _, _ in -1 }, nil) {
+            defer { X509_free(certificate) }
+            guard use(certificate, isFirst) else { throw .ofOpenSSL("cannot use a certificate in \(path)") }
+            isFirst = false
+        }
+        guard ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE else {
+            throw .ofOpenSSL("cannot read a certificate from \(path)")
+        }
+        ERR_clear_error()
+        if isFirst { throw TLSFailure("\(path) holds no certificate in PEM format") }
+    }
+
+    /// The caller frees the key.
+    func privateKey() throws(TLSFailure) -> OpaquePointer {
+        defer { withExtendedLifetime(self) {} }
+        var isEncrypted = false
+        let refusePassword: @convention(c) (UnsafeMutablePointer<CChar>?, Int32, Int32, UnsafeMutableRawPointer?) -> Int32 = {
+            $3?.storeBytes(of: true, as: Bool.self)
+            return -1
+        }
+        if let key = PEM_read_bio_PrivateKey(bio, nil, refusePassword, &isEncrypted) { return key }
+        ERR_clear_error()
+        throw TLSFailure(
+            isEncrypted ? "\(path) is encrypted; decrypt it with `openssl pkey`" : "\(path) holds no private key in PEM format")
+    }
+}

@@ -1,0 +1,61 @@
+"""swiftwaterd accepts URLs as addresses, and PEM files as Windows saves them."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from conftest import programs_directory
+
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SWIFTWATER_")}
+FILES = {"--cert": "n1.crt", "--key": "n1.key", "--ca": "ca.crt", "--crl": "ca.crl"}
+TLS = [word for pair in FILES.items() for word in pair]
+
+
+def check(*flags, cwd=None):
+    command = [programs_directory() / "swiftwaterd", "--check-config", "--name", "n1", *flags]
+    done = subprocess.run(command, cwd=cwd, env=ENVIRONMENT, capture_output=True, text=True, check=False)
+    return done.returncode, done.stderr
+
+
+@pytest.fixture(scope="module")
+def originals(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("certs")
+    for words in (["ca"], ["member", "n1", "127.0.0.1"], ["client", "old"], ["revoke", "old"]):
+        subprocess.run([programs_directory() / "swiftwater", "certs", *words, "--dir", directory], check=True)
+    return directory
+
+
+@pytest.fixture
+def certs(originals, tmp_path):
+    return shutil.copytree(originals, tmp_path / "certs")
+
+
+@pytest.mark.parametrize("flag", ["--listen=", "--advertise=", "--http=", "--join=", "--initial-cluster=n1=127.0.0.1:7401, n2="])
+def test_urls_are_addresses(flag, certs):
+    assert check(flag + "HTTP://127.0.0.1:7402/") == (0, "")
+    assert check(flag + "https://127.0.0.1:7402", *TLS, cwd=certs) == (0, "")
+    code, errors = check(flag + "https://127.0.0.1:7402")
+    assert code == 64 and "TLS is off" in errors
+    assert check(flag + "http://127.0.0.1:7402/path")[0] == 64
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
+def test_pem_files_from_windows(encoding, certs):
+    for name in FILES.values():
+        (certs / name).write_text("\ufeff" + (certs / name).read_text(), encoding=encoding, newline="\r\n")
+    assert check(*TLS, cwd=certs) == (0, "")
+
+
+def test_an_encrypted_key_names_the_remedy(certs):
+    subprocess.run(["openssl", "pkey", "-in", "n1.key", "-aes128", "-passout", "pass:secret", "-out", "enc.key"], cwd=certs, check=True)
+    code, errors = check(*TLS, "--key", "enc.key", cwd=certs)
+    assert code == 64 and "enc.key is encrypted; decrypt it with `openssl pkey`" in errors
+
+
+@pytest.mark.parametrize("name", ["n1.crt", "ca.crt"])
+def test_a_half_written_bundle_is_refused(name, certs):
+    (certs / name).write_text((certs / name).read_text() + (certs / "ca.crt").read_text()[:200])
+    code, errors = check(*TLS, cwd=certs)
+    assert code == 64 and f"cannot read a certificate from {name}" in errors
