@@ -216,6 +216,10 @@ let package = Package(
                 "Keyspace", "Consensus", "Base", logging,
             ]),
         tests("ClientTests", ["Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),
+        // Without package access, these tests see only what another package would.
+        .testTarget(
+            name: "ClientCompatTests", dependencies: ["Client", "FakeMember"], packageAccess: false,
+            swiftSettings: [.unsafeFlags(["-Onone"])]),
         tests(
             "ToolsTests",
             [
