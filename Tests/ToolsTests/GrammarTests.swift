@@ -6,6 +6,10 @@ import Wire
 
 @testable import Tools
 
+extension Grammar {
+    func parse(line: String) throws(UsageError) -> Command? { try parse(line: line.utf8) }
+}
+
 @Suite("The grammar of commands")
 struct GrammarTests {
     private func request(_ words: [String], _ place: Grammar.Place = .commandLine) throws -> Grammar.Command {
@@ -166,53 +170,53 @@ struct GrammarTests {
     @Test(
         "Wrong usage says what is wrong and what would be right",
         arguments: [
-            ("gte a", "there is no command 'gte'", "did you mean: get"),
-            ("frobnicate", "there is no command 'frobnicate'", "try: swiftwater help"),
+            ("gte a", "unknown command 'gte'", "did you mean: get"),
+            ("frobnicate", "unknown command 'frobnicate'", "try: swiftwater help"),
             ("get", "get: the key is missing", "usage: get K…"),
-            ("get --raw a b", "get: there is one word too many", "usage: get K…"),
+            ("get --raw a b", "get: one argument too many", "usage: get K…"),
             ("set", "set: the key is missing", "usage: set K V\n       set --list K V…"),
             ("set k", "set: the value is missing", "usage: set K V\n       set --list K V…"),
             (
-                "set k v w", "set: there is one word too many: put a value with blanks in quotes",
+                "set k v w", "set: one argument too many: quote a value that contains spaces",
                 "usage: set K V\n       set --list K V…"
             ),
             ("ping x", "ping: it takes no arguments", "usage: ping"),
-            ("append --itme k v", "append: there is no option --itme", "did you mean: --item"),
+            ("append --itme k v", "append: unknown option --itme", "did you mean: --item"),
             (
-                "append k --item v", "append: --item stands after the key",
-                "put options before the key; to store the word '--item' itself, put -- before the key"
+                "append k --item v", "append: --item must come before the key",
+                "to store the word '--item' itself, put -- before the key"
             ),
             (
-                "set --list k a --timeout 2s", "set: --timeout stands after the key",
-                "put options before the key; to store the word '--timeout' itself, put -- before the key"
+                "set --list k a --timeout 2s", "set: --timeout must come before the key",
+                "to store the word '--timeout' itself, put -- before the key"
             ),
-            ("set k v --if-revision x", "--if-revision takes a number from 0, not 'x'", nil),
-            ("set --if-absent --if-revision 3 k v", "set: either --if-absent or --if-revision", nil),
+            ("set k v --if-revision x", "--if-revision must be an integer of at least 0, not 'x'", nil),
+            ("set --if-absent --if-revision 3 k v", "set: --if-absent and --if-revision are mutually exclusive", nil),
             (
                 "if colour k = 1", "if: 'colour' cannot be compared",
-                "these can: absent, exists, revision, value, created, version"
+                "expected one of: absent, exists, revision, value, created, version"
             ),
-            ("get k --at 0", "--at takes a number from 1, not '0'", nil),
-            ("compact all", "compact: a revision is a whole number, not 'all'", nil),
-            ("history --age 10", "--age takes a length of time like 10m or 7d, up to 366d, not '10'", nil),
+            ("get k --at 0", "--at must be an integer of at least 1, not '0'", nil),
+            ("compact all", "compact: a revision must be an integer, not 'all'", nil),
+            ("history --age ten", "--age takes a duration such as 10m or 7d, up to 366d, not 'ten'", nil),
             ("history --bytes 1GB", "--bytes takes a size like 512MiB or 1GiB, not '1GB'", nil),
             (
                 "history --bytes 1KiB", "history: history size must be 1 MiB to 1 TiB, or 0 to keep no history, not 1024 bytes", nil
             ),
-            ("if revision k ~ 1", "if: '~' compares nothing", "these do: = != > <"),
-            ("if revision k = x", "if: revision is a whole number, not 'x'", nil),
-            ("if --list value k < a", "if: a list is only = or != to another", nil),
-            ("request_log --from x", "--from takes a number from 1, not 'x'", nil),
+            ("if revision k ~ 1", "if: '~' is not a comparison operator", "expected one of: = != > <"),
+            ("if revision k = x", "if: revision must be an integer, not 'x'", nil),
+            ("if --list value k < a", "if: lists support only = and !=", nil),
+            ("request_log --from x", "--from must be an integer of at least 1, not 'x'", nil),
             ("request_log --from", "--from needs a value: --from I", nil),
-            ("get k --timeout 5", "--timeout takes a length of time like 5s or 500ms, not '5'", nil),
-            ("get --consistency strong k", "--consistency is linearizable, lease or local, not 'strong'", nil),
-            ("get k --output xml", "--output is text or json, not 'xml'", nil),
+            ("get k --timeout 5x", "--timeout takes a duration such as 5s or 500ms, not '5x'", nil),
+            ("get --consistency strong k", "--consistency must be linearizable, lease or local, not 'strong'", nil),
+            ("get k --output xml", "--output must be text or json, not 'xml'", nil),
             (
                 "get k --endpoints nowhere",
                 "--endpoints: 'nowhere' has no port: write HOST:PORT, as in 127.0.0.1:7401", nil
             ),
             ("add-server n4", "add-server: the address is missing", "usage: add-server [--learner] NAME ADDR"),
-            ("add-server n4 here", "'here' has no port: write HOST:PORT, as in 127.0.0.1:7401", nil),
+            ("add-server n4 here", "add-server: 'here' has no port: write HOST:PORT, as in 127.0.0.1:7401", nil),
             ("remove-server", "remove-server: the member's name is missing", "usage: remove-server [--force] NAME"),
         ] as [(String, String, String?)])
     func usage(line: String, message: String, hint: String?) {
@@ -230,12 +234,12 @@ struct GrammarTests {
         #expect(
             throws: UsageError(
                 "operation 1: 'status' cannot be part of a transaction",
-                hint: "these can: get, set, strln, del, append, keys")
+                hint: "expected one of: get, set, strln, del, append, keys")
         ) { try grammar.parse(line: "status; get a") }
         #expect(throws: UsageError("the ' at column 7 is never closed")) { try grammar.parse(line: "set a 'b; get a") }
-        #expect(throws: UsageError("operation 2: 'if' stands before the operations")) { try grammar.parse(line: "ping; if absent a") }
-        #expect(throws: UsageError("operation 1: 'else' stands once, behind an 'if'")) { try grammar.parse(line: "else; get a") }
-        #expect(throws: UsageError("operation 1: a transaction says its conditions first: if absent K; set K V")) {
+        #expect(throws: UsageError("operation 2: 'if' must come before the operations")) { try grammar.parse(line: "ping; if absent a") }
+        #expect(throws: UsageError("operation 1: 'else' may appear only once, after an 'if'")) { try grammar.parse(line: "else; get a") }
+        #expect(throws: UsageError("operation 1: in a transaction, put conditions first: if absent K; set K V")) {
             try grammar.parse(line: "set a b --if-absent; get a")
         }
         let deep = Array(repeating: "transaction", count: 100_000) + ["ping"]
@@ -254,7 +258,7 @@ struct GrammarTests {
         #expect(throws: UsageError("'bench' runs from the shell", hint: "leave with Ctrl-D, then: swiftwater bench")) {
             try grammar.parse(line: "bench")
         }
-        #expect(throws: UsageError("--timeout cannot change at the prompt", hint: "start again with: swiftwater --timeout …")) {
+        #expect(throws: UsageError("--timeout cannot change at the prompt", hint: "restart with: swiftwater --timeout …")) {
             try grammar.parse(line: "get --timeout 1s a")
         }
     }
@@ -264,7 +268,7 @@ struct GrammarTests {
         #expect(throws: UsageError("a key cannot be empty")) { try request(["get", ""]) }
         let longest = String(repeating: "k", count: 65536)
         #expect(try request(["get", longest]) == .request(.operation(.get(key: Bytes(utf8: longest)))))
-        #expect(throws: UsageError("a key takes 64 KiB at most, and this one has 65537 bytes")) {
+        #expect(throws: UsageError("key exceeds the limit of 64 KiB: 65537 bytes")) {
             try request(["get", longest + "k"])
         }
     }

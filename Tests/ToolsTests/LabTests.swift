@@ -45,11 +45,11 @@ struct LabTests {
             ("lab partition", "the sides are missing"), ("lab partition n1 /", "a side has no members"),
             ("lab partition n1 / n1", "n1 is named twice"), ("lab partition ,", "a side has no members"),
             ("lab drop", "the message is missing"), ("lab drop AppendEntry", "did you mean: AppendEntries"),
-            ("lab drop smoke", "there are: Hello, Heartbeat"), ("lab drop Heartbeat --count 0", "a number from 1"),
-            ("lab heal now", "it takes no arguments"), ("lab timeout", "the member's name is missing"),
-            ("lab stop", "the member's name is missing"), ("lab stop n1 n2", "one word too many"),
+            ("lab drop smoke", "there are: Hello, Heartbeat"), ("lab drop Heartbeat --count 0", "at least 1"),
+            ("lab heal now", "expected no arguments"), ("lab timeout", "the member's name is missing"),
+            ("lab stop", "the member's name is missing"), ("lab stop n1 n2", "one argument too many"),
             ("lab stpo n1", "did you mean: lab stop"),
-            ("lab nonsense", "try: swiftwater help"), ("lab freeze --gently n1", "there is no option --gently"),
+            ("lab nonsense", "try: swiftwater help"), ("lab freeze --gently n1", "unknown option --gently"),
         ])
     func refuses(line: String, expected: String) throws {
         let error = #expect(throws: UsageError.self) { try order(line) }

@@ -75,7 +75,7 @@ struct PrinterTests {
         let first = MemberReport(
             name: "n1", endpoint: Endpoint(host: "127.0.0.1", port: 7401), answer: .success(leader), roundTrip: .zero)
         let reports = [first] + Self.reports.dropFirst()
-        let note = "12.0 ms  its disk lost entries up to 120, and has them again: check it"
+        let note = "12.0 ms  its disk lost entries up to 120 (since recovered): check it"
         #expect(text(ClusterPrinter(.plain).status(reports)).contains(note))
         #expect(
             text(ClusterPrinter(.json).status(reports)).contains(#""lost_entries":[{"name":"n2","through_index":120,"restored":true}]"#))
@@ -112,7 +112,7 @@ struct PrinterTests {
         let printer = ClusterPrinter(.plain)
         #expect(printer.change(Wire.ChangeResponse(status: .ok)) == Printed(line: "OK"))
         let refused = printer.change(Wire.ChangeResponse(status: .notLeader, leaderHint: "a:1"))
-        #expect(refused.errors == "the member that was asked does not lead: the leader is at a:1\n")
+        #expect(refused.errors == "the member is not the leader: the leader is at a:1\n")
         #expect(refused.code == .clusterError)
         #expect(printer.change(Wire.ChangeResponse(status: .timeout)).code == .clusterError)
     }
@@ -147,7 +147,7 @@ struct PrinterTests {
                        2       1  command        yes        set "two words" $'x\ny'
                        3       2  command        not yet    set --list pets cat dog; append --item pets ant; get pets
                        4       2  configuration  not yet    n1=a:1, n2=b:2 (learner)
-                       5       2  command        not yet    (12 bytes that this program cannot read)
+                       5       2  command        not yet    (12 bytes in an unknown format)
                 """#)
         #expect(printer.ending(node: "n3") == ["(5 entries of n3's log)"])
     }

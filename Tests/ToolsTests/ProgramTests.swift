@@ -42,12 +42,12 @@ struct ProgramTests {
     @Test(
         "Wrong usage",
         arguments: [
-            (["--bogus", "get", "k"], "there is no option --bogus"), (["--timeuot", "5s"], "there is no option --timeuot"),
-            (["--timeout", "soon", "get", "k"], "--timeout takes a length of time like 5s or 500ms, not 'soon'"),
-            (["--output", "xml", "get", "k"], "--output is text or json, not 'xml'"),
+            (["--bogus", "get", "k"], "unknown option --bogus"), (["--timeuot", "5s"], "unknown option --timeuot"),
+            (["--timeout", "soon", "get", "k"], "--timeout takes a duration such as 5s or 500ms, not 'soon'"),
+            (["--output", "xml", "get", "k"], "--output must be text or json, not 'xml'"),
             (["--endpoints", "nowhere", "ping"], "--endpoints: 'nowhere' has no port: write HOST:PORT, as in 127.0.0.1:7401"),
-            (["lob"], "there is no command 'lob'"),
-            (["help", "frob"], "there is no command 'frob'"),
+            (["lob"], "unknown command 'lob'"),
+            (["help", "frob"], "unknown command 'frob'"),
         ] as [([String], String)])
     func usage(words: [String], message: String) {
         do {
@@ -106,7 +106,7 @@ struct PromptTests {
         }
         for line in lines {
             let printed: Printed
-            switch prompt.understand(line) {
+            switch prompt.understand(line.utf8) {
             case .leave:
                 await client.close()
                 return answers + ["(left)"]
@@ -137,7 +137,7 @@ struct PromptTests {
             answers == [
                 "OK\n", "\"hello, world\"\n", "(nil)\n", "OK\nOK\n\"b1\"\n", "2\n", "OK\n", "OK\n", "[\"cat\",\"dog\"]\n",
                 "key \"pets\" holds a list, not bytes\n", "a\ngreeting\npets\n", "\"b1\"\n", "(nil)\n",
-                "there is no command 'gte'\ndid you mean: get\n", "the ' at column 5 is never closed\n", "", "",
+                "unknown command 'gte'\ndid you mean: get\n", "the ' at column 5 is never closed\n", "", "",
                 "   INDEX    TERM  KIND           COMMITTED  COMMAND\n       1       1  command        yes        set greeting \"hello, world\"\n(1 entry)\n",
                 "(left)",
             ])

@@ -98,7 +98,7 @@ struct ResultPrinterTests {
         #expect(
             ResultPrinter(.plain).printed(refused, of: transaction)
                 == Printed(
-                    output: Array("x\n".utf8), errors: "a condition does not hold: what stands behind 'else' was done\n", code: .noSuchKey))
+                    output: Array("x\n".utf8), errors: "condition failed: ran the else branch\n", code: .noSuchKey))
         #expect(
             ResultPrinter(.json).printed(refused, of: transaction)
                 == Printed(
@@ -107,7 +107,7 @@ struct ResultPrinterTests {
         let alone = TransactionAnswer(succeeded: false, results: [], revision: 7)
         #expect(
             ResultPrinter(.prompt).printed(alone, of: Transaction(if: [condition], []))
-                == Printed(errors: "a condition does not hold: nothing was done\n", code: .noSuchKey))
+                == Printed(errors: "condition failed: nothing was done\n", code: .noSuchKey))
     }
 
     @Test("A set whose condition does not hold prints nothing, and the key's revision on standard error")

@@ -115,7 +115,7 @@ struct DurationTests {
         ])
     func reads(text: String, expected: Interval) { #expect(Durations.parse(text) == expected) }
 
-    @Test("Everything else is refused", arguments: ["", "5", "s", "0s", "-1s", "1.2.3s", "5 s", "5sec", "9999h", "nan", "٣s"])
+    @Test("Everything else is refused", arguments: ["", "0", "1m30", "s", "0s", "-1s", "1.2.3s", "5 s", "5sec", "9999h", "nan", "٣s"])
     func refuses(text: String) { #expect(Durations.parse(text) == nil) }
 
     @Test("A longer one is read where it is allowed, and shown in whole units")

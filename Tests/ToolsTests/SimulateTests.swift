@@ -51,7 +51,7 @@ struct SimulateTests {
             ("--sabotage vote-twcie", "unknown bug 'vote-twcie'"),
             ("--uproot", "--uproot needs a bug: --sabotage NAME"),
             ("--only-faults 0", "--only-faults takes numbers from 1, like 3,7-9, or none; not '0'"),
-            ("--output xml", "--output is text or json, not 'xml'"),
+            ("--output xml", "--output must be text or json, not 'xml'"),
             ("--duration 10ms --trace /nowhere/at/all", "cannot write /nowhere/at/all: No such file or directory"),
         ])
     func usage(words: String, message: String) {

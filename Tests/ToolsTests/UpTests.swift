@@ -145,7 +145,7 @@ struct UpTests {
             let said = Said()
             let plan = try UpPlan(directory: directory, nodes: 1, basePort: nil, stored: "n1 \(stranger.address)\n")
             #expect(await Up(plan: plan, server: server, print: said.say).run() == .clusterError)
-            #expect(said.text == "swiftwater up: the port of n1, \(stranger.address), is in use: by another cluster? See --base-port")
+            #expect(said.text == "swiftwater up: the port of n1, \(stranger.address), is in use; choose another --base-port")
         }
     }
 
@@ -186,7 +186,7 @@ struct UpTests {
             #expect(said.text.contains("\(server)"))
             let lock = try DirectoryLock(directory)
             #expect(await Up(plan: try plan(directory, nodes: 1), server: server, print: said.say).run() == .clusterError)
-            #expect(said.text.contains("another `swiftwater up` runs in \(directory)"))
+            #expect(said.text.contains("another `swiftwater up` is running in \(directory)"))
             lock.release()
         }
     }

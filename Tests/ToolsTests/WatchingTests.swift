@@ -30,7 +30,9 @@ struct WatchingTests {
 
     @Test("A key and a prefix, and a watch in a transaction, are refused")
     func refused() {
-        #expect(throws: UsageError("watch: either --key or a prefix")) { try Grammar(.prompt).parse(line: "watch --key k p") }
+        #expect(throws: UsageError("watch: --key and a prefix are mutually exclusive")) {
+            try Grammar(.prompt).parse(line: "watch --key k p")
+        }
         #expect(throws: UsageError.self) { try Grammar(.prompt).parse(line: "set a b; watch") }
     }
 

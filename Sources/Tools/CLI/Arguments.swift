@@ -4,7 +4,12 @@ import Glibc
 import Wire
 
 /// How answers are printed.
-enum OutputFormat: String, Sendable { case text, json }
+enum OutputFormat: String, Sendable {
+    case text, json
+
+    /// `simple` and `table` are etcdctl's names.
+    init?(named name: String) { self.init(rawValue: ["simple", "table"].contains(name.lowercased()) ? "text" : name.lowercased()) }
+}
 
 /// The options and the other words of one command.
 struct Arguments {
@@ -21,13 +26,14 @@ struct Arguments {
 
     /// The options that every command of the shell's command line takes.
     static let connectionOptions: [CommandReference.Option] = [
-        .init(name: "--endpoints", value: "H:P,…", meaning: "members to ask, or their URLs (127.0.0.1:7401, or $SWIFTWATER_ENDPOINTS)"),
-        .init(name: "--timeout", value: "5s", meaning: "how long to go on trying"),
-        .init(name: "--output", value: "text|json", meaning: "how to print answers"),
-        .init(name: "--ca", value: "FILE", meaning: "speak TLS, and believe members that this authority has signed ($SWIFTWATER_CA)"),
-        .init(name: "--cert", value: "FILE", meaning: "your certificate ($SWIFTWATER_CERT)"),
-        .init(name: "--key", value: "FILE", meaning: "its key ($SWIFTWATER_KEY)"),
-        .init(name: "--user", value: "NAME[:PW]", meaning: "sign in for this command; see also login, and $SWIFTWATER_TOKEN"),
+        .init(name: "--endpoints", value: "H:P,…", meaning: "member addresses or URLs (default: $SWIFTWATER_ENDPOINTS, or 127.0.0.1:7401)"),
+        .init(name: "--timeout", value: "5s", meaning: "how long to keep retrying; a bare number is seconds"),
+        .init(name: "--output", value: "text|json", meaning: "output format (also -w)"),
+        .init(name: "--ca", value: "FILE", meaning: "trusted certificate authorities; enables TLS (also --cacert, $SWIFTWATER_CA)"),
+        .init(name: "--cert", value: "FILE", meaning: "client certificate ($SWIFTWATER_CERT)"),
+        .init(name: "--key", value: "FILE", meaning: "private key of the client certificate ($SWIFTWATER_KEY)"),
+        .init(name: "--user", value: "NAME[:PW]", meaning: "sign in for this command; see also login and $SWIFTWATER_TOKEN"),
+        .init(name: "--password", value: "PW", meaning: "password for --user (default: prompt, or read standard input)"),
     ]
 
     private var known: [CommandReference.Option] {
@@ -44,13 +50,16 @@ struct Arguments {
 
     private func isKnown(_ word: Bytes) -> Bool {
         let name = Bytes(word.array.prefix { $0 != UInt8(ascii: "=") })
-        return known.contains { Bytes(utf8: $0.name) == name }
+        return Habits.option(name.keyword, among: known) != nil
     }
 
     mutating func read(_ all: ArraySlice<Bytes>) throws(UsageError) {
         var rest = all
         while let word = rest.popFirst() {
-            if wordsBeforeDashes != nil || !word.hasPrefix("--") && word != "-h" {
+            // `-w` is also a valid key or value, so it is an option only where it cannot be the key or value being set.
+            let isFormat =
+                word == "-w" && isOneShot && (!takesFreeValues || isComplete) && OutputFormat(named: rest.first?.keyword ?? "") != nil
+            if wordsBeforeDashes != nil || !word.hasPrefix("--") && word != "-h" && !isFormat {
                 words.append(word)
             } else if word == "--" {
                 wordsBeforeDashes = words.count
@@ -67,23 +76,20 @@ struct Arguments {
     private func refuseKnownOption(_ word: Bytes) throws(UsageError) {
         guard known.contains(where: { Bytes(utf8: $0.name) == word }) else { return }
         throw UsageError(
-            "\(reference.name): \(word) stands after the key",
-            hint: "put options before the key; to store the word '\(word)' itself, put -- before the key")
+            "\(reference.name): \(word) must come before the key",
+            hint: "to store the word '\(word)' itself, put -- before the key")
     }
 
     private mutating func readOption(_ word: Bytes, _ rest: inout ArraySlice<Bytes>) throws(UsageError) {
-        if word == "--help" || word == "-h" {
+        if word.keyword == "--help" || word == "-h" {
             wantsHelp = true
             return
         }
         let parts = word.array.split(separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
-        let name = String(decoding: parts[0], as: UTF8.self)
-        guard let option = known.first(where: { $0.name == name }) else { throw unknownOption(name) }
-        guard let value = option.value else {
-            guard parts.count == 1 else { throw UsageError("\(name) takes no value") }
-            flags.append(name)
-            return
-        }
+        let typed = String(decoding: parts[0], as: UTF8.self)
+        guard let option = Habits.option(typed, among: known) else { throw unknownOption(typed) }
+        let name = option.name
+        guard let value = option.value else { return try readFlag(name, parts.count == 2 ? Bytes(parts[1]) : "true") }
         let text: Bytes
         if parts.count == 2 {
             text = Bytes(parts[1])
@@ -94,18 +100,25 @@ struct Arguments {
         }
         // `watch --key K` names a key; a certificate's key stands before the command.
         let isOwn = reference.options.contains { $0.name == name }
-        if !isOwn, try connection.read(name, String(decoding: text.array, as: UTF8.self)) { return }
+        if !isOwn, try connection.read(name, try Grammar.utf8(text, name)) { return }
         values[name] = text
     }
 
+    private mutating func readFlag(_ name: String, _ value: Bytes) throws(UsageError) {
+        if value.keyword == "false" { return }
+        flags.append(name)
+        if value.keyword == "true" { return }
+        guard name == "--prefix", !value.isEmpty else { throw UsageError("\(name) takes no value") }
+        words.append(value)
+    }
+
     private func unknownOption(_ name: String) -> UsageError {
-        if !isOneShot, Self.connectionOptions.contains(where: { $0.name == name }) {
-            return UsageError("\(name) cannot change at the prompt", hint: "start again with: swiftwater \(name) …")
+        if !isOneShot, Habits.option(name, among: Self.connectionOptions) != nil {
+            return UsageError("\(name) cannot change at the prompt", hint: "restart with: swiftwater \(name) …")
         }
         let near = Nearest.to(name, among: known.map(\.name)).map { "did you mean: \($0)" }
-        let dashes = takesFreeValues ? "to use '\(name)' as a word, put -- before it" : nil
         let usage = "usage: " + reference.usage.joined(separator: "\n       ")
-        return UsageError("\(reference.name): there is no option \(name)", hint: near ?? dashes ?? usage)
+        return UsageError("\(reference.name): unknown option \(name)", hint: near ?? usage)
     }
 
     func expect(_ counts: ClosedRange<Int>) throws(UsageError) {
@@ -114,13 +127,13 @@ struct Arguments {
     }
 
     private func countProblem(_ counts: ClosedRange<Int>) -> String {
-        guard counts.upperBound > 0 else { return "it takes no arguments" }
+        guard counts.upperBound > 0 else { return "expected no arguments" }
         if words.count < counts.lowerBound {
             return "the \(reference.arguments[min(words.count, reference.arguments.count - 1)].rawValue) is missing"
         }
         let surplus = words.count - counts.upperBound
-        let problem = surplus == 1 ? "there is one word too many" : "there are \(surplus) words too many"
-        return reference.arguments.contains(.value) ? problem + ": put a value with blanks in quotes" : problem
+        let problem = surplus == 1 ? "one argument too many" : "\(surplus) arguments too many"
+        return reference.arguments.contains(.value) ? problem + ": quote a value that contains spaces" : problem
     }
 
     /// A word that is a value. In a shell's command line, and before `--`, `-` reads standard input and `@FILE` reads a file.
@@ -142,7 +155,7 @@ struct Arguments {
     func number(_ name: String, from least: UInt64 = 1) throws(UsageError) -> UInt64? {
         guard let value = values[name] else { return nil }
         guard let number = UInt64(value.utf8String ?? ""), number >= least else {
-            throw UsageError("\(name) takes a number from \(least), not '\(value)'")
+            throw UsageError("\(name) must be an integer of at least \(least), not '\(value)'")
         }
         return number
     }
@@ -166,8 +179,8 @@ extension Wire.Consistency {
     var name: String { "\(self)" }
 
     init(named name: String) throws(UsageError) {
-        guard let known = Self.all.first(where: { $0.name == name }) else {
-            throw UsageError("--consistency is linearizable, lease or local, not '\(name)'")
+        guard let known = Self.all.first(where: { $0.name == name.lowercased() }) else {
+            throw UsageError("--consistency must be linearizable, lease or local, not '\(name)'")
         }
         self = known
     }
@@ -177,16 +190,19 @@ extension Grammar.Connection {
     /// Reads the connection's options out of a tool's words, up to `--`. Returns the other words.
     mutating func take(from words: [String]) throws(UsageError) -> [String] {
         var (rest, others) = (words[...], [String]())
-        while rest.first != "--", let word = rest.popFirst() {
-            let parts = word.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-            guard Arguments.connectionOptions.contains(where: { $0.name == parts[0] }) else {
-                others.append(word)
-                continue
-            }
-            guard let value = parts.count == 2 ? parts[1] : rest.popFirst() else { throw UsageError("\(word) needs a value") }
-            _ = try read(parts[0], value)
+        while let word = rest.first, word != "--" {
+            if try !takeOption(from: &rest) { others.append(rest.removeFirst()) }
         }
         return others + rest
+    }
+
+    /// Consumes the first word and its value if it is a connection option.
+    mutating func takeOption(from words: inout ArraySlice<String>) throws(UsageError) -> Bool {
+        let parts = words.first?.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) ?? [""]
+        guard let option = Habits.option(parts[0], among: Arguments.connectionOptions) else { return false }
+        words.removeFirst()
+        guard let value = parts.count == 2 ? parts[1] : words.popFirst() else { throw UsageError("\(parts[0]) needs a value") }
+        return try read(option.name, value)
     }
 
     /// Takes over one of the connection's options; false when `name` is none of them.
@@ -197,18 +213,19 @@ extension Grammar.Connection {
             (endpoints, needsTLS) = (list.endpoints, list.needsTLS)
         case "--timeout":
             guard let interval = Durations.parse(value) else {
-                throw UsageError("--timeout takes a length of time like 5s or 500ms, not '\(value)'")
+                throw UsageError("--timeout takes a duration such as 5s or 500ms, not '\(value)'")
             }
             timeout = interval
         case "--output":
-            guard let format = OutputFormat(rawValue: value) else {
-                throw UsageError("--output is text or json, not '\(value)'")
+            guard let format = OutputFormat(named: value) else {
+                throw UsageError("--output must be text or json, not '\(value)'")
             }
             output = format
         case "--ca": authorities = value
         case "--cert": certificate = value
         case "--key": key = value
         case "--user": user = value
+        case "--password": password = value
         default:
             return false
         }
@@ -221,6 +238,6 @@ extension Grammar.Connection {
             endpoints: other.endpoints ?? endpoints, needsTLS: other.endpoints == nil ? needsTLS : other.needsTLS,
             timeout: other.timeout ?? timeout, output: other.output ?? output,
             certificate: other.certificate ?? certificate, key: other.key ?? key, authorities: other.authorities ?? authorities,
-            user: other.user ?? user)
+            user: other.user ?? user, password: other.password ?? password)
     }
 }

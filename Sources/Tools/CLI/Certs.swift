@@ -7,28 +7,28 @@ import TLS
 struct CertsArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater certs",
-        abstract: "Make the certificates that members and clients show each other.",
+        abstract: "Create and inspect TLS certificates for members and clients.",
         discussion: """
-              swiftwater certs ca                       an authority: once for each cluster
-              swiftwater certs member n1 10.0.0.1 …     for the member n1, and the hosts by which it is reached
-              swiftwater certs client ann               for a person or a program
-              swiftwater certs revoke ann               adds it to ca.crl, which members read with --crl
-              swiftwater certs show [FILE …]            what is in them, and when they end
+              swiftwater certs ca                       create a certificate authority, once per cluster
+              swiftwater certs member n1 10.0.0.1 …     issue a certificate for member n1 and its hosts
+              swiftwater certs client ann               issue a client certificate
+              swiftwater certs revoke ann               add it to ca.crl, which members read with --crl
+              swiftwater certs show [FILE …]            show names, hosts and expiry
 
-            They lie in DIR: ca.crt, and NAME.crt with NAME.key. A member needs ca.crt and its own two; a client the same. ca.key signs new \
-            ones: keep it where no member runs. Certificates of any other authority do as well, if a member's has the member's name as its \
-            common name and may be used by servers and clients.
+            Files are written to DIR. Each member and client needs ca.crt and its own NAME.crt and NAME.key. ca.key signs new \
+            certificates, so keep it off the members. Any other authority works too, if each member certificate has the member's name as its \
+            common name and allows both server and client authentication.
 
-            Members read files again when they change. To replace one, make it anew and copy it over the old one.
+            Members reload these files when they change. To renew a certificate, issue it again and copy it over the old one.
             """)
 
-    enum Action: String, ExpressibleByArgument, CaseIterable { case ca, member, client, revoke, show }
+    enum Action: String, Subcommand { case ca, member, client, revoke, show }
 
     @Argument(help: "ca, member, client, revoke or show.") var action: Action
     @Argument(help: "A name, and a member's hosts; or files to show.") var words: [String] = []
-    @Option(help: ArgumentHelp("Where the certificates lie.", valueName: "DIR")) var dir = "certs"
-    @Option(help: "For how long they are good: 3650 days for an authority, 365 for others.") var days: Int?
-    @Option(help: ArgumentHelp("Binds a member's to this cluster, where one authority signs for several.", valueName: "NAME"))
+    @Option(help: ArgumentHelp("Certificate directory.", valueName: "DIR")) var dir = "certs"
+    @Option(help: "Validity in days (default: 3650 for an authority, otherwise 365).") var days: Int?
+    @Option(help: ArgumentHelp("Restrict a member certificate to one cluster, when clusters share an authority.", valueName: "NAME"))
     var cluster: String?
 }
 
@@ -55,17 +55,17 @@ extension CertsArguments: Tool {
     }
 
     private func check() throws(UsageError) {
-        if let days, !(1...36_500).contains(days) { throw UsageError("--days is a number from 1 to 36500") }
+        if let days, !(1...36_500).contains(days) { throw UsageError("--days must be from 1 to 36500") }
         func refuse(_ what: String) -> UsageError { UsageError(what, hint: "try: swiftwater certs --help") }
         switch action {
         case .ca where words.count > 1, .client where words.count != 1, .revoke where words.count != 1:
             throw refuse("certs \(action.rawValue) takes one name")
-        case .member where words.count < 2: throw refuse("certs member takes the member's name and the hosts by which it is reached")
+        case .member where words.count < 2: throw refuse("certs member takes the member's name and at least one host")
         case .ca, .member, .client, .revoke, .show: break
         }
         if let cluster, action != .member || !Self.isPlain(cluster) { throw refuse("--cluster takes a plain name, with certs member") }
         guard action != .show else { return }
-        for word in words where !Self.isPlain(word) { throw refuse("'\(word)' is no name for a certificate") }
+        for word in words where !Self.isPlain(word) { throw refuse("'\(word)' is not a valid certificate name") }
     }
 
     /// A name is a file's, too, and a host stands between commas.
@@ -89,19 +89,19 @@ struct CertificateDirectory {
 
     func makeAuthority(_ name: String, days: Int) throws(Failure) -> [String] {
         // Everything that it has signed would be worth nothing.
-        guard !hasAuthority else { throw Failure("there is an authority in \(path) already: name another --dir for a new one") }
+        guard !hasAuthority else { throw Failure("\(path) already contains a certificate authority; choose another --dir") }
         try makeDirectory(path)
         try write(try convert { () throws(TLSFailure) in try CertificateMaker.authority(name, days: days) }, authority, authorityKey)
         try writeRevocations(nil, adding: nil)
         return [
-            "\(authority)   for everybody: whose certificates to believe", "\(authorityKey)   signs them: keep it to yourself",
-            "\(revocations)   for members, with --crl: which of them are revoked",
+            "\(authority)   authority certificate: copy it to all members and clients", "\(authorityKey)   signing key: keep it secret",
+            "\(revocations)   revocation list: pass it to members with --crl",
             "Next, for each member: swiftwater certs member n1 HOST …",
         ]
     }
 
     func make(_ name: String, for purpose: CertificateMaker.Purpose, days: Int) throws(Failure) -> [String] {
-        guard name != "ca" else { throw Failure("'ca' is the authority's own name here") }
+        guard name != "ca" else { throw Failure("the name 'ca' is reserved for the authority") }
         let own = try ownPair()
         let pair = try convert { () throws(TLSFailure) in try CertificateMaker(own).sign(name, for: purpose, days: days) }
         if let old = try text(certificate(name)) {
@@ -111,7 +111,7 @@ struct CertificateDirectory {
         try write(pair, self.certificate(name), self.key(name))
         let program = if case .client = purpose { "swiftwater" } else { "swiftwaterd" }
         return [
-            "\(self.certificate(name)) and \(self.key(name)) are good for \(days) days. Use them with:",
+            "\(self.certificate(name)) and \(self.key(name)) are valid for \(days) days. Use them with:",
             "  \(program) --ca \(authority) --cert \(self.certificate(name)) --key \(self.key(name)) …",
         ]
     }
@@ -127,17 +127,17 @@ struct CertificateDirectory {
 
     func revoke(_ name: String) throws(Failure) -> [String] {
         guard name != "ca", let revoked = try text(certificate(name)) else {
-            throw Failure("there is no member's or client's \(certificate(name))")
+            throw Failure("member or client certificate not found: \(certificate(name))")
         }
         let earlier = try text(revocations)
         guard earlier?.split(separator: "\n").count(where: { $0.hasPrefix("-----BEGIN") }) ?? 1 == 1 else {
-            throw Failure("\(revocations) is for this authority's list alone: join it with others in the file that members read")
+            throw Failure("\(revocations) must contain only this authority's list; combine lists in the members' --crl file instead")
         }
         for certificate in try replacedCertificates(of: name) + [revoked] {
             try writeRevocations(try text(revocations), adding: certificate)
         }
         return [
-            "\(certificate(name)) is revoked, and all that it replaced. Copy \(revocations) over the file that each member was given with --crl"
+            "\(certificate(name)) is revoked, including earlier versions. Copy \(revocations) over each member's --crl file"
         ]
     }
 
@@ -149,7 +149,7 @@ struct CertificateDirectory {
 
     private func ownPair() throws(Failure) -> CertificateMaker.Pair {
         guard let certificate = try text(authority), let key = try text(authorityKey) else {
-            throw Failure("there is no authority in \(path): make one with swiftwater certs ca")
+            throw Failure("no certificate authority in \(path); create one with swiftwater certs ca")
         }
         return CertificateMaker.Pair(certificate: certificate, key: key)
     }
@@ -163,7 +163,7 @@ struct CertificateDirectory {
         for (file, report) in try reports(files) {
             let left = report.certificate.secondsLeft
             table.add([
-                file, report.certificate.name, report.kind, left < 0 ? "it has ended" : "\(left / 86_400) days", report.issuer,
+                file, report.certificate.name, report.kind, left < 0 ? "expired" : "\(left / 86_400) days", report.issuer,
                 report.hosts,
             ])
         }
@@ -196,7 +196,7 @@ struct CertificateDirectory {
             let name = withUnsafeBytes(of: entry.pointee.d_name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
             if name.hasSuffix(".crt") { found.append("\(path)/\(name)") }
         }
-        guard !found.isEmpty else { throw Failure("there are no certificates in \(path)") }
+        guard !found.isEmpty else { throw Failure("no certificates in \(path)") }
         return found.sorted()
     }
 

@@ -12,26 +12,27 @@ enum Conditions {
     static func read(_ arguments: Arguments) throws(UsageError) -> Condition {
         let words = arguments.words
         let isList = arguments.flags.contains("--list")
-        let subject = words.first?.utf8String ?? ""
+        let subject = words.first?.keyword ?? ""
         let isAbout = subject == "absent" || subject == "exists"
         try arguments.expect(isAbout ? 2...2 : isList ? 3...Int.max : 4...4)
         guard subjects.contains(subject) else {
-            throw UsageError("if: '\(words[0])' cannot be compared", hint: "these can: \(subjects.joined(separator: ", "))")
+            throw UsageError("if: '\(words[0])' cannot be compared", hint: "expected one of: \(subjects.joined(separator: ", "))")
         }
         guard !isList || subject == "value" else { throw UsageError("if: only a value can be a list") }
         let isPrefix = arguments.flags.contains("--prefix")
         let keys: KeyRange = isPrefix ? .prefix(words[1]) : .key(try Grammar.key(words[1]))
         if isAbout { return Condition(keys, subject == "absent" ? .equal : .greater, .created(0)) }
         guard let relation = relations.first(where: { Bytes(utf8: $0.sign) == words[2] })?.relation else {
-            throw UsageError("if: '\(words[2])' compares nothing", hint: "these do: \(relations.map(\.sign).joined(separator: " "))")
+            throw UsageError(
+                "if: '\(words[2])' is not a comparison operator", hint: "expected one of: \(relations.map(\.sign).joined(separator: " "))")
         }
         if isList {
-            guard relation == .equal || relation == .notEqual else { throw UsageError("if: a list is only = or != to another") }
+            guard relation == .equal || relation == .notEqual else { throw UsageError("if: lists support only = and !=") }
             return Condition(keys, relation, .value(.list(ItemList(try Grammar.items(words.dropFirst(3))))))
         }
         guard subject != "value" else { return Condition(keys, relation, .value(.data(words[3]))) }
         guard let number = UInt64(words[3].utf8String ?? "") else {
-            throw UsageError("if: \(subject) is a whole number, not '\(words[3])'")
+            throw UsageError("if: \(subject) must be an integer, not '\(words[3])'")
         }
         switch subject {
         case "revision": return Condition(keys, relation, .modified(number))

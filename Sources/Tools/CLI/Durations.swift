@@ -6,13 +6,18 @@ enum Durations {
         ("ns", 1), ("us", 1e3), ("µs", 1e3), ("ms", 1e6), ("s", 1e9), ("m", 60e9), ("h", 3600e9), ("d", 86_400e9),
     ]
 
-    /// Nil for anything else: a number without a unit, zero, a negative one, more than so many hours.
+    /// A bare number is seconds, and units combine as in `1m30s`. Nil for anything else, for zero, and for more than `hours`.
     static func parse(_ text: String, hours: Double = 24) -> Interval? {
-        let digits = text.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
-        guard let unit = units.first(where: { $0.suffix == text.dropFirst(digits.count) }),
-            let number = Double(digits)
-        else { return nil }
-        let nanoseconds = number * unit.nanoseconds
+        func isDigit(_ character: Character) -> Bool { character.isASCII && (character.isNumber || character == ".") }
+        var rest = (text.allSatisfy(isDigit) ? text + "s" : text.lowercased())[...]
+        var nanoseconds = 0.0
+        while !rest.isEmpty {
+            let digits = rest.prefix(while: isDigit)
+            let suffix = rest[digits.endIndex...].prefix { !isDigit($0) }
+            guard let unit = units.first(where: { $0.suffix == suffix }), let number = Double(digits) else { return nil }
+            nanoseconds += number * unit.nanoseconds
+            rest = rest[suffix.endIndex...]
+        }
         guard nanoseconds >= 1, nanoseconds <= hours * 3600e9 else { return nil }
         return Interval(nanoseconds: UInt64(nanoseconds))
     }

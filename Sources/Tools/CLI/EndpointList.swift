@@ -19,7 +19,7 @@ struct EndpointList {
             addresses.append(part[separator.upperBound...].dropLast(part.hasSuffix("/") ? 1 : 0))
         }
         if let other = schemes.first(where: { $0 != "http" && $0 != "https" }) {
-            throw UsageError("\(option): a URL begins with http:// or https://, not \(other)://")
+            throw UsageError("\(option): a URL must start with http:// or https://, not \(other)://")
         }
         needsTLS = schemes.contains("https")
         do { endpoints = try Endpoint.list(addresses.joined(separator: ",")) } catch { throw UsageError("\(option): \(error)") }

@@ -21,6 +21,7 @@ struct Grammar: Sendable {
         var authorities: String?
         /// NAME or NAME:PASSWORD, and what signing in gave.
         var user: String?
+        var password: String?
         var token: String?
     }
 
@@ -41,7 +42,7 @@ struct Grammar: Sendable {
 
     let place: Place
     /// How many transactions the words stand in.
-    private let depth: Int
+    let depth: Int
 
     init(_ place: Place, depth: Int = 0) {
         self.place = place
@@ -49,37 +50,39 @@ struct Grammar: Sendable {
     }
 
     /// A line typed at the prompt: nil when it is empty. Several statements are a transaction.
-    func parse(line: String) throws(UsageError) -> Command? {
-        var statements = try Self.statements(line.utf8)
+    func parse(line: some Collection<UInt8>) throws(UsageError) -> Command? {
+        var statements = try Self.statements(line)
         guard let first = statements.first else { return nil }
-        if statements.count == 1, first[0] != "transaction" { return try parse(words: first).command }
-        if first[0] == "transaction" {
+        if statements.count == 1, first[0].keyword != "transaction" { return try parse(words: first).command }
+        if first[0].keyword == "transaction" {
             statements[0].removeFirst()
             if statements[0].isEmpty { statements.removeFirst() }
             if let asked = statements.first?.first, asked == "--help" || asked == "-h" {
                 return .help(about: "transaction")
             }
-            if statements.isEmpty { throw Self.wrongCount("transaction", "its operations are missing") }
+            if statements.isEmpty { throw Self.wrongCount("transaction", "no operations given") }
         }
         return .request(try transaction(statements))
     }
 
     /// The words of one command.
     func parse(words: [Bytes]) throws(UsageError) -> Line {
-        guard let first = words.first else { throw UsageError("there is no command", hint: "try: help") }
-        var name = first.utf8String ?? first.description
+        let words = Habits.translated(words)
+        guard let first = words.first else { throw UsageError("missing command", hint: "try: help") }
+        var name = first.keyword
         var rest = words.dropFirst()
         if name == CommandReference.lab {
             // What the laboratory does is named by two words.
             guard let second = rest.popFirst(), second != "--help", second != "-h" else {
                 return Line(command: .help(about: name), connection: Connection())
             }
-            name += " \(second.utf8String ?? second.description)"
+            name += " \(second.keyword)"
         }
         let known = place == .prompt ? CommandReference.atPrompt : CommandReference.oneShot
         guard let reference = known.first(where: { $0.name == name || $0.aliases.contains(name) }) else {
             throw unknownCommand(name, known)
         }
+        guard !reference.needsShell else { throw UsageError("unknown command '\(name)'") }
         var arguments = Arguments(reference: reference, isOneShot: place == .commandLine)
         try arguments.read(rest)
         if arguments.wantsHelp {
@@ -92,8 +95,8 @@ struct Grammar: Sendable {
         if place == .prompt, CommandReference.named(name)?.needsShell == true {
             return UsageError("'\(name)' runs from the shell", hint: "leave with Ctrl-D, then: swiftwater \(name)")
         }
-        let near = CommandReference.nearest(to: name, in: known).map { "did you mean: \($0)" }
-        return UsageError("there is no command '\(name)'", hint: near ?? "try: \(helpCommand)")
+        let near = Habits.hint(forCommand: name) ?? CommandReference.nearest(to: name, in: known).map { "did you mean: \($0)" }
+        return UsageError("unknown command '\(name)'", hint: near ?? "try: \(helpCommand)")
     }
 
     private var helpCommand: String { place == .prompt ? "help" : "swiftwater help" }
@@ -102,8 +105,8 @@ struct Grammar: Sendable {
         switch name {
         case "help":
             try arguments.expect(0...2)
-            let words = arguments.words.map { $0.utf8String ?? $0.description }
-            guard words.count < 2 || words[0] == CommandReference.lab else { throw Self.wrongCount(name, "it takes one command's name") }
+            let words = arguments.words.map(\.keyword)
+            guard words.count < 2 || words[0] == CommandReference.lab else { throw Self.wrongCount(name, "expected one command name") }
             return .help(about: words.isEmpty ? nil : words.joined(separator: " "))
         case "exit":
             try arguments.expect(0...0)
@@ -114,7 +117,7 @@ struct Grammar: Sendable {
         case "du":
             return .request(.du(try UsageOrder(arguments)))
         case "upgrade":
-            guard arguments.words == ["finalize"] else { throw Self.wrongCount(name, "its only subcommand is finalize") }
+            guard arguments.words.map(\.keyword) == ["finalize"] else { throw Self.wrongCount(name, "expected the subcommand finalize") }
             return .request(.finalizeUpgrade)
         case _ where name.hasPrefix(CommandReference.lab + " "):
             return .request(.lab(try LabOrder(String(name.dropFirst(CommandReference.lab.count + 1)), arguments)))
@@ -131,37 +134,38 @@ struct Grammar: Sendable {
         case "compact":
             try arguments.expect(1...1)
             guard let revision = UInt64(arguments.words[0].utf8String ?? "") else {
-                throw UsageError("compact: a revision is a whole number, not '\(arguments.words[0])'")
+                throw UsageError("compact: a revision must be an integer, not '\(arguments.words[0])'")
             }
             return .compact(revision: revision)
         case "history":
             return try history(arguments)
-        case "keys" where arguments.flags.contains("--count"):
-            try arguments.expect(0...1)
-            return .range(try range(.count, arguments))
+        case "exists":
+            return try exists(arguments)
         case "get":
             return try get(arguments)
         case "lock", "elect":
             return .lock(try LockOrder(arguments))
         case "keys":
-            try arguments.expect(0...1)
-            return try read(.keys(prefix: arguments.words.first ?? Bytes(), startAfter: Bytes(), limit: 0), arguments)
+            return try keys(arguments)
         case "if":
             return .transaction(Transaction(if: [try Conditions.read(arguments)], []))
         case "del" where arguments.flags.contains("--prefix"):
             try arguments.expect(1...1)
             return .operation(.deleteRange(.prefix(arguments.words[0])))
+        case "del" where arguments.words.count > 1:
+            // redis-cli would delete these keys, and etcdctl the range between them.
+            throw UsageError("del takes one key", hint: "for several, use del --prefix PREFIX, or transaction 'del a; del b'")
         case "strln", "del":
             try arguments.expect(1...1)
             let key = try Self.key(arguments.words[0])
             if name == "del" { return .operation(.delete(key: key)) }
             return try read(.strlen(key: key), arguments)
         case "set":
-            return try set(arguments)
+            return try set(arguments.withRedisOptions).resolving(try arguments.leaseID())
         case "watch":
             return .watch(try WatchOrder(arguments))
         case "lease", "leases":
-            return .lease(try LeaseOrder(arguments))
+            return try LeaseOrder.request(arguments)
         case "append":
             try arguments.expect(2...2)
             let (key, addition) = (try Self.key(arguments.words[0]), try arguments.value(at: 1))
@@ -186,17 +190,40 @@ struct Grammar: Sendable {
         }
     }
 
+    private func keys(_ arguments: Arguments) throws(UsageError) -> Request {
+        if arguments.words.count > 1, place == .commandLine, Wildcards.isExpansion(arguments.words) {
+            throw UsageError("keys: too many arguments", hint: Wildcards.expandedByShell)
+        }
+        try arguments.expect(0...1)
+        if arguments.flags.contains("--count") { return .range(try range(.count, arguments)) }
+        let limit = try arguments.number("--limit", from: 0) ?? 0
+        return try read(.keys(prefix: arguments.words.first ?? Bytes(), startAfter: Bytes(), limit: limit), arguments)
+    }
+
+    private func exists(_ arguments: Arguments) throws(UsageError) -> Request {
+        try arguments.expect(1...Int.max)
+        let ranges =
+            arguments.flags.contains("--prefix")
+            ? arguments.words.map(KeyRange.prefix) : try arguments.words.map(Self.key).map(KeyRange.key)
+        return .exists(ranges, at: try arguments.number("--at") ?? 0, try arguments.consistency() ?? .linearizable)
+    }
+
     private func get(_ arguments: Arguments) throws(UsageError) -> Request {
         let (isPrefix, isRaw) = (arguments.flags.contains("--prefix"), arguments.flags.contains("--raw"))
-        if isPrefix, isRaw { throw UsageError("get: either --prefix or --raw") }
+        if isPrefix, isRaw { throw UsageError("get: --prefix and --raw are mutually exclusive") }
         try arguments.expect(isPrefix || isRaw || depth > 0 ? 1...1 : 1...Int.max)
-        if isPrefix { return .range(try range(.values, arguments)) }
+        let omitsValues = arguments.flags.contains("--keys-only") || arguments.flags.contains("--count")
+        if arguments.flags.contains("--print-value-only"), isPrefix || arguments.words.count > 1 {
+            throw UsageError("get: --print-value-only takes one key")
+        }
+        if isPrefix { return omitsValues ? try self.keys(arguments) : .range(try range(.values, arguments)) }
+        if omitsValues || arguments.values["--limit"] != nil { throw UsageError("get: --keys-only, --count and --limit require --prefix") }
         let keys = try arguments.words.map(Self.key)
         if keys.count == 1, !isRaw { return try read(.get(key: keys[0]), arguments) }
         let (revision, consistency) = (try arguments.number("--at") ?? 0, try arguments.consistency() ?? .linearizable)
         let reads = keys.map { Operation.get(key: $0).at(revision) }
         if isRaw { return .rawValue(reads[0], consistency) }
-        guard consistency == .linearizable else { throw UsageError("get: several keys are one transaction, which is always linearizable") }
+        guard consistency == .linearizable else { throw UsageError("get: reading several keys is always linearizable; omit --consistency") }
         return .values(reads)
     }
 
@@ -207,7 +234,7 @@ struct Grammar: Sendable {
         let value: Value = isList ? .list(ItemList(try Self.items(arguments.words.dropFirst()))) : .data(try arguments.value(at: 1))
         let isNew = arguments.flags.contains("--if-absent")
         let revision = try arguments.number("--if-revision", from: 0)
-        if isNew, revision != nil { throw UsageError("set: either --if-absent or --if-revision") }
+        if isNew, revision != nil { throw UsageError("set: --if-absent and --if-revision are mutually exclusive") }
         let lease = try arguments.lease()
         guard let revision = isNew ? 0 : revision else { return .operation(.setting(key, to: value, lease)) }
         return .conditionalSet(key: key, value: value, revision: revision, lease: lease)
@@ -220,7 +247,8 @@ struct Grammar: Sendable {
 
     private func range(_ content: Wire.RangeRequest.Content, _ arguments: Arguments) throws(UsageError) -> Wire.RangeRequest {
         Wire.RangeRequest(
-            .prefix(arguments.words.first ?? Bytes()), content, at: try arguments.number("--at") ?? 0,
+            .prefix(arguments.words.first ?? Bytes()), limit: try arguments.number("--limit", from: 0) ?? 0, content,
+            at: try arguments.number("--at") ?? 0,
             try arguments.consistency() ?? .linearizable)
     }
 
@@ -228,8 +256,8 @@ struct Grammar: Sendable {
         try arguments.expect(0...0)
         var change = HistoryChange()
         if let age = try arguments.text("--age") {
-            guard let interval = ["0", "off", "none"].contains(age) ? .zero : Durations.parse(age, hours: 366 * 24) else {
-                throw UsageError("--age takes a length of time like 10m or 7d, up to 366d, not '\(age)'")
+            guard let interval = ["0", "off", "none"].contains(age.lowercased()) ? .zero : Durations.parse(age, hours: 366 * 24) else {
+                throw UsageError("--age takes a duration such as 10m or 7d, up to 366d, not '\(age)'")
             }
             change.ageMs = interval.milliseconds
         }
@@ -243,54 +271,6 @@ struct Grammar: Sendable {
 }
 
 extension Grammar {
-    /// A transaction, of which each statement is already cut into words: conditions, operations, and behind `else` what is done when a
-    /// condition does not hold.
-    func transaction(_ statements: [[Bytes]]) throws(UsageError) -> Request {
-        guard !statements.isEmpty else { throw Self.wrongCount("transaction", "its operations are missing") }
-        guard depth < Transaction.maxDepth else {
-            throw UsageError("at most \(Transaction.maxDepth) transactions can stand in one another")
-        }
-        var transaction: Transaction = []
-        var isOtherwise = false
-        for (place, words) in statements.enumerated() {
-            do throws(UsageError) {
-                if words == ["else"] {
-                    guard !transaction.conditions.isEmpty, !isOtherwise else { throw UsageError("'else' stands once, behind an 'if'") }
-                    isOtherwise = true
-                    continue
-                }
-                switch try Grammar(.prompt, depth: depth + 1).parse(words: words).command {
-                case .request(.transaction(let condition)) where words[0] == "if":
-                    guard transaction.operations.isEmpty, !isOtherwise else { throw UsageError("'if' stands before the operations") }
-                    transaction.conditions += condition.conditions
-                case .request(.transaction(let inner)): transaction.add(.transact(inner), isOtherwise)
-                case .request(.operation(let operation)): transaction.add(operation, isOtherwise)
-                case .request(.read): throw UsageError("a transaction reads where it writes, and takes no --consistency")
-                case .request(.conditionalSet): throw UsageError("a transaction says its conditions first: if absent K; set K V")
-                default:
-                    throw UsageError(
-                        "'\(words[0])' cannot be part of a transaction", hint: "these can: get, set, strln, del, append, keys")
-                }
-            } catch {
-                throw UsageError("operation \(place + 1): \(error.message)", hint: error.hint)
-            }
-        }
-        return .transaction(transaction)
-    }
-
-    static func statements(_ text: some Collection<UInt8>) throws(UsageError) -> [[Bytes]] {
-        do { return try ShellWords.statements(in: text) } catch { throw UsageError("\(error)") }
-    }
-
-    /// From a shell: `transaction 'set a b; get a'`, `transaction 'set a b' 'get a'` or `transaction set a b \; get a`.
-    private static func operations(_ words: [Bytes]) throws(UsageError) -> [[Bytes]] {
-        let holdsText = words[0].withUnsafeBytes { $0.contains { $0 == 0x20 || $0 == 0x3b || $0 == 0x0a || $0 == 0x09 } }
-        guard holdsText else { return words.split(separator: ";" as Bytes).map(Array.init) }
-        var statements: [[Bytes]] = []
-        for word in words { statements += try Self.statements(word.array) }
-        return statements
-    }
-
     static func wrongCount(_ name: String, _ message: String) -> UsageError {
         let usage = CommandReference.named(name)?.usage.joined(separator: "\n       ") ?? name
         return UsageError("\(name): \(message)", hint: "usage: \(usage)")
@@ -300,7 +280,7 @@ extension Grammar {
     static func key(_ word: Bytes) throws(UsageError) -> Bytes {
         guard !word.isEmpty else { throw UsageError("a key cannot be empty") }
         guard word.count <= 64 << 10 else {
-            throw UsageError("a key takes 64 KiB at most, and this one has \(word.count) bytes")
+            throw UsageError("key exceeds the limit of 64 KiB: \(word.count) bytes")
         }
         return word
     }
@@ -314,19 +294,21 @@ extension Grammar {
 
     private static func nameAndAddress(_ arguments: Arguments) throws(UsageError) -> (String, String) {
         try arguments.expect(2...2)
-        let address: Endpoint
-        do { address = try Endpoint(parsing: try text(arguments.words[1])) } catch { throw UsageError("\(error)") }
-        return (try text(arguments.words[0]), address.description)
+        let addresses = try EndpointList(try text(arguments.words[1]), of: arguments.reference.name).endpoints
+        guard addresses.count == 1 else { throw wrongCount(arguments.reference.name, "expected one address") }
+        return (try text(arguments.words[0]), addresses[0].description)
+    }
+
+    /// Refuses invalid UTF-8, because repairing it would make different inputs equal. The error omits the word, which may be a secret.
+    static func utf8(_ word: Bytes, _ name: String) throws(UsageError) -> String {
+        guard let text = word.utf8String else {
+            throw UsageError("\(name) is not valid UTF-8", hint: "convert it with iconv, or set the terminal to UTF-8")
+        }
+        return text
     }
 
     static func text(_ word: Bytes) throws(UsageError) -> String {
         guard let text = word.utf8String, !text.isEmpty else { throw UsageError("'\(word)' is not a name") }
         return text
-    }
-}
-
-extension Transaction {
-    fileprivate mutating func add(_ operation: Operation, _ isOtherwise: Bool) {
-        if isOtherwise { otherwise.append(operation) } else { operations.append(operation) }
     }
 }

@@ -4,40 +4,23 @@ import Client
 import Glibc
 import Wire
 
-/// What stands before the command on a command line, and the command's own words as they came.
-struct Invocation: ParsableCommand {
-    static let configuration = CommandConfiguration(commandName: "swiftwater", helpNames: [])
-
-    @Option(help: "Members to ask, HOST:PORT,…") var endpoints: String?
-    @Option(help: "How long to go on trying, like 5s or 500ms") var timeout: String?
-    @Option(help: "How to print answers: text or json") var output: String?
-    @Option(help: "Speak TLS, and believe members that this authority has signed") var ca: String?
-    @Option(help: "Your certificate") var cert: String?
-    @Option(help: "Its key") var key: String?
-    @Option(help: "Sign in for this command, NAME[:PASSWORD]") var user: String?
-    @Flag(help: "Say which version this is") var version = false
-    @Flag(name: [.customShort("h"), .long], help: "Explain the commands") var help = false
-    /// From the first word that is none of the above.
-    @Argument(parsing: .captureForPassthrough) var words: [String] = []
-}
-
 /// `swiftwater up …`
 struct UpArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater up",
-        abstract: "Start a whole cluster on this machine, until Ctrl-C.",
+        abstract: "Run a local cluster until Ctrl-C.",
         discussion: """
-            Members are real processes, named n1, n2 …; each has its data and its log in the data directory. \
-            None is restarted: kill one, and watch `swiftwater status`. The same directory brings the same \
-            cluster back.
+            Members are separate processes named n1, n2 …, with their data and logs in the data directory. \
+            A member that exits is not restarted. Run `up` again with the same directory to restart the \
+            cluster.
             """)
 
-    @Option(help: ArgumentHelp("How many members, 1 to \(UpPlan.maxNodes) (default: \(UpPlan.defaultNodes)).", valueName: "N"))
+    @Option(help: ArgumentHelp("Number of members, 1 to \(UpPlan.maxNodes) (default: \(UpPlan.defaultNodes)).", valueName: "N"))
     var nodes: Int?
-    @Option(help: ArgumentHelp("Where the cluster lives.", valueName: "DIR")) var dataDir = UpPlan.defaultDirectory
+    @Option(help: ArgumentHelp("Directory for the members' data and logs.", valueName: "DIR")) var dataDir = UpPlan.defaultDirectory
     @Option(
         help: ArgumentHelp(
-            "The first member's port; the others take the next ones (default: \(UpPlan.defaultPort)).", valueName: "PORT"))
+            "The first member's port; the others use consecutive ports (default: \(UpPlan.defaultPort)).", valueName: "PORT"))
     var basePort: UInt16?
     @Option(
         help: ArgumentHelp(
@@ -45,8 +28,8 @@ struct UpArguments: ParsableCommand {
     var httpBasePort: UInt16?
     @Option(help: ArgumentHelp("Memory for all members together, such as 3GiB (default: all that is available).", valueName: "SIZE"))
     var memory: String?
-    @Flag(help: "Speak TLS, with certificates that are made in the data directory. Later starts do so by themselves.") var tls = false
-    @Flag(help: "Let links between the members be cut and slowed down on purpose (fault.proto), for experiments.")
+    @Flag(help: "Enable TLS, with certificates generated in the data directory. Stays enabled on later starts.") var tls = false
+    @Flag(help: "Enable fault injection (fault.proto) for experiments.")
     var enableFaults = false
     @Argument(parsing: .postTerminator, help: "A first request, sent once there is a leader: swiftwater up -- set greeting hello")
     var command: [String] = []
@@ -56,29 +39,29 @@ struct UpArguments: ParsableCommand {
 struct BenchArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater bench",
-        abstract: "Load a cluster and measure it.",
+        abstract: "Measure a cluster's throughput and latency.",
         discussion: """
-            Clients are connections, spread over the endpoints in turn: name all members in --endpoints to load all. \
-            Each keeps its requests in flight for as long as the bench runs; keys are drawn at random and called \
-            bench/000000000, bench/000000001 … Latencies are measured from a request's sending to its answer. \
-            Ends with 2 when nothing succeeded.
+            Each client is one connection, assigned to the endpoints round-robin; list every member in --endpoints to load them all. \
+            Clients keep a fixed number of requests in flight and choose keys at random from \
+            bench/000000000, bench/000000001 … Latency is measured from request to response. \
+            Exits with 2 if no request succeeds.
             """)
 
-    @Option(help: "Connections.") var clients = 10
+    @Option(help: "Number of connections.") var clients = 10
     @Option(help: "Requests in flight on each connection.") var inflight = 10
-    @Option(help: "Bytes of a value.") var valueSize = 256
-    @Option(help: "How many different keys.") var keys = 1000
-    @Option(help: "The share of reads, 0.0 to 1.0; the rest are writes.") var reads = 0.5
-    @Option(help: ArgumentHelp("How fresh reads are: linearizable, lease or local.", valueName: "C"))
+    @Option(help: "Value size in bytes.") var valueSize = 256
+    @Option(help: "Number of distinct keys.") var keys = 1000
+    @Option(help: "Fraction of reads, 0.0 to 1.0; the rest are writes.") var reads = 0.5
+    @Option(help: ArgumentHelp("Read consistency: linearizable, lease or local.", valueName: "C"))
     var consistency = "linearizable"
-    @Option(help: "How long, in seconds.") var seconds = 10.0
-    @Option(help: "Threads that the connections are spread over.") var threads = 1
-    @Flag(help: "Give every key a value before the load begins.") var fill = false
-    @Flag(help: "Send again, at the next endpoint, what certainly was not applied: no error, and its latency goes on.")
+    @Option(help: "Duration in seconds.") var seconds = 10.0
+    @Option(help: "Number of client threads.") var threads = 1
+    @Flag(help: "Write every key before measuring.") var fill = false
+    @Flag(help: "Retry unapplied requests at the next endpoint, counting the time as latency rather than an error.")
     var follow = false
-    @Flag(help: "Watch the writes at the next endpoint, and tell how long after their answers the events come.")
+    @Flag(help: "Watch at the next endpoint, and report the delay from each write's response to its event.")
     var watch = false
-    @Option(help: "Where the sequence of keys begins: the same seed draws the same keys.") var seed: UInt64 = 1
+    @Option(help: "Random seed for choosing keys.") var seed: UInt64 = 1
 
     /// The settings that these arguments make, for the endpoints given.
     func settings(_ endpoints: [Endpoint], timeout: Interval) throws(UsageError) -> BenchSettings {
@@ -88,6 +71,18 @@ struct BenchArguments: ParsableCommand {
             seed: seed, follows: follow, watches: watch)
         try settings.check()
         return settings
+    }
+}
+
+/// A tool's subcommand, in any letter case.
+protocol Subcommand: ExpressibleByArgument, CaseIterable, RawRepresentable where RawValue == String {}
+
+extension Subcommand {
+    init?(argument: String) {
+        // etcdctl's grant-role, revoke-permission and so on.
+        let parts = argument.lowercased().split(separator: "-")
+        let isEtcdName = parts.count == 2 && ["grant", "revoke"].contains(parts[0]) && ["role", "permission"].contains(parts[1])
+        self.init(rawValue: isEtcdName ? String(parts[0]) : argument.lowercased())
     }
 }
 

@@ -7,30 +7,34 @@ enum LeaseOrder: Equatable, Sendable {
     case grant(ttl: Interval)
     /// Until it is lost.
     case keepAlive(id: UInt64)
+    case renew(id: UInt64)
     case revoke(id: UInt64)
     case show(id: UInt64)
     case list
 
-    static let actions = ["grant", "keep-alive", "revoke", "show"]
+    static let actions = ["grant", "keep-alive", "revoke", "show", "list"]
 
-    init(_ arguments: Arguments) throws(UsageError) {
-        if arguments.reference.name == "leases" {
-            try arguments.expect(0...0)
-            self = .list
-            return
+    static func request(_ arguments: Arguments) throws(UsageError) -> Request {
+        let action = arguments.words.first?.keyword ?? ""
+        if arguments.reference.name == "leases" || action == "list" {
+            try arguments.expect(action == "list" ? 1...1 : 0...0)
+            return .lease(.list)
+        }
+        guard arguments.words.isEmpty || (actions + ["timetolive", "keepalive"]).contains(action) else {
+            let near = Nearest.to(action, among: actions).map { "did you mean: lease \($0)" }
+            throw UsageError(
+                "lease: unknown subcommand '\(arguments.words[0])'", hint: near ?? "expected one of: \(actions.joined(separator: ", "))")
         }
         try arguments.expect(2...2)
-        let action = arguments.words[0].utf8String ?? ""
-        switch action {
-        case "grant": self = .grant(ttl: try Self.timeToLive(arguments.words[1], "lease grant"))
-        case "keep-alive": self = .keepAlive(id: try Self.id(arguments.words[1], "lease \(action)"))
-        case "revoke": self = .revoke(id: try Self.id(arguments.words[1], "lease \(action)"))
-        case "show": self = .show(id: try Self.id(arguments.words[1], "lease \(action)"))
-        default:
-            let near = Nearest.to(action, among: Self.actions).map { "did you mean: lease \($0)" }
-            throw UsageError(
-                "lease: there is no '\(arguments.words[0])'", hint: near ?? "there are: \(Self.actions.joined(separator: ", "))")
-        }
+        if action == "grant" { return .lease(.grant(ttl: try timeToLive(arguments.words[1], "lease grant"))) }
+        let id = try LeaseID(arguments.words[1], "lease \(action)")
+        let order: LeaseOrder =
+            switch action {
+            case "revoke": .revoke(id: id.value)
+            case "show", "timetolive": .show(id: id.value)
+            default: arguments.flags.contains("--once") ? .renew(id: id.value) : .keepAlive(id: id.value)
+            }
+        return Request.lease(order).resolving(id)
     }
 
     static func timeToLive(_ word: Bytes, _ place: String) throws(UsageError) -> Interval {
@@ -39,24 +43,18 @@ enum LeaseOrder: Equatable, Sendable {
         }
         return ttl
     }
-
-    static func id(_ word: Bytes, _ place: String) throws(UsageError) -> UInt64 {
-        guard let id = UInt64(word.utf8String ?? ""), id > 0 else {
-            throw UsageError(
-                "\(place) takes a lease's id, a whole number, not '\(word)'", hint: "lease grant prints it, and leases lists them")
-        }
-        return id
-    }
 }
 
 extension Arguments {
+    func leaseID() throws(UsageError) -> LeaseID? { try values["--lease"].map { word throws(UsageError) in try LeaseID(word, "--lease") } }
+
     /// To which lease a `set` attaches its key.
     func lease() throws(UsageError) -> KeyLease? {
         let ttl = values["--ttl"]
-        let id = values["--lease"]
-        if ttl != nil, id != nil { throw UsageError("set: either --ttl or --lease") }
+        let id = try leaseID()
+        if ttl != nil, id != nil { throw UsageError("set: --ttl and --lease are mutually exclusive") }
         if let ttl { return .own(ttlMs: try LeaseOrder.timeToLive(ttl, "--ttl").milliseconds) }
-        return try id.map { id throws(UsageError) in .granted(id: try LeaseOrder.id(id, "--lease")) }
+        return id.map { .granted(id: $0.value) }
     }
 }
 
@@ -66,23 +64,24 @@ extension Runner {
         case .grant(let ttl):
             let lease = try await client.grant(ttl: ttl)
             return style == .json ? Printed(line: JSONText.of(Self.members(lease)).text) : Printed(line: "\(lease.id)")
-        case .keepAlive(let id):
+        case .keepAlive(let id), .renew(let id):
             let lease = try await client.keepAliveOnce(id)
-            guard lease.ttlMs > 0 else { return lost(id, "there is no lease \(id), or no more") }
+            guard lease.ttlMs > 0 else { return lost(id, "lease \(id) not found or expired") }
+            if case .renew = order { return Printed(line: style == .json ? JSONText.of(Self.members(lease)).text : "OK") }
             switch await client.keepAlive(lease) {
-            case .ended: return lost(id, "lease \(id) has ended: its keys are gone")
+            case .ended: return lost(id, "lease \(id) expired or was revoked; its keys were deleted")
             case .outOfTouch:
                 return Printed(
-                    errors: "no member has answered for \(Durations.whole(milliseconds: lease.ttlMs)): lease \(id) may have ended\n",
+                    errors: "no member responded for \(Durations.whole(milliseconds: lease.ttlMs)): lease \(id) may have expired\n",
                     code: .noAnswer)
             case .cancelled: return Printed()
             }
         case .revoke(let id):
             return try await client.revoke(id)
-                ? Printed(line: style == .json ? JSONText.of([("id", id)]).text : "OK") : lost(id, "there is no lease \(id), or no more")
+                ? Printed(line: style == .json ? JSONText.of([("id", id)]).text : "OK") : lost(id, "lease \(id) not found or expired")
         case .show(let id):
             let (lease, keys) = try await client.timeToLive(of: id, withKeys: true)
-            guard lease.ttlMs > 0 else { return lost(id, "there is no lease \(id), or no more") }
+            guard lease.ttlMs > 0 else { return lost(id, "lease \(id) not found or expired") }
             if style == .json {
                 let told: [(String, any JSONValue)] = [("left_ms", lease.leftMs), ("keys", keys.map(ResultPrinter.json))]
                 return Printed(line: JSONText.of(Self.members(lease) + told).text)

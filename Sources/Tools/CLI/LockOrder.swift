@@ -29,24 +29,24 @@ struct LockOrder: Equatable, Sendable {
 
 extension CommandReference {
     private static let ttl = Option(
-        name: "--ttl", value: "10s", meaning: "how long others wait when the holder has died or is cut off (10s; from 1s)")
+        name: "--ttl", value: "10s", meaning: "release the lock this long after its holder dies or disconnects (default 10s, minimum 1s)")
 
     static let lockCommands: [CommandReference] = [
         CommandReference(
-            name: "lock", chapter: .keys, synopsis: ["NAME -- COMMAND…", "NAME"], summary: "run a command while nobody else holds the lock",
+            name: "lock", chapter: .keys, synopsis: ["NAME -- COMMAND…", "NAME"], summary: "run a command while holding a lock",
             details: [
-                "Waits for its turn, in the order of arrival. The exit code is the command's.",
-                "When the lock is lost, the command gets SIGTERM, and the exit code is 2. SWIFTWATER_LOCK_TOKEN in its environment grows from holder",
-                "to holder: whoever the command writes to can refuse a smaller one than it has seen.",
+                "Waiters acquire the lock in arrival order. Exits with the command's exit code.",
+                "If the lock is lost, the command receives SIGTERM and the exit code is 2. SWIFTWATER_LOCK_TOKEN is a fencing",
+                "token: it increases with each holder, so other systems can reject writes from an earlier one.",
                 "Without a command: prints the token, and holds the lock until Ctrl-C.",
             ],
             options: [ttl], arguments: [.lock, .value],
             examples: [("lock nightly-backup -- swiftwater backup /backups/tonight", "")]),
         CommandReference(
             name: "elect", chapter: .keys, synopsis: ["NAME VALUE [-- COMMAND…]", "NAME"],
-            summary: "stand for election, or follow who leads",
+            summary: "campaign in an election, or observe its leader",
             details: [
-                "As lock, and VALUE tells others who has won. With NAME alone: prints the value of whoever leads, and each that follows."
+                "Works like lock, and publishes VALUE while leading. With only NAME, prints each leader's value."
             ],
             options: [ttl], arguments: [.lock, .value], examples: [("elect scheduler host-7", "token 1043"), ("elect scheduler", "host-7")]),
     ]
@@ -73,9 +73,9 @@ extension Runner {
             return Printed(errors: "\(failure)\n", code: failure.code)
         } catch LockLoss.outOfTouch {
             let ttl = Durations.whole(milliseconds: order.ttl.milliseconds)
-            return lost("no member has answered for \(ttl): somebody else may hold \(order.name) by now")
+            return lost("no member responded for \(ttl): another client may hold \(order.name) by now")
         } catch LockLoss.ended {
-            return lost("\(order.name) is lost: its lease has ended, or its key was deleted")
+            return lost("\(order.name) is lost: its lease expired or its key was deleted")
         } catch {
             return Printed()
         }

@@ -23,8 +23,12 @@ public struct Program: Sendable {
     /// thread, which it keeps.
     public func run(_ words: [Bytes]) -> ExitCode {
         // Looked for first, so that a usage error is JSON too.
-        let options = words.prefix { $0 != "--" }
-        let isJSON = options.contains("--output=json") || zip(options, options.dropFirst()).contains { $0 == "--output" && $1 == "json" }
+        let options = words.prefix { $0 != "--" }.flatMap {
+            $0.hasPrefix("-") ? $0.keyword.split(separator: "=").map(String.init) : [$0.keyword]
+        }
+        let isJSON = zip(options, options.dropFirst()).contains {
+            $1 == "json" && Habits.option($0, among: Arguments.connectionOptions)?.name == "--output"
+        }
         let printed: Printed
         do { printed = try dispatch(words) } catch { printed = Failure("\(error)", code: .usage).printed }
         _ = writeAll(printed.output)
@@ -52,33 +56,42 @@ public struct Program: Sendable {
     }
 
     func task(_ words: [Bytes]) throws(UsageError) -> Task {
-        let texts = words.map { String(decoding: $0.array, as: UTF8.self) }
-        guard let invocation = try Invocation.read(texts) else { return .print(Help(.commandLine).overview) }
-        var connection = Grammar.Connection(
-            certificate: invocation.cert, key: invocation.key, authorities: invocation.ca, user: invocation.user)
-        for (name, value) in [("--endpoints", invocation.endpoints), ("--timeout", invocation.timeout), ("--output", invocation.output)] {
-            if let value { _ = try connection.read(name, value) }
+        var rest = words.map { String(decoding: $0.array, as: UTF8.self) }[...]
+        var connection = Grammar.Connection()
+        var flags: Set<String> = []
+        while let word = rest.first, word.hasPrefix("-") {
+            if try connection.takeOption(from: &rest) { continue }
+            guard ["--help", "-h", "--version", "--"].contains(word.lowercased()) else { throw unknownOption(word) }
+            flags.insert(rest.removeFirst().lowercased())
         }
-        if invocation.version {
+        for place in 0..<rest.startIndex { _ = try Grammar.utf8(words[place], "argument \(place + 1)") }
+        // The words as they were typed: a value need not be text.
+        let command = Habits.translated(words.suffix(rest.count))
+        let names = command.prefix(2).map(\.keyword)
+        if flags.contains("--version") || names == ["version"] {
             return .print([connection.output == .json ? JSONText.of([("version", Self.version)]).text : "swiftwater \(Self.version)"])
         }
-        let command = invocation.words
-        if invocation.help { return .print(try help(about: command.first)) }
-        guard let name = command.first else { return .prompt(connection) }
-        if name.hasPrefix("-") { throw unknownOption(name) }
-        let count = command.starts(with: ["lab", "report"]) ? 2 : 1
-        let tool = command.prefix(count).joined(separator: " ")
-        if Self.tools[tool] != nil { return .tool(tool, Array(command.dropFirst(count)), connection) }
-        // The words as they were typed: a value need not be text.
-        let line = try Grammar(.commandLine).parse(words: words.suffix(command.count))
+        if flags.contains("-h"), names.last == "-p" || names.first?.contains(".") == true { throw unknownOption("-p") }
+        if flags.contains("--help") || flags.contains("-h") { return .print(try help(about: names.first)) }
+        guard !command.isEmpty else { return .prompt(connection) }
+        let count = names == ["lab", "report"] ? 2 : 1
+        let tool = names.prefix(count).joined(separator: " ")
+        if Self.tools[tool] != nil {
+            let texts = try command.dropFirst(count).enumerated().map { each throws(UsageError) in
+                try Grammar.utf8(each.element, "\(tool): argument \(each.offset + 1)")
+            }
+            return .tool(tool, texts, connection)
+        }
+        let line = try Grammar(.commandLine).parse(words: command)
         return .one(line.command, connection.overridden(by: line.connection))
     }
 
     private func unknownOption(_ name: String) -> UsageError {
         let known = Arguments.connectionOptions.map(\.name) + ["--help", "--version"]
         let bare = String(name.prefix { $0 != "=" })
+        if ["-p", "-u", "--host", "--port"].contains(bare) { return UsageError("give the address with --endpoints HOST:PORT") }
         let near = Nearest.to(bare, among: known).map { "did you mean: \($0)" }
-        return UsageError("there is no option \(bare)", hint: near ?? "try: swiftwater --help")
+        return UsageError("unknown option \(bare)", hint: near ?? "try: swiftwater --help")
     }
 
     func help(about name: String?) throws(UsageError) -> [String] {
@@ -86,7 +99,7 @@ public struct Program: Sendable {
         if let tool = Self.tools[name] { return tool.help }
         guard let lines = Help(.commandLine).about(name) else {
             let near = CommandReference.nearest(to: name, in: CommandReference.oneShot).map { "did you mean: \($0)" }
-            throw UsageError("there is no command '\(name)'", hint: near ?? "try: swiftwater help")
+            throw UsageError("unknown command '\(name)'", hint: near ?? "try: swiftwater help")
         }
         return lines
     }
@@ -116,8 +129,9 @@ public struct Program: Sendable {
         case .exit:
             return Printed()
         case .transactionFromInput:
-            let statements = try Grammar.statements(try readInput(STDIN_FILENO, named: "standard input"))
-            return try one(.request(try Grammar(.commandLine).transaction(statements)), connection)
+            let skipped = [UInt8](repeating: 10, count: TextReader.standardInput.lineNumber)
+            let text = try TextReader.standardInput.remainingText(limit: maxInputBytes)
+            return try one(.request(try Grammar(.commandLine).transaction(file: skipped + text)), connection)
         case .request(let request):
             let client = try client(try Lab.connection(connection, for: request, environment(Self.environmentVariable)))
             let runner = Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll)
@@ -168,12 +182,12 @@ public struct Program: Sendable {
         let certificate = connection.certificate ?? environment("SWIFTWATER_CERT")
         let key = connection.key ?? environment("SWIFTWATER_KEY")
         guard let authorities = connection.authorities ?? environment("SWIFTWATER_CA") else {
-            guard certificate == nil else { throw UsageError("--cert needs --ca too: whom to believe") }
+            guard certificate == nil else { throw UsageError("--cert requires --ca to verify the server") }
             let needsTLS = connection.endpoints == nil ? try environmentEndpoints()?.needsTLS == true : connection.needsTLS
-            guard !needsTLS else { throw UsageError("https:// needs --ca: the authority that has signed the members' certificates") }
+            guard !needsTLS else { throw UsageError("https:// needs --ca: the authority that signed the members' certificates") }
             return nil
         }
-        guard (certificate == nil) == (key == nil) else { throw UsageError("--cert and --key go together") }
+        guard (certificate == nil) == (key == nil) else { throw UsageError("--cert and --key must be used together") }
         do {
             return try CredentialStore(CredentialFiles(certificate: certificate, key: key, authorities: authorities))
         } catch {
@@ -187,18 +201,28 @@ protocol Tool: ParsableCommand {
     /// Whether a terminal shows a moving bar while the tool is silent.
     static var showsActivity: Bool { get }
 
+    /// A chance to accept another tool's word order.
+    static func rearranged(_ words: [String]) -> [String]
+
     func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed
 }
 
 extension Tool {
     static var showsActivity: Bool { false }
 
+    static func rearranged(_ words: [String]) -> [String] { words }
+
     static var help: [String] { [helpMessage(), "For --endpoints, --timeout, --output and certificates, see swiftwater help."] }
 
     /// `before`: the options that stood before the tool's name.
     static func run(_ words: [String], in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         var connection = before
-        guard let arguments = try read(try connection.take(from: words)) else { return Printed(lines: help) }
+        var words = try connection.take(from: words)
+        for place in words.prefix(while: { $0 != "--" }).indices where words[place].hasPrefix("--") {
+            let name = words[place].prefix { $0 != "=" }
+            words[place] = name.lowercased() + words[place].dropFirst(name.count)
+        }
+        guard let arguments = try read(rearranged(words)) else { return Printed(lines: help) }
         if let failure = try program.signIn(&connection) { return failure }
         return try StatusLine.during(showsActivity ? configuration.commandName : nil) { () throws(UsageError) in
             try arguments.run(in: program, connection)
@@ -232,8 +256,9 @@ extension UpArguments: Tool {
 
     private func request() throws(UsageError) -> Request? {
         guard !command.isEmpty else { return nil }
-        guard Program.tools[command[0]] == nil, !command.starts(with: ["lab", "report"]),
-            case .request(let request) = try Grammar(.commandLine).parse(words: command.map(Bytes.init(utf8:))).command
+        let words = Habits.translated(command.map(Bytes.init(utf8:)))
+        guard Program.tools[words[0].keyword] == nil, !words.map(\.keyword).starts(with: ["lab", "report"]),
+            case .request(let request) = try Grammar(.commandLine).parse(words: words).command
         else { throw UsageError("up runs a request, such as set or get: run '\(command[0])' in another terminal") }
         return request
     }

@@ -11,6 +11,10 @@ enum Request: Equatable, Sendable {
     case rawValue(Operation, Wire.Consistency)
     /// Gets of several keys, all at one revision.
     case values([Operation])
+    /// Counts the ranges that hold a key.
+    case exists([KeyRange], at: UInt64, Wire.Consistency)
+    /// The inner request holds the decimal reading of the ID.
+    indirect case ambiguousLease(LeaseID, Request)
     case transaction(Transaction)
     /// Only when `revision` is still the one that last changed the key; 0: when there is no such key.
     case conditionalSet(key: Bytes, value: Value, revision: UInt64, lease: KeyLease? = nil)
@@ -41,6 +45,7 @@ enum Request: Equatable, Sendable {
         switch self {
         case .watch, .lock, .lease(.keepAlive): nil
         case .addServer, .replaceServer: "waiting for the new member"
+        case .ambiguousLease(_, let request): request.activity
         default: "waiting for the cluster"
         }
     }

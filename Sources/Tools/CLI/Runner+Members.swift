@@ -49,10 +49,10 @@ extension Runner {
                 // A leader that lasts has a quorum, even if a firewall hides it from this client.
                 if hasQuorum || isLate { return nil }
             } else if !hasQuorum || isLate {
-                let reason = silent.isEmpty ? "the members elect no leader" : "no answer from \(silent.joined(separator: ", "))"
+                let reason = silent.isEmpty ? "no leader was elected" : "no answer from \(silent.joined(separator: ", "))"
                 return Failure(
-                    "no quorum: \(reason). A change of members needs \(voters.count / 2 + 1) of \(voters.count) voters; nothing was changed",
-                    hint: "bring them back; if they are lost for good, see swiftwater restore --help", code: .noAnswer)
+                    "no quorum: \(reason). A membership change needs \(voters.count / 2 + 1) of \(voters.count) voters; nothing was changed",
+                    hint: "restart them; if they are permanently lost, see swiftwater restore --help", code: .noAnswer)
             }
             await sleep(.milliseconds(50))
         }
@@ -65,7 +65,7 @@ extension Runner {
         let voters = other.members.filter(\.isVoter).map(\.name)
         guard other.name != name, voters.contains(other.name), voters.contains(name), !voters.count.isMultiple(of: 2) else { return nil }
         return Failure(
-            "\(address) is \(other.name), one of the \(voters.count) voters already: this would only remove \(name); nothing was changed",
-            hint: "start a new member with --join and name its address; or, to go on with \(voters.count - 1): remove-server \(name)")
+            "\(address) is \(other.name), already one of the \(voters.count) voters: this would only remove \(name); nothing was changed",
+            hint: "start a new member with --join and give its address; or, to continue with \(voters.count - 1): remove-server \(name)")
     }
 }

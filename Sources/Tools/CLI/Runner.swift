@@ -14,6 +14,18 @@ struct Runner: Sendable {
 
     /// Never throws: an error is printed like everything else.
     func run(_ request: Request) async -> Printed {
+        var printed = await perform(request)
+        guard style != .json, case .operation(let operation) = request else { return printed }
+        if case .deleteRange(let keys, _) = operation, printed == Printed(line: "0") {
+            printed.errors += Wildcards.note(on: keys.bounds.start)
+        }
+        if printed.code == .noSuchKey, let key = operation.key, key.array.last == UInt8(ascii: "*") {
+            printed.errors += Wildcards.note(on: key)
+        }
+        return printed
+    }
+
+    private func perform(_ request: Request) async -> Printed {
         do throws(ClientError) {
             switch request {
             case .operation(let operation) where KeyScan(operation) != nil:
@@ -33,6 +45,8 @@ struct Runner: Sendable {
             case .operation(let operation):
                 let (result, revision) = try await client.perform(operation)
                 return ResultPrinter(style).printed(result, of: operation, revision: revision)
+            case .exists(let ranges, let revision, let consistency): return try await exists(ranges, at: revision, consistency)
+            case .ambiguousLease(let id, let request): return try await run(request, resolving: id)
             case .rawValue(let operation, let consistency):
                 return ResultPrinter(style).raw(try await client.perform(operation, consistency).result, of: operation)
             case .values(let reads):
@@ -50,14 +64,10 @@ struct Runner: Sendable {
             case .setHistory(let change):
                 let (newest, compacted) = try await client.setHistory(change)
                 return ResultPrinter(style).printed(revision: newest, compacted: compacted)
-            case .lease(let order):
-                return try await run(order)
-            case .range(let request):
-                return try await range(request)
-            case .du(let order):
-                return try await usage(order)
-            case .lock(let order):
-                return try await lock(order)
+            case .lease(let order): return try await run(order)
+            case .range(let request): return try await range(request)
+            case .du(let order): return try await usage(order)
+            case .lock(let order): return try await lock(order)
             case .status:
                 return ClusterPrinter(style).status(await client.statusOfAll())
             case .members:
@@ -75,8 +85,7 @@ struct Runner: Sendable {
                 return ClusterPrinter(style).change(try await client.transferLeadership(to: name))
             case .finalizeUpgrade:
                 return try await finalizeUpgrade()
-            case .watch(let order):
-                return try await watch(order)
+            case .watch(let order): return try await watch(order)
             case .lab(let order):
                 return await Lab(client: client, style: style).carryOut(order)
             }
@@ -85,9 +94,20 @@ struct Runner: Sendable {
         }
     }
 
+    private func exists(_ ranges: [KeyRange], at revision: UInt64, _ consistency: Wire.Consistency) async throws(ClientError) -> Printed {
+        var count = 0
+        for keys in ranges {
+            count += try await client.entries(of: keys, limit: 1, withValues: false, at: revision, consistency: consistency).entries.count
+        }
+        let all = count == ranges.count
+        return Printed(
+            line: style == .json ? JSONText.of([("exists", all), ("count", count)]).text : "\(count)", code: all ? .done : .noSuchKey)
+    }
+
     private func keys(_ operation: Operation, _ consistency: Wire.Consistency) async throws(ClientError) -> Printed {
         let printer = ResultPrinter(style)
-        return try await list("keys", printer.keys, { ResultPrinter.json($0) }) { body throws(ClientError) in
+        return try await list("keys", under: KeyScan(operation)?.keys.bounds.start ?? Bytes(), printer.keys, { ResultPrinter.json($0) }) {
+            body throws(ClientError) in
             try await client.eachKey(operation, consistency, body)
         }
     }
@@ -95,28 +115,36 @@ struct Runner: Sendable {
     private func range(_ request: Wire.RangeRequest) async throws(ClientError) -> Printed {
         guard request.content != .count else {
             let count = try await client.count(of: request.keys, at: request.revision, consistency: request.consistency)
-            return Printed(line: style == .json ? JSONText.of([("count", count)]).text : "\(count)")
+            if style == .json { return Printed(line: JSONText.of([("count", count)]).text) }
+            return Printed(output: Array("\(count)\n".utf8), errors: count == 0 ? Wildcards.note(on: request.start) : "")
         }
-        return try await list("entries", ResultPrinter.lines, ResultPrinter.json) { body throws(ClientError) in
+        return try await list("entries", under: request.start, ResultPrinter.lines, ResultPrinter.json) { body throws(ClientError) in
             try await client.eachEntry(request, body)
         }
     }
 
     /// Prints elements as they come, so that a store of any size can be listed.
     private func list<Element: Sendable>(
-        _ name: String, _ lines: @escaping @Sendable ([Element]) -> [UInt8], _ json: @escaping @Sendable (Element) -> JSONText,
+        _ name: String, under prefix: Bytes, _ lines: @escaping @Sendable ([Element]) -> [UInt8],
+        _ json: @escaping @Sendable (Element) -> JSONText,
         _ each: (@Sendable ([Element]) async -> Bool) async throws(ClientError) -> UInt64
     ) async throws(ClientError) -> Printed {
         let (style, write) = (style, write)
         let separator = Mutex("")
+        let total = Mutex(0)
         if style == .json { _ = write(Array(#"{"\#(name)":["#.utf8)) }
         let revision = try await each { elements in
+            total.withLock { $0 += elements.count }
             guard style == .json else { return write(lines(elements)) }
             let lead = separator.withLock { separator in
                 defer { separator = "," }
                 return separator
             }
             return write(Array((lead + elements.map { json($0).text }.joined(separator: ",")).utf8))
+        }
+        if style != .json, total.withLock({ $0 }) == 0 {
+            let isExpanded = style == .plain && name == "keys" && Wildcards.isExpansion([prefix])
+            return Printed(errors: isExpanded ? Wildcards.expandedByShell + "\n" : Wildcards.note(on: prefix))
         }
         // Members of older versions do not tell it.
         let shown = revision > 0 ? #","revision":\#(revision)"# : ""

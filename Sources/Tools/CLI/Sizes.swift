@@ -7,7 +7,9 @@ enum Sizes {
     /// Nil for anything else: a fraction, another unit, 2^64 bytes or more.
     static func parse(_ text: String) -> UInt64? {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
-        guard let unit = units.first(where: { $0.suffix == text.dropFirst(digits.count) }), let number = UInt64(digits) else { return nil }
+        guard let unit = units.first(where: { $0.suffix.lowercased() == text.dropFirst(digits.count).lowercased() }),
+            let number = UInt64(digits)
+        else { return nil }
         let (bytes, overflows) = number.multipliedReportingOverflow(by: 1 << unit.shift)
         return overflows ? nil : bytes
     }

@@ -28,7 +28,8 @@ enum UpgradeState: Equatable {
         switch self {
         case .nothingToFinalize: []
         case .waiting(let names): ["", "Upgrade in progress: waiting for \(names.joined(separator: ", ")) to run the new version."]
-        case .canBeFinalized: ["", "The upgrade can be finalized: run `swiftwater upgrade finalize`. After that no member can go back."]
+        case .canBeFinalized:
+            ["", "The upgrade can be finalized: run `swiftwater upgrade finalize`. Members cannot be downgraded afterwards."]
         }
     }
 }

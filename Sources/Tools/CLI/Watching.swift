@@ -19,18 +19,20 @@ struct WatchOrder: Equatable, Sendable {
     init(_ arguments: Arguments) throws(UsageError) {
         try arguments.expect(0...1)
         if let key = arguments.values["--key"] {
-            guard arguments.words.isEmpty else { throw UsageError("watch: either --key or a prefix") }
+            guard arguments.words.isEmpty, !arguments.flags.contains("--prefix") else {
+                throw UsageError("watch: --key and a prefix are mutually exclusive")
+            }
             keys = .key(try Grammar.key(key))
         } else {
             keys = .prefix(arguments.words.first ?? Bytes())
         }
         from = try arguments.number("--from") ?? 0
         wantsPrevious = arguments.flags.contains("--previous")
-        switch arguments.values["--only"] {
+        switch arguments.values["--only"]?.keyword {
         case nil: break
-        case "set": only = .set
-        case "del": only = .delete
-        case let other?: throw UsageError("--only is set or del, not '\(other)'")
+        case "set", "put": only = .set
+        case "del", "delete": only = .delete
+        case let other?: throw UsageError("--only must be set or del, not '\(other)'")
         }
         command = arguments.values["--exec"]
     }
@@ -40,6 +42,9 @@ extension Runner {
     /// Until it is cancelled, or nobody reads what it prints.
     func watch(_ order: WatchOrder) async throws(ClientError) -> Printed {
         var errors = ""
+        if style != .json, order.keys.only == nil, order.keys.bounds.start.array.last == UInt8(ascii: "*") {
+            writeErrors("watch takes a prefix, not a wildcard pattern: this * matches only a literal *\n")
+        }
         var changes = client.changes(of: order.keys, from: order.from, withPrevious: order.wantsPrevious, only: order.only)
             .makeAsyncIterator()
         while let change = try await changes.next() {

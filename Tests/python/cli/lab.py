@@ -70,7 +70,7 @@ def check_a_stopped_leader_is_replaced_and_comes_back(cluster):
     code, out, _ = cluster.run("lab", "show", "--data-dir", str(cluster.directory))
     true(f"{old} does not answer: it is stopped" in out, out)
     code, _, errors = cluster.run("lab", "freeze", old, "--data-dir", str(cluster.directory))
-    equal((code, errors), (2, f"{old} does not run; it can be restarted\n"))
+    equal((code, errors), (2, f"{old} is not running; restart it first\n"))
     cluster.of_process("restart", old)
     eventually(lambda: cluster.status()[old].get("role") == "follower", "it follows")
     true(cluster.process_ids()[old] != number, "it is a new process")
@@ -97,7 +97,7 @@ def check_a_frozen_leader_is_replaced_and_learns_of_it(cluster):
     eventually(lambda: cluster.status()[old].get("role") == "follower", "it follows")
     equal(cluster.of_process("resume")["resumed"], [])
     cluster.of_process("freeze", old)
-    true("runs again" in cluster.of_process("restart", old)["answer"], "a frozen one is restarted, too")
+    true("restarted" in cluster.of_process("restart", old)["answer"], "a frozen one is restarted, too")
     eventually(lambda: cluster.status()[old].get("role") == "follower", "it follows")
 
 
@@ -186,7 +186,7 @@ def a_cluster_without_the_switch_says_how_to_get_it(binaries):
             wanted = "all members are on one side" if words[0] == "partition" else "without --enable-faults"
             true(code == 2 and wanted in errors, f"{words}: {errors}")
         cluster.of_process("stop", "n1")
-        true("runs again" in cluster.of_process("restart", "n1")["answer"], "processes need no switch")
+        true("restarted" in cluster.of_process("restart", "n1")["answer"], "processes need no switch")
 
 
 def main(binaries):

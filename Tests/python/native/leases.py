@@ -74,7 +74,7 @@ def check_who_keeps_a_lease_alive_keeps_it_over_the_death_of_a_leader(own):
         worker.wait()
     seconds_until_gone(own, left, "worker", time.monotonic(), TTL + 3)
     gone = own.run(left, "lease", "show", lease)
-    if gone.returncode != 1 or "there is no lease" not in gone.stderr:
+    if gone.returncode != 1 or "not found or expired" not in gone.stderr:
         raise AssertionError(f"{gone.returncode}: {gone.stdout}{gone.stderr}")
 
 
@@ -120,7 +120,7 @@ def check_a_command_is_told_when_its_lock_is_lost(own):
     def cut():
         for number in (1, 2, 3):
             own.running[number].kill()
-    lose(cut, f"no member has answered for {TTL}s")
+    lose(cut, f"no member responded for {TTL}s")
 
 
 def main():

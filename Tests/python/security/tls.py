@@ -371,7 +371,7 @@ def check_ended_member(cluster, certificates):
     status = lambda: subprocess.run(program, capture_output=True, text=True, check=False).stdout  # noqa: E731
     extensions = "extendedKeyUsage=clientAuth,serverAuth\nsubjectAltName=IP:127.0.0.1"
     certificates.forge("n3", extensions, ends=86_400 * 10 + 600)
-    patiently(lambda: true("its certificate ends in 10 days" in status(), status()), 15)
+    patiently(lambda: true("certificate expires in 10 days" in status(), status()), 15)
     certificates.forge("n3", extensions, ends=2)
     patiently(lambda: true("certificate has expired" in (cluster.directory / "n3.log").read_text(), "the log says so"), 15)
     true("expired" in status(), status())

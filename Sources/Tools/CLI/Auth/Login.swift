@@ -9,18 +9,19 @@ import Wire
 /// `swiftwater login …`
 struct LoginArguments: Tool {
     static let configuration = CommandConfiguration(
-        commandName: "swiftwater login", abstract: "Sign in with a password, for the commands that follow.",
+        commandName: "swiftwater login", abstract: "Sign in with a password and save the token.",
         discussion: """
-            The password is asked for, or read from standard input. The token is kept in ~/.config/swiftwater/tokens, and is shown to this \
-            cluster's members alone. It ends when it is not used for 12 hours.
+            Prompts for the password, or reads it from standard input. The token is saved in ~/.config/swiftwater/tokens and sent only to this \
+            cluster's members. It expires after 12 hours without use.
             """)
 
     @Argument(help: "The user.") var name: String
-    @Flag(help: "Print the token instead of keeping it: for $SWIFTWATER_TOKEN, or another program.") var print = false
+    @Flag(help: "Print the token instead of saving it, for example for $SWIFTWATER_TOKEN.") var print = false
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         var connection = before
-        if let failure = try program.signIn(name, try readPassword(of: name), &connection) { return failure }
+        let password = if let given = before.password, before.user == nil { given } else { try readPassword(of: name) }
+        if let failure = try program.signIn(name, password, &connection) { return failure }
         let token = connection.token ?? ""
         guard !print else { return Printed(line: connection.output == .json ? JSONText.of([("token", token)]).text : token) }
         let (given, line) = (try program.endpoints(connection), connection.output == .json ? "{}" : "signed in as \(name)")
@@ -33,10 +34,10 @@ struct LoginArguments: Tool {
 
 /// `swiftwater logout`
 struct LogoutArguments: Tool {
-    static let configuration = CommandConfiguration(commandName: "swiftwater logout", abstract: "End the token that `login` got.")
+    static let configuration = CommandConfiguration(commandName: "swiftwater logout", abstract: "Revoke the token saved by `login`.")
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        guard let token = try program.token(before) else { throw UsageError("nobody is signed in at these endpoints") }
+        guard let token = try program.token(before) else { throw UsageError("not signed in at these endpoints") }
         let printed = try program.ask(before) { client throws(ClientError) in
             do throws(ClientError) {
                 try await client.signOut()
@@ -52,12 +53,13 @@ struct LogoutArguments: Tool {
 
 /// `swiftwater whoami`
 struct WhoAmIArguments: Tool {
-    static let configuration = CommandConfiguration(commandName: "swiftwater whoami", abstract: "Show your user, and what its roles allow.")
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater whoami", abstract: "Show the current user and its permissions.")
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         try program.describe(all: false, before) { printer in
-            guard printer.report.isOn else { return ["authentication is off: you may do everything"] }
-            guard !printer.report.users.isEmpty else { return ["this certificate is a member's: you may do everything"] }
+            guard printer.report.isOn else { return ["authentication is off: full access"] }
+            guard !printer.report.users.isEmpty else { return ["member certificate: full access"] }
             return printer.users + (printer.report.roles.isEmpty ? [] : [""] + printer.roles)
         }
     }
@@ -67,7 +69,7 @@ extension Program {
     /// What names the user, where no certificate does.
     func token(_ connection: Grammar.Connection) throws(UsageError) -> String? {
         if let token = connection.token ?? environment("SWIFTWATER_TOKEN") {
-            guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN holds no token") }
+            guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN is not a valid token") }
             return token.isEmpty ? nil : token
         }
         return connection.certificate == nil ? TokenFile(self).token(for: try endpoints(connection)) : nil
@@ -75,6 +77,7 @@ extension Program {
 
     /// Obeys `--user NAME[:PASSWORD]`. Gives what to print when that fails.
     func signIn(_ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
+        if let user = connection.user, let password = connection.password { return try signIn(user, password, &connection) }
         guard let parts = connection.user?.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) else {
             return nil
         }
@@ -93,13 +96,14 @@ extension Program {
 
 /// From the terminal, unseen; else one line of standard input.
 func readPassword(of name: String, isNew: Bool = false) throws(UsageError) -> String {
-    func ask(_ prompt: String) -> String? { getpass(prompt).map { String(cString: $0) } }
+    func ask(_ prompt: String) -> [UInt8]? { getpass(prompt).map { Array(UnsafeRawBufferPointer(start: $0, count: strlen($0))) } }
     let isTerminal = isatty(STDIN_FILENO) == 1
-    guard let password = isTerminal ? ask("\(isNew ? "New password" : "Password") of \(name): ") : readLine(), !password.isEmpty else {
-        throw UsageError("no password was given", hint: isNew ? "for a user with a certificate, say --no-password" : nil)
+    let typed = isTerminal ? ask("\(isNew ? "New password" : "Password") for \(name): ") : try TextReader.standardInput.nextLine()
+    guard let password = typed, !password.isEmpty else {
+        throw UsageError("no password was given", hint: isNew ? "for a certificate-only user, pass --no-password" : nil)
     }
-    guard !isNew || !isTerminal || ask("Once more: ") == password else { throw UsageError("the two passwords differ") }
-    return password
+    guard !isNew || !isTerminal || ask("Repeat password: ") == password else { throw UsageError("passwords do not match") }
+    return try Grammar.utf8(Bytes(password), "the password")
 }
 
 /// The tokens that `login` got: a line for each, with the endpoints that may see it.

@@ -7,16 +7,16 @@ import Wire
 /// `swiftwater auth …`
 struct AuthArguments: Tool {
     static let configuration = CommandConfiguration(
-        commandName: "swiftwater auth", abstract: "Turn users and roles on or off.",
+        commandName: "swiftwater auth", abstract: "Enable or disable authentication.",
         discussion: """
               swiftwater user add root
               swiftwater user grant root root
               swiftwater auth enable
 
-            From then on every request needs a user: by `swiftwater login`, or by a certificate with the user's name.
+            Every request must then authenticate, with `swiftwater login` or a certificate whose common name is the user's.
             """)
 
-    enum Action: String, ExpressibleByArgument, CaseIterable { case enable, disable, status }
+    enum Action: String, Subcommand { case enable, disable, status }
 
     @Argument(help: "enable, disable or status.") var action: Action
 
@@ -33,26 +33,26 @@ struct AuthArguments: Tool {
 /// `swiftwater user …`
 struct UserArguments: Tool {
     static let configuration = CommandConfiguration(
-        commandName: "swiftwater user", abstract: "Say who may ask, and with which roles.",
+        commandName: "swiftwater user", abstract: "Manage users.",
         discussion: """
               swiftwater user add NAME [--no-password]
-              swiftwater user passwd NAME [--no-password]     ends the user's tokens
+              swiftwater user passwd NAME [--no-password]     also revokes the user's tokens
               swiftwater user grant NAME ROLE
               swiftwater user revoke NAME ROLE
-              swiftwater user limit NAME [--requests N] [--bytes SIZE]     without either: no limit
+              swiftwater user limit NAME [--requests N] [--bytes SIZE]     omit both to remove the limits
               swiftwater user delete NAME
               swiftwater user list
 
-            A password is asked for, or read from standard input.
+            Prompts for the password, or reads it from standard input. Passwords must be UTF-8.
             """)
 
-    enum Action: String, ExpressibleByArgument, CaseIterable { case add, passwd, grant, revoke, limit, delete, list }
+    enum Action: String, Subcommand { case add, passwd, grant, revoke, limit, delete, list }
 
-    @Argument(help: "What to do.") var action: Action
-    @Argument(help: "The user; to grant or revoke, a role too.") var names: [String] = []
-    @Flag(help: "The user shows a certificate with its name.") var noPassword = false
-    @Option(help: ArgumentHelp("Requests a second, at each member.", valueName: "N")) var requests: UInt64 = 0
-    @Option(help: ArgumentHelp("Bytes of requests and answers a second, like 10MiB.", valueName: "SIZE")) var bytes = "0"
+    @Argument(help: "Subcommand.") var action: Action
+    @Argument(help: "User name, followed by a role for grant and revoke.") var names: [String] = []
+    @Flag(help: "Authenticate this user by client certificate only.") var noPassword = false
+    @Option(help: ArgumentHelp("Requests per second, per member.", valueName: "N")) var requests: UInt64 = 0
+    @Option(help: ArgumentHelp("Request and response bytes per second, such as 10MiB.", valueName: "SIZE")) var bytes = "0"
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         let count = action == .list ? 0 : action == .grant || action == .revoke ? 2 : 1
@@ -83,7 +83,7 @@ struct UserArguments: Tool {
 /// `swiftwater role …`
 struct RoleArguments: Tool {
     static let configuration = CommandConfiguration(
-        commandName: "swiftwater role", abstract: "Say what the users of a role may do.",
+        commandName: "swiftwater role", abstract: "Manage roles and their permissions.",
         discussion: """
               swiftwater role add NAME
               swiftwater role grant NAME read|write|readwrite KEYS
@@ -92,22 +92,34 @@ struct RoleArguments: Tool {
               swiftwater role delete NAME
               swiftwater role list
 
-            KEYS is one KEY, or START END for the keys from START on and before END, or --prefix PREFIX, or --from START.
+            KEYS is one KEY, a range START END (excluding END), --prefix PREFIX, or --from START.
             """)
 
-    enum Action: String, ExpressibleByArgument, CaseIterable { case add, grant, revoke, delete, list }
+    enum Action: String, Subcommand { case add, grant, revoke, delete, list }
 
-    @Argument(help: "What to do.") var action: Action
-    @Argument(help: "The role, and what it may do.") var words: [String] = []
-    @Option(help: "All keys that begin so; '' for all there are.") var prefix: String?
-    @Option(help: ArgumentHelp("All keys from this one on.", valueName: "start")) var from: String?
-    @Flag(help: "To change members, the leader and the history. With the right to read all keys: backups and the log, too.")
+    @Argument(help: "Subcommand.") var action: Action
+    @Argument(help: "Role name, access type and keys.") var words: [String] = []
+    @Option(help: "All keys with this prefix; '' matches every key.") var prefix: String?
+    @Option(help: ArgumentHelp("All keys greater than or equal to this one.", valueName: "start")) var from: String?
+    @Flag(help: "Allow membership, leadership and history changes. With read access to all keys, also backups and the log.")
     var administer = false
+
+    /// In etcdctl, `--prefix` is a flag and the key is the last argument.
+    static func rearranged(_ words: [String]) -> [String] {
+        let isEtcdSyntax = words.first?.lowercased().hasSuffix("-permission") == true
+        guard let flag = words.firstIndex(where: { $0 == "--prefix" || isEtcdSyntax && $0 == "--prefix=true" }),
+            isEtcdSyntax || flag == words.count - 1, words.count > 3
+        else { return words }
+        var words = words
+        words.remove(at: flag)
+        words.insert("--prefix", at: words.count - 1)
+        return words
+    }
 
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         if action == .list, words.isEmpty { return try program.describe(all: true, before) { $0.roles } }
         guard let name = words.first, let change = change(words.dropFirst()) else {
-            throw UsageError("role \(action): these words do not fit", hint: "try: swiftwater role --help")
+            throw UsageError("role \(action): invalid arguments", hint: "try: swiftwater role --help")
         }
         return try program.change(.change(.role(Bytes(utf8: name), change)), before)
     }
@@ -119,7 +131,7 @@ struct RoleArguments: Tool {
         case (.delete, false) where namesNoKeys: return .delete
         case (.grant, true), (.revoke, true): return namesNoKeys ? .administer(action == .grant) : nil
         case (.grant, false):
-            guard let kind = Permission.Kind.allCases.first(where: { $0.name == rest.first }) else { return nil }
+            guard let kind = Permission.Kind.allCases.first(where: { $0.name == rest.first?.lowercased() }) else { return nil }
             return keys(rest.dropFirst()).map { .grant(Permission(kind, $0)) }
         case (.revoke, false): return keys(rest).map { .revoke($0) }
         default: return nil

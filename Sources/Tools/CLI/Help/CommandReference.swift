@@ -11,13 +11,13 @@ struct CommandReference: Sendable {
     /// What a word after the command stands for, so that completion can offer the right ones.
     enum Argument: String, Sendable {
         case key, value, command, address, revision
-        case subject = "thing to compare"
+        case subject = "comparison target"
         case relation = "comparison"
         case members = "sides"
         case message
         case action
         case upgradeStep = "subcommand"
-        case lease = "time to live, or the lease's id,"
+        case lease = "TTL or lease ID"
         case lock = "lock's name"
         case member = "member's name"
         case newName = "new member's name"
@@ -25,8 +25,8 @@ struct CommandReference: Sendable {
 
     enum Chapter: String, Sendable, CaseIterable {
         case keys = "Keys and values"
-        case cluster = "The cluster"
-        case lab = "The laboratory"
+        case cluster = "Cluster"
+        case lab = "Fault injection"
         case tools = "Tools"
         case prompt = "At the prompt"
     }
@@ -61,13 +61,16 @@ struct CommandReference: Sendable {
 extension CommandReference {
     private static let consistency = Option(
         name: "--consistency", value: "C",
-        meaning: "linearizable (unless you say otherwise), lease or local: how fresh the answer is")
+        meaning: "read consistency: linearizable (default), lease or local")
 
     private static let past = Option(
-        name: "--at", value: "N", meaning: "as it was at revision N of the store: see help history")
+        name: "--at", value: "N", meaning: "read at revision N (also --rev; see help history)")
+
+    static let impliedPrefix = Option(name: "--prefix", value: nil, meaning: "optional: the argument is always a prefix")
+    private static let limit = Option(name: "--limit", value: "N", meaning: "list at most N keys")
 
     private static let valueSources =
-        "As an argument in a shell, V may be - for standard input or @FILE for a file. After -- it is taken as it stands."
+        "From a shell, V may be - for standard input or @FILE for a file, stored byte for byte. After --, V is literal."
 
     /// In the order of the help.
     static let all: [CommandReference] =
@@ -81,32 +84,36 @@ extension CommandReference {
 
     private static let keyCommands: [CommandReference] = [
         CommandReference(
-            name: "get", chapter: .keys, synopsis: ["K…"], summary: "the value of a key, or of several",
+            name: "get", aliases: ["mget"], chapter: .keys, synopsis: ["K…"], summary: "print the value of one or more keys",
             details: [
                 "A list prints as a JSON array. A missing key prints nothing and exits with 1;",
-                "at the prompt values stand in quotes and a missing one is (nil).",
-                "Several keys are read at one revision, and print as key and value, a line each.",
+                "at the prompt values are quoted and a missing one is (nil).",
+                "Several keys are read at one revision and printed one key and value per line.",
             ],
             options: [
-                Option(name: "--prefix", value: nil, meaning: "of every key that begins with K: key and value, a line each"), consistency,
-                past, Option(name: "--raw", value: nil, meaning: "the value's bytes alone, without a newline: for files"),
+                Option(name: "--prefix", value: nil, meaning: "print every key that starts with K, and its value"), consistency,
+                past, Option(name: "--raw", value: nil, meaning: "print the value without a trailing newline"),
+                Option(name: "--keys-only", value: nil, meaning: "with --prefix: omit the values"),
+                Option(name: "--count", value: nil, meaning: "with --prefix: print only the number of keys"), limit,
+                Option(name: "--print-value-only", value: nil, meaning: "optional: the default for one key"),
             ], arguments: [.key],
             examples: [
                 ("get greeting", "hello"), ("get greeting --at 7", "good morning"), ("get --prefix user/", "user/ada \"Ada Lovelace\""),
             ]),
         CommandReference(
-            name: "set", chapter: .keys, synopsis: ["K V", "--list K V…"], summary: "give a key a value, or a list of them",
+            name: "set", aliases: ["put"], chapter: .keys, synopsis: ["K V", "--list K V…"],
+            summary: "set a key to a value or a list (also put)",
             details: [
-                "Creates the key, or replaces what it had. OK means: committed by a majority, on disk.",
-                "With a condition that does not hold, nothing is written: the key's revision is on standard error, the exit code is 1.",
+                "Creates or replaces the key. OK means that a majority has the write on disk. Accepts Redis's NX, EX and PX.",
+                "If a condition fails, writes nothing, prints the key's revision on standard error and exits with 1.",
                 valueSources,
             ],
             options: [
-                Option(name: "--list", value: nil, meaning: "the value is a list of strings, none or more"),
-                Option(name: "--if-absent", value: nil, meaning: "only when there is no such key"),
+                Option(name: "--list", value: nil, meaning: "store a list of zero or more strings"),
+                Option(name: "--if-absent", value: nil, meaning: "write only if the key does not exist"),
                 Option(
                     name: "--if-revision", value: "N",
-                    meaning: "only when nobody has changed the key since revision N (get --output json tells it); 0: no such key"),
+                    meaning: "write only if the key was last changed at revision N (see get --output json); 0 means absent"),
             ] + leaseOptions,
             arguments: [.key, .value],
             examples: [
@@ -114,42 +121,50 @@ extension CommandReference {
                 ("set logo @logo.png", "OK"),
             ]),
         CommandReference(
-            name: "append", chapter: .keys, synopsis: ["K V", "--item K V"], summary: "add to the end of a value, or an item to a list",
+            name: "append", chapter: .keys, synopsis: ["K V", "--item K V"], summary: "append to a value or a list",
             details: ["Creates the key when it is missing.", valueSources],
-            options: [Option(name: "--item", value: nil, meaning: "V becomes one more item of a list")],
+            options: [Option(name: "--item", value: nil, meaning: "append V as a list item")],
             arguments: [.key, .value],
             examples: [("append greeting ', world'", "OK"), ("append --item pets mouse", "OK")]),
         CommandReference(
             name: "strln", aliases: ["strlen"], chapter: .keys, synopsis: ["K"],
-            summary: "the length of a value in bytes, of a list in items",
+            summary: "print a value's length in bytes, or a list's in items",
             details: ["A missing key has length 0."], options: [consistency, past], arguments: [.key], examples: [("strln greeting", "12")]),
         CommandReference(
-            name: "del", chapter: .keys, synopsis: ["K"], summary: "remove a key; prints the value it had",
+            name: "del", aliases: ["delete"], chapter: .keys, synopsis: ["K"], summary: "delete a key and print its value",
             details: ["A missing key prints nothing and exits with 1.", "An empty prefix matches every key."],
-            options: [Option(name: "--prefix", value: nil, meaning: "every key that begins with K, in one revision; prints how many")],
+            options: [Option(name: "--prefix", value: nil, meaning: "atomically delete every key that starts with K, and print the count")],
             arguments: [.key], examples: [("del greeting", "hello, world"), ("del --prefix user/", "2")]),
         CommandReference(
-            name: "keys", chapter: .keys, synopsis: ["[PREFIX]"], summary: "the keys that begin with PREFIX, in byte order",
-            options: [Option(name: "--count", value: nil, meaning: "only how many there are"), consistency, past], arguments: [.key],
+            name: "keys", chapter: .keys, synopsis: ["[PREFIX]"], summary: "list keys that start with PREFIX, in byte order",
+            options: [
+                Option(name: "--count", value: nil, meaning: "print only the number of keys"), limit, impliedPrefix, consistency, past,
+            ],
+            arguments: [.key],
             examples: [("keys user/", "user/ada\nuser/grace"), ("keys --count user/", "2")]),
         CommandReference(
             name: "du", chapter: .keys, synopsis: ["[PREFIX]"], summary: "show keys and bytes by folder, largest first",
             details: ["A folder ends at the next slash after PREFIX. Sizes count the bytes of keys and current values."],
             options: [
                 Option(name: "--limit", value: "N", meaning: "rows to show (default: 50; 0 for all)"),
-                Option(name: "--prefix", value: nil, meaning: "accepted for compatibility; the argument is always a prefix"),
+                impliedPrefix,
             ], arguments: [.key]),
+        CommandReference(
+            name: "exists", chapter: .keys, synopsis: ["K…"], summary: "check whether keys exist",
+            details: ["Prints how many of the keys exist, and exits with 1 if any is missing."],
+            options: [Option(name: "--prefix", value: nil, meaning: "check for any key that starts with K"), consistency, past],
+            arguments: [.key], examples: [("exists greeting", "1")]),
         watch,
         CommandReference(
             name: "transaction", chapter: .keys, synopsis: ["'OPERATION; OPERATION; …'"],
-            summary: "several operations as one log entry: all or none",
+            summary: "run several operations atomically",
             details: [
                 "The operations are get, set, strln, del, append and keys; later ones see earlier ones.",
-                "One result a line. If one cannot be done, nothing is, and the answer names it.",
-                "At the prompt the word may be left out: set a b; append a 1; get a",
-                "Conditions stand in front: if revision a = 5; set a b; else; get a (see: help if). When one does not hold, what",
-                "stands behind 'else' is done instead, standard error says so, and the exit code is 1.",
-                "Without operations, they are read from standard input.",
+                "Prints one result per line. If an operation fails, none is applied and the error names it.",
+                "At the prompt the command name is optional: set a b; append a 1; get a",
+                "Conditions come first: if revision a = 5; set a b; else; get a (see help if). If one fails,",
+                "the operations after 'else' run instead and the exit code is 1.",
+                "With no arguments, reads the operations from standard input.",
             ],
             arguments: [.command],
             examples: [
@@ -158,91 +173,92 @@ extension CommandReference {
             ]),
         CommandReference(
             name: "if", chapter: .keys, synopsis: ["revision K = N", "value K = V", "absent K"],
-            summary: "compare what a key has; in a transaction, before its operations",
+            summary: "test a condition, alone or in a transaction",
             details: [
-                "Compares with = != < > the key's revision (of its last change), value, created (the revision that made it) or version",
-                "(how often it was written since); a missing key has 0 everywhere, and no value. Also: exists K.",
-                "Alone it writes nothing, and the exit code says whether it holds: 0 or 1.",
+                "Compares a key's value, revision (last change), created (first revision) or version (number of writes)",
+                "using =, !=, < or >. A missing key has no value, and 0 for the rest. Also: if exists K.",
+                "On its own, exits with 0 if the condition holds and 1 otherwise.",
             ],
             options: [
-                Option(name: "--prefix", value: nil, meaning: "of every key that begins with K"),
+                Option(name: "--prefix", value: nil, meaning: "test every key that starts with K"),
                 Option(name: "--list", value: nil, meaning: "the value is a list: if --list value K = cat dog"),
             ],
             arguments: [.subject, .key, .relation, .value],
             examples: [("transaction 'if revision greeting = 7; set greeting bye'", "OK")]),
         CommandReference(
-            name: "compact", chapter: .keys, synopsis: ["REVISION"], summary: "forget what the store was before REVISION",
-            details: ["REVISION itself stays readable. The store also forgets by itself: see help history."],
+            name: "compact", aliases: ["compaction"], chapter: .keys, synopsis: ["REVISION"],
+            summary: "discard history before REVISION",
+            details: ["REVISION itself stays readable. History is also compacted automatically: see help history."],
             arguments: [.revision], examples: [("compact 7", "OK")]),
         CommandReference(
-            name: "ping", chapter: .keys, synopsis: [""], summary: "is anybody there? prints PONG",
+            name: "ping", chapter: .keys, synopsis: [""], summary: "check connectivity; prints PONG",
             examples: [("ping", "PONG")]),
     ]
 
     private static let clusterCommands: [CommandReference] = [
         CommandReference(
-            name: "status", chapter: .cluster, synopsis: [""], summary: "every member: role, term, leader, log, round trip",
+            name: "status", chapter: .cluster, synopsis: [""], summary: "show each member's role, term, leader, log and latency",
             details: [
-                "Asks each member by itself, so that members that disagree are seen to disagree.",
-                "Those that do not answer are listed as unreachable, with the reason.",
+                "Queries each member directly, so disagreements are visible.",
+                "Members that do not respond are listed as unreachable, with the reason.",
             ]),
         CommandReference(
-            name: "members", chapter: .cluster, synopsis: [""], summary: "who belongs to the cluster, and where they listen"),
+            name: "members", chapter: .cluster, synopsis: [""], summary: "list members and their addresses"),
         CommandReference(
             name: "history", chapter: .cluster, synopsis: ["", "[--age 10m] [--bytes 1GiB]"],
-            summary: "how much the store remembers of its past, or is to remember",
+            summary: "show or set history retention",
             details: [
-                "The store can be read as it was (get K --at N) as long as what was replaced since is younger than the age, and takes",
-                "no more than the bytes. Both hold for all members. Without options: prints them, and which revisions can be read.",
+                "Earlier revisions stay readable (get K --at N) within the age and size limits, which apply cluster-wide.",
+                "With no options, prints the limits and the range of readable revisions.",
             ],
             options: [
-                Option(name: "--age", value: "10m", meaning: "for how long, from 1s to 366d; off (the default): no age limit"),
-                Option(name: "--bytes", value: "1GiB", meaning: "in how many bytes, from 1MiB to 1TiB; 0: nothing is remembered"),
+                Option(name: "--age", value: "10m", meaning: "maximum age, 1s to 366d, or off (default)"),
+                Option(name: "--bytes", value: "1GiB", meaning: "maximum size, 1MiB to 1TiB; 0 keeps no history"),
             ]),
         CommandReference(
             name: "request_log", aliases: ["request-log"], chapter: .cluster,
-            synopsis: ["[--from I] [--limit N] [--node NAME]"], summary: "one member's own log, from its disk",
-            details: ["Each entry's index, term, kind and command, and whether that member knows it committed."],
+            synopsis: ["[--from I] [--limit N] [--node NAME]"], summary: "print a member's Raft log",
+            details: ["Shows each entry's index, term, kind and command, and whether the member knows it is committed."],
             options: [
-                Option(name: "--from", value: "I", meaning: "the first index to show (the start of the log)"),
-                Option(name: "--limit", value: "N", meaning: "how many entries at most (all)"),
-                Option(name: "--node", value: "NAME", meaning: "whose log, by name (whoever answers first)"),
+                Option(name: "--from", value: "I", meaning: "first index (default: start of the log)"),
+                Option(name: "--limit", value: "N", meaning: "maximum number of entries (default: all)"),
+                Option(name: "--node", value: "NAME", meaning: "member to query (default: the first to respond)"),
             ]),
         CommandReference(
-            name: "add-server", chapter: .cluster, synopsis: ["[--learner] NAME ADDR"], summary: "let a new member in",
+            name: "add-server", chapter: .cluster, synopsis: ["[--learner] NAME ADDR"], summary: "add a member",
             details: [
-                "The member must be running: swiftwaterd --name NAME --listen ADDR --join ADDR-OF-ANOTHER does this by itself.",
-                "It catches up first, and then votes. A member that is in already gets a new address; a learner a vote.",
-                "A voter keeps its vote, also with --learner.",
+                "The member must be running: swiftwaterd --name NAME --listen ADDR --join ADDR-OF-ANOTHER adds itself.",
+                "A new member catches up before it votes. For an existing member, updates its address and promotes a learner.",
+                "--learner never demotes a voter.",
             ],
-            options: [Option(name: "--learner", value: nil, meaning: "it receives everything, serves reads, and never votes")],
+            options: [Option(name: "--learner", value: nil, meaning: "add a non-voting member that replicates and serves reads")],
             arguments: [.newName, .address]),
         CommandReference(
-            name: "remove-server", chapter: .cluster, synopsis: ["[--force] NAME"], summary: "let a member go",
+            name: "remove-server", chapter: .cluster, synopsis: ["[--force] NAME"], summary: "remove a member",
             details: [
-                "It does not come back with the same data directory. Refused when a majority of the others cannot be reached.",
-                "Stop its process afterwards: it refuses calls, and gRPC's clients stay with it until then.",
+                "A removed member cannot rejoin with the same data directory. A majority of the rest must be reachable.",
+                "Stop its process afterwards: it rejects requests, but gRPC clients stay connected until it exits.",
             ],
             options: [
-                Option(name: "--force", value: nil, meaning: "even so: the cluster is lost unless they come back")
+                Option(name: "--force", value: nil, meaning: "skip the majority check; the cluster is unavailable until a majority returns")
             ],
             arguments: [.member]),
         CommandReference(
             name: "replace-server", chapter: .cluster, synopsis: ["NAME NEW-ADDR"],
-            summary: "a new member in the place of a lost one",
+            summary: "replace a lost member",
             details: [
                 "Start the new one at NEW-ADDR first, with --join and a new name. This waits until it votes, then removes NAME.",
                 "Refused when NEW-ADDR is a voter already and an even number of voters would remain: use remove-server for that.",
             ],
             arguments: [.member, .address]),
         CommandReference(
-            name: "transfer-leadership", chapter: .cluster, synopsis: ["NAME"], summary: "ask the leader to hand over to NAME",
+            name: "transfer-leadership", chapter: .cluster, synopsis: ["NAME"], summary: "transfer leadership to NAME",
             arguments: [.member]),
         CommandReference(
-            name: "upgrade", chapter: .cluster, synopsis: ["finalize"], summary: "enable the new version's features, for good",
+            name: "upgrade", chapter: .cluster, synopsis: ["finalize"], summary: "permanently enable the new version's features",
             details: [
-                "Until an upgrade is finalized, any member can go back to the previous version. Afterwards none can.",
-                "Every member must be running the new version; status says when that is so.",
+                "Members can be downgraded only until the upgrade is finalized.",
+                "Every member must be running the new version; check with status.",
             ],
             arguments: [.upgradeStep], examples: [("upgrade finalize", "OK")]),
     ]
@@ -251,33 +267,34 @@ extension CommandReference {
         CommandReference(
             name: "up", chapter: .tools,
             synopsis: ["[--nodes 3] [--data-dir DIR] [--base-port 7401] [--http-base-port 8401] [--tls] [--enable-faults]"],
-            summary: "a whole cluster on this machine, until Ctrl-C",
+            summary: "run a local cluster until Ctrl-C",
             details: [
-                "Members are real processes, each with a dashboard: kill one and see. The same directory brings the same cluster back."
+                "Each member is a separate process with a dashboard. Reuse the directory to restart the cluster."
             ]),
         CommandReference(
             name: "bench", chapter: .tools, synopsis: ["[--clients C] [--inflight M] [--reads 0.0…1.0] [--seconds S] …"],
-            summary: "load a cluster and measure it"),
+            summary: "measure throughput and latency"),
         CommandReference(
             name: "simulate", chapter: .tools, synopsis: ["[--seed N | --seeds A..B] [--members M] [--faults F,…] [--duration 120s] …"],
-            summary: "whole clusters under faults of every kind, in virtual time, from a seed"),
+            summary: "simulate clusters under faults, deterministically"),
         CommandReference(
             name: "check-history", chapter: .tools, synopsis: ["FILE.jsonl"],
-            summary: "could what clients saw have happened one operation at a time?"),
+            summary: "check a recorded history for linearizability"),
         CommandReference(
             name: "certs", chapter: .tools, synopsis: ["ca", "member NAME HOST…", "client NAME", "revoke NAME", "show [FILE…]"],
-            summary: "certificates for members and clients"),
-        CommandReference(name: "auth", chapter: .tools, synopsis: ["enable|disable|status"], summary: "turn users and roles on or off"),
-        CommandReference(name: "user", chapter: .tools, synopsis: ["add|passwd|grant|revoke|limit|delete|list …"], summary: "who may ask"),
-        CommandReference(name: "role", chapter: .tools, synopsis: ["add|grant|revoke|delete|list …"], summary: "what they may do"),
-        CommandReference(name: "login", chapter: .tools, synopsis: ["NAME"], summary: "sign in, for the commands that follow"),
-        CommandReference(name: "logout", chapter: .tools, synopsis: [""], summary: "sign out"),
-        CommandReference(name: "whoami", chapter: .tools, synopsis: [""], summary: "your user, and what its roles allow"),
+            summary: "create and inspect TLS certificates"),
+        CommandReference(name: "auth", chapter: .tools, synopsis: ["enable|disable|status"], summary: "enable or disable authentication"),
+        CommandReference(name: "user", chapter: .tools, synopsis: ["add|passwd|grant|revoke|limit|delete|list …"], summary: "manage users"),
         CommandReference(
-            name: "backup", chapter: .tools, synopsis: ["FILE [--from DATA-DIR]"], summary: "the whole store at one moment, into a file"),
+            name: "role", chapter: .tools, synopsis: ["add|grant|revoke|delete|list …"], summary: "manage roles and permissions"),
+        CommandReference(name: "login", chapter: .tools, synopsis: ["NAME"], summary: "sign in and save the token"),
+        CommandReference(name: "logout", chapter: .tools, synopsis: [""], summary: "sign out"),
+        CommandReference(name: "whoami", chapter: .tools, synopsis: [""], summary: "show the current user and its permissions"),
+        CommandReference(
+            name: "backup", chapter: .tools, synopsis: ["FILE [--from DATA-DIR]"], summary: "write a consistent backup to a file"),
         CommandReference(
             name: "restore", chapter: .tools, synopsis: ["SOURCE --data-dir DIR …"],
-            summary: "a new cluster out of a backup, a stopped member's directory or an etcd snapshot"),
+            summary: "create a cluster from a backup, a data directory or an etcd snapshot"),
         CommandReference(
             name: "export", chapter: .tools, synopsis: ["[PREFIX] [--file FILE]"], summary: "write keys and values as JSON Lines"),
         CommandReference(
@@ -285,46 +302,17 @@ extension CommandReference {
             summary: "load a JSON export, or create a cluster from etcd"),
         CommandReference(
             name: "mirror", chapter: .tools, synopsis: ["--from-etcd HOST:PORT [--switch-over]"],
-            summary: "follow an etcd until the switch-over"),
+            summary: "replicate from etcd until the switch-over"),
         CommandReference(
             name: "inspect", chapter: .tools, synopsis: ["DATA-DIR"],
-            summary: "what is in a stopped member's directory, or in a backup, and is all of it whole?"),
+            summary: "verify and describe a backup or a stopped member's data directory"),
     ]
 
     private static let promptCommands: [CommandReference] = [
         CommandReference(
-            name: "help", chapter: .prompt, synopsis: ["[COMMAND]"], summary: "this list, or all about one command",
+            name: "help", chapter: .prompt, synopsis: ["[COMMAND]"], summary: "list commands, or describe one",
             arguments: [.command]),
         CommandReference(
-            name: "exit", aliases: ["quit"], chapter: .prompt, synopsis: [""], summary: "leave (so does Ctrl-D)"),
+            name: "exit", aliases: ["quit"], chapter: .prompt, synopsis: [""], summary: "exit the prompt (also Ctrl-D)"),
     ]
-}
-
-/// Finds the word that somebody probably meant.
-enum Nearest {
-    /// The candidate with the fewest edits, at most a third of the word's length (and at least one edit).
-    static func to(_ word: String, among candidates: [String]) -> String? {
-        let limit = max(1, word.count / 3)
-        var best: (candidate: String, distance: Int)?
-        for candidate in candidates {
-            let distance = edits(Array(word.lowercased().unicodeScalars), Array(candidate.unicodeScalars))
-            if distance <= limit, distance < best?.distance ?? .max { best = (candidate, distance) }
-        }
-        return best?.candidate
-    }
-
-    /// Insertions, removals, replacements and swaps of neighbours (optimal string alignment).
-    static func edits(_ a: [Unicode.Scalar], _ b: [Unicode.Scalar]) -> Int {
-        var rows = [Array(0...b.count)]
-        for i in a.indices {
-            var row = [i + 1]
-            for j in b.indices {
-                var least = min(rows[i][j + 1] + 1, row[j] + 1, rows[i][j] + (a[i] == b[j] ? 0 : 1))
-                if i > 0, j > 0, a[i] == b[j - 1], a[i - 1] == b[j] { least = min(least, rows[i - 1][j - 1] + 1) }
-                row.append(least)
-            }
-            rows.append(row)
-        }
-        return rows[a.count][b.count]
-    }
 }

@@ -13,30 +13,30 @@ struct Help: Sendable {
 
     private var commandLineOverview: [String] {
         [
-            "swiftwater talks to a Swiftwater cluster: a key/value store that survives its machines.",
+            "swiftwater is the command-line client for Swiftwater, a replicated key/value store.",
             "",
-            "  swiftwater [OPTIONS] COMMAND …    do one thing",
+            "  swiftwater [OPTIONS] COMMAND …    run one command",
             "  swiftwater [OPTIONS]              open a prompt",
             "",
-            "New here? Start a cluster, and talk to it from another terminal:",
+            "To get started, run a cluster and use it from another terminal:",
             "  swiftwater up",
             "  swiftwater set greeting hello",
             "  swiftwater get greeting",
         ] + chapters([.keys, .cluster, .lab, .tools]) + ["", "Options"] + Self.table(Self.globalOptions)
             + [
                 "", "Exit codes",
-                "  0 done   1 no such key, a condition that does not hold, or a seed that fails",
-                "  2 the cluster answered with an error   64 wrong usage",
-                "  3 no answer in time (a write may or may not have been done; the message says so)",
-                "", "More about one command: swiftwater help COMMAND",
+                "  0 success   1 key not found, condition failed, or simulation failed",
+                "  2 error from the cluster   64 invalid usage",
+                "  3 timeout (the message says whether a write may have been applied)",
+                "", "For details: swiftwater help COMMAND",
             ]
     }
 
     private var promptOverview: [String] {
         Array(chapters([.keys, .cluster, .lab, .prompt]).dropFirst())
             + [
-                "", "Several operations at once, all or none:  set a b; append a 1; get a",
-                "Words with blanks go in quotes, as in a shell; Tab completes; the arrow keys bring lines back.",
+                "", "Run several operations atomically:  set a b; append a 1; get a",
+                "Quote as in a shell; JSON needs no quoting. Tab completes, and the arrow keys recall history.",
             ]
     }
 
@@ -62,7 +62,7 @@ struct Help: Sendable {
     }
 
     private static let globalOptions: [(String, String)] =
-        table(Arguments.connectionOptions) + [("--version", "say which version this is"), ("--help", "this page")]
+        table(Arguments.connectionOptions) + [("--version", "print the version"), ("--help", "print this help")]
 
     private static func table(_ options: [CommandReference.Option]) -> [(String, String)] {
         options.map { option in (option.value.map { "\(option.name) \($0)" } ?? option.name, option.meaning) }
@@ -70,10 +70,10 @@ struct Help: Sendable {
 
     /// What the laboratory has.
     private var lab: [String] {
-        ["lab: faults on purpose, on real members"] + chapters([.lab])
+        ["lab: inject faults into a running cluster"] + chapters([.lab])
             + [
-                "", "A cluster to try it on:  swiftwater up --nodes 5 --enable-faults",
-                "The same is on the dashboard's page Lab. More about one:  \(place == .prompt ? "" : "swiftwater ")help lab partition",
+                "", "Start a test cluster:  swiftwater up --nodes 5 --enable-faults",
+                "Also available on the dashboard's Lab page. For details:  \(place == .prompt ? "" : "swiftwater ")help lab partition",
             ]
     }
 
@@ -88,7 +88,7 @@ struct Help: Sendable {
         if !reference.details.isEmpty { lines += [""] + reference.details }
         if !reference.options.isEmpty { lines += ["", "Options"] + Self.table(Self.table(reference.options)) }
         if !reference.examples.isEmpty {
-            lines += ["", "For example"]
+            lines += ["", "Examples"]
             for example in reference.examples {
                 lines.append("  \(program.isEmpty ? "> " : "$ ")\(program)\(example.line)")
                 lines += example.prints.split(separator: "\n").map { "  \($0)" }

@@ -5,6 +5,8 @@ final class TextReader {
     private enum Encoding { case bytes, littleEndian, bigEndian }
 
     static let maxLineBytes = 256 << 20
+    /// Shared, because a password and then commands may come from the same input. For one thread at a time.
+    nonisolated(unsafe) static let standardInput = TextReader(STDIN_FILENO, named: "standard input")
 
     /// The number of the line that `nextLine` returned last, from 1.
     private(set) var lineNumber = 0

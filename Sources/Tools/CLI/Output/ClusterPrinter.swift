@@ -56,7 +56,7 @@ struct ClusterPrinter: Sendable {
 
     private static func warning(secondsLeft: Int) -> String? {
         guard secondsLeft < Certificate.warnedSeconds else { return nil }
-        return secondsLeft < 0 ? "its certificate has ended" : "its certificate ends in \(secondsLeft / 86_400) days"
+        return secondsLeft < 0 ? "certificate expired" : "certificate expires in \(secondsLeft / 86_400) days"
     }
 
     /// What the members have noticed of one of them.
@@ -66,7 +66,7 @@ struct ClusterPrinter: Sendable {
             if let objection = status.objections.first(where: { $0.name == name }) { return "\(status.name) says: it \(objection.reason)" }
         }
         guard let loss = statuses.flatMap(\.lostEntries).last(where: { $0.name == name }) else { return nil }
-        return "its disk lost entries up to \(loss.through)\(loss.isRestored ? ", and has them again" : ""): check it"
+        return "its disk lost entries up to \(loss.through)\(loss.isRestored ? " (since recovered)" : ""): check it"
     }
 
     private static func json(_ report: MemberReport) -> JSONText {
@@ -176,12 +176,12 @@ struct ClusterPrinter: Sendable {
             return Printed(line: "OK")
         case .notLeader:
             let hint = response.leaderHint.isEmpty ? "no leader is known" : "the leader is at \(response.leaderHint)"
-            return Printed(errors: "the member that was asked does not lead: \(hint)\n", code: .clusterError)
+            return Printed(errors: "the member is not the leader: \(hint)\n", code: .clusterError)
         case .timeout:
             let reason = response.message.isEmpty ? "" : ": \(response.message)"
-            return Printed(errors: "it took too long\(reason)\n", code: .clusterError)
+            return Printed(errors: "timed out\(reason)\n", code: .clusterError)
         case .unspecified:
-            return Printed(errors: "the member answered in a way that this program does not know\n", code: .clusterError)
+            return Printed(errors: "unrecognized response from the member\n", code: .clusterError)
         }
     }
 }

@@ -76,7 +76,7 @@ struct LogPrinter: Sendable {
         case (nil, let configuration?):
             InspectReport.text(configuration)
         case (nil, nil) where record.leases != nil: record.leases.map(typed) ?? ""
-        case (nil, nil): record.kind == .command ? "(\(record.size) bytes that this program cannot read)" : ""
+        case (nil, nil): record.kind == .command ? "(\(record.size) bytes in an unknown format)" : ""
         }
     }
 

@@ -18,6 +18,14 @@ extension Printed {
         self.init(output: lines.flatMap { Array($0.utf8) + [10] }, code: code)
     }
 
+    /// Names the input line in an error, whether that is text or a JSON object.
+    func onLine(_ number: Int) -> Printed {
+        guard code != .done, !errors.isEmpty else { return self }
+        let isJSON = errors.hasPrefix(#"{""#) && errors.hasSuffix("}\n")
+        return Printed(
+            output: output, errors: isJSON ? "\(errors.dropLast(2)),\"line\":\(number)}\n" : "line \(number): \(errors)", code: code)
+    }
+
     /// For `--output json`: an error that is plain text becomes `{"error": …}`.
     var withErrorAsJSON: Printed {
         guard code != .done, !errors.isEmpty, !errors.hasPrefix(#"{""#) else { return self }

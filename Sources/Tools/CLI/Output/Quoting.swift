@@ -41,9 +41,24 @@ enum Quoting {
         }
     }
 
-    private static func escaped(_ bytes: Bytes) -> String {
-        var result = "$'"
-        var rest = bytes.array[...]
+    /// Escapes whatever a terminal would interpret, except newlines and tabs. Valid JSON stays valid.
+    static func forTerminal(_ bytes: [UInt8]) -> [UInt8] {
+        func isSafe(_ byte: UInt8) -> Bool { byte >= 0x20 && byte < 0x7f || byte == 9 || byte == 10 }
+        if bytes.allSatisfy(isSafe) { return bytes }
+        return Array(escaping(bytes) { isSafe($0) ? String(Unicode.Scalar($0)) : $0 == 0x7f ? "\\u007f" : escaped($0) }.utf8)
+    }
+
+    /// Printable text as it is, and anything else in `$'…'`.
+    static func oneLine(_ bytes: Bytes) -> String {
+        bytes.utf8String.flatMap { $0.unicodeScalars.allSatisfy(isShowable) ? $0 : nil } ?? escaped(bytes)
+    }
+
+    private static func escaped(_ bytes: Bytes) -> String { "$'" + escaping(bytes.array) { escaped($0) } + "'" }
+
+    /// `single` shows a byte that is not part of a multibyte character.
+    private static func escaping(_ bytes: [UInt8], single: (UInt8) -> String) -> String {
+        var result = ""
+        var rest = bytes[...]
         while let first = rest.first {
             let length = sequenceLength(first)
             let piece = rest.prefix(length)
@@ -51,11 +66,11 @@ enum Quoting {
                 result += isShowable(scalar) ? text : "\\u" + hexadecimal(UInt64(scalar.value)).suffix(4)
                 rest = rest.dropFirst(length)
             } else {
-                result += escaped(first)
+                result += single(first)
                 rest = rest.dropFirst()
             }
         }
-        return result + "'"
+        return result
     }
 
     /// The length that the first byte of a UTF-8 sequence announces.

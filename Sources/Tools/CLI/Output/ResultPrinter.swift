@@ -46,9 +46,9 @@ struct ResultPrinter: Sendable {
             told.append(("revision", answer.revision))
             return Printed(line: JSONText.of(told).text, code: code)
         }
-        let done = transaction.otherwise.isEmpty ? "nothing was done" : "what stands behind 'else' was done"
+        let done = transaction.otherwise.isEmpty ? "nothing was changed" : "ran the else branch"
         return Printed(
-            output: answer.results.flatMap { line($0) + [10] }, errors: answer.succeeded ? "" : "a condition does not hold: \(done)\n",
+            output: answer.results.flatMap { line($0) + [10] }, errors: answer.succeeded ? "" : "condition failed: \(done)\n",
             code: code)
     }
 
@@ -123,7 +123,8 @@ struct ResultPrinter: Sendable {
 
     /// One key a line; at the prompt as one would type them.
     func keys(_ keys: [Bytes]) -> [UInt8] {
-        keys.flatMap { (style == .prompt ? Array(Quoting.word($0).utf8) : $0.array) + [10] }
+        guard style == .prompt || outputIsTerminal else { return keys.flatMap { $0.array + [10] } }
+        return Printed(lines: keys.map(style == .prompt ? Quoting.word : Quoting.oneLine)).output
     }
 
     /// Key and value as one would type them, a line each.

@@ -14,7 +14,7 @@ enum StatusLine {
         mutating func draw(_ line: String) {
             guard isVisible, isDrawn || !line.isEmpty else { return }
             isDrawn = !line.isEmpty
-            _ = write(Array("\r\(line)\u{1b}[K".utf8), to: STDERR_FILENO)
+            _ = write([13] + Quoting.forTerminal(Array(line.utf8)) + Array("\u{1b}[K".utf8), to: STDERR_FILENO)
         }
     }
 

@@ -3,16 +3,20 @@ import Dispatch
 import Glibc
 import Synchronization
 
-/// Writes all of it to standard output. False when nobody reads it any more.
+let outputIsTerminal = isatty(STDOUT_FILENO) == 1
+/// The most that a value or a transaction may take.
+let maxInputBytes = 64 << 20
+
+/// Writes all of it to standard output, escaped if that is a terminal. False when nobody reads it any more.
 @Sendable func writeAll(_ bytes: [UInt8]) -> Bool {
     StatusLine.makeWay()
-    return write(bytes, to: STDOUT_FILENO)
+    return write(outputIsTerminal ? Quoting.forTerminal(bytes) : bytes, to: STDOUT_FILENO)
 }
 
 /// Writes to standard error. When even that fails, there is nobody left to tell.
 func writeErrors(_ text: String) {
     StatusLine.makeWay()
-    _ = write(Array(text.utf8), to: STDERR_FILENO)
+    _ = write(StatusLine.isVisible ? Quoting.forTerminal(Array(text.utf8)) : Array(text.utf8), to: STDERR_FILENO)
 }
 
 /// All of it; false, and errno, when that cannot be done.
@@ -46,13 +50,13 @@ func readAll(_ descriptor: Int32, limit: Int) -> [UInt8]? {
     return bytes
 }
 
-/// All of a value or a transaction. Input over the limit is refused, never cut.
+/// All of a value, byte for byte. Input over the limit is refused, never cut.
 func readInput(_ descriptor: Int32, named name: String) throws(UsageError) -> [UInt8] {
-    let limit = 64 << 20
+    let limit = maxInputBytes
     guard let bytes = readAll(descriptor, limit: limit + 1) else {
         throw UsageError("cannot read \(name): \(String(cString: strerror(errno)))")
     }
-    guard bytes.count <= limit else { throw UsageError("\(name) is longer than \(limit >> 20) MiB, more than a request can hold") }
+    guard bytes.count <= limit else { throw UsageError("\(name) exceeds the request limit of \(limit >> 20) MiB") }
     return bytes
 }
 

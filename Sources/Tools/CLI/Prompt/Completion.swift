@@ -9,10 +9,12 @@ struct Completion: Equatable, Sendable {
     var insertion: String?
     /// What could be meant, when it is more than one.
     var choices: [String] = []
+    /// There are more choices than are shown.
+    var hasMore = false
 
     /// What has to be looked up in the cluster.
     enum Lookup: Equatable, Sendable {
-        /// Keys that begin with these bytes.
+        /// Keys that begin with these bytes, or a sample of them (`sampleKeys`).
         case keys(Bytes)
         case members
     }
@@ -24,7 +26,13 @@ struct Completion: Equatable, Sendable {
     init(of line: Substring, lookUp: (Lookup) -> [Bytes]) {
         let text = Array(line.utf8)
         let cursor = ShellWords.unfinished(text)
-        let candidates = Self.candidates(cursor, lookUp).filter { $0.hasPrefix(cursor.word) }
+        var isName = false
+        let offered = Self.candidates(cursor) {
+            isName = true
+            return lookUp($0)
+        }
+        // Keys and member names are case-sensitive; the grammar's own words are not.
+        let candidates = offered.filter { isName ? $0.hasPrefix(cursor.word) : $0.keyword.hasPrefix(cursor.word.keyword) }
         guard !candidates.isEmpty else { return }
         let typed = String(decoding: text.suffix(cursor.length), as: UTF8.self)
         if candidates.count == 1 {
@@ -34,7 +42,9 @@ struct Completion: Equatable, Sendable {
             let word = Quoting.word(shared)
             insertion = word.hasPrefix("\"") ? String(word.dropLast()) : word
         } else {
-            choices = candidates.sorted().prefix(Self.limit).map { Quoting.word($0) }
+            let shown = Set(candidates.count > Self.limit ? candidates.map { Self.folder(of: $0, under: cursor.word) ?? $0 } : candidates)
+            hasMore = shown.count > Self.limit
+            choices = shown.sorted().prefix(Self.limit).map { Quoting.word($0) }
             return
         }
         if insertion == typed + " " || insertion?.hasPrefix(typed) == true {
@@ -47,17 +57,17 @@ struct Completion: Equatable, Sendable {
 
     /// What could stand there; not all of it begins with what is typed.
     private static func candidates(_ cursor: ShellWords.Unfinished, _ lookUp: (Lookup) -> [Bytes]) -> [Bytes] {
-        var before = cursor.before[...]
+        var before = cursor.before.enumerated().map { $0 == 0 ? Bytes(utf8: $1.keyword) : $1 }[...]
         if before.first == "transaction" || before.first == "help" {
             guard before.count > 1 || before.first == "help" else { return commands(cursor.word, chapter: .keys) }
             if before.count == 2, before.last == "lab" { return experiments }
             before = before.first == "help" ? before : before.dropFirst()
         }
-        guard var name = before.first?.utf8String else { return commands(cursor.word, chapter: nil) }
+        guard var name = before.first?.keyword else { return commands(cursor.word, chapter: nil) }
         if name == CommandReference.lab {
             guard before.count > 1 else { return experiments }
             before = before.dropFirst()
-            name += " \(before.first?.utf8String ?? "")"
+            name += " \(before.first?.keyword ?? "")"
         }
         guard let reference = CommandReference.atPrompt.first(where: { $0.name == name || $0.aliases.contains(name) })
         else { return [] }
@@ -121,6 +131,7 @@ struct Completion: Equatable, Sendable {
 
     /// Names of commands, and aliases when no name fits.
     private static func commands(_ word: Bytes, chapter: CommandReference.Chapter?) -> [Bytes] {
+        let word = Bytes(utf8: word.keyword)
         let known = CommandReference.atPrompt.filter { chapter == nil || $0.chapter == chapter }
         let alone = known.filter { $0.chapter != .lab }.map(\.name) + (known.contains { $0.chapter == .lab } ? [CommandReference.lab] : [])
         let names = alone.map { Bytes(utf8: $0) }.filter { $0.hasPrefix(word) }
@@ -129,7 +140,7 @@ struct Completion: Equatable, Sendable {
     }
 
     /// The longest common beginning that ends between characters.
-    private static func commonPrefix(_ words: [Bytes]) -> Bytes? {
+    static func commonPrefix(_ words: [Bytes]) -> Bytes? {
         var length = words.map(\.count).min() ?? 0
         for word in words.dropFirst() {
             while length > 0, word[0..<length] != words[0][0..<length] { length -= 1 }
@@ -147,6 +158,6 @@ struct Completion: Equatable, Sendable {
             stride(from: row, to: choices.count, by: rows).map { place in
                 place + rows < choices.count ? TextTable.padded(choices[place], to: width, .left) : choices[place]
             }.joined()
-        }.joined(separator: "\n")
+        }.joined(separator: "\n") + (hasMore ? "\n(more matches not shown)" : "")
     }
 }

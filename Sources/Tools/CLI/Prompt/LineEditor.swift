@@ -3,11 +3,12 @@ import Glibc
 
 /// Where a prompt's lines come from.
 protocol LineSource: AnyObject {
-    func next() -> LineInput
+    func next(isContinuation: Bool) -> LineInput
 }
 
 enum LineInput: Equatable, Sendable {
-    case line(String)
+    case line([UInt8])
+    case unreadable(UsageError)
     /// Ctrl-C: the line is given up.
     case interrupted
     /// Ctrl-D, or the end of the file.
@@ -16,8 +17,14 @@ enum LineInput: Equatable, Sendable {
 
 /// Lines from a file or a pipe: no prompt, no editing.
 final class PlainLines: LineSource {
-    func next() -> LineInput {
-        readLine(strippingNewline: true).map(LineInput.line) ?? .end
+    func next(isContinuation: Bool) -> LineInput {
+        do {
+            guard let line = try TextReader.standardInput.nextLine() else { return .end }
+            // Concatenated files have a byte order mark each.
+            return .line(line.starts(with: [0xef, 0xbb, 0xbf]) ? Array(line.dropFirst(3)) : line)
+        } catch {
+            return .unreadable(error)
+        }
     }
 }
 
@@ -28,6 +35,8 @@ final class LineEditor: LineSource {
     private let editor: OpaquePointer
     private let past: OpaquePointer
     fileprivate let prompt: UnsafeMutablePointer<CChar>
+    fileprivate let continuationPrompt: UnsafeMutablePointer<CChar> = strdup("...> ")
+    fileprivate var isContinuation = false
     fileprivate let complete: (Substring) -> Completion
     fileprivate var isInterrupted = false
 
@@ -50,7 +59,10 @@ final class LineEditor: LineSource {
         self.prompt = strdup(prompt)
         self.complete = complete
         edit_set_client_data(editor, Unmanaged.passUnretained(self).toOpaque())
-        edit_set_prompt(editor) { LineEditor.of($0).prompt }
+        edit_set_prompt(editor) {
+            let own = LineEditor.of($0)
+            return own.isContinuation ? own.continuationPrompt : own.prompt
+        }
         edit_set_mode(editor, "emacs")
         edit_set_signals(editor, 1)
         edit_history_set_size(past, Int32(Self.historyLength))
@@ -72,15 +84,17 @@ final class LineEditor: LineSource {
         el_end(editor)
         history_end(past)
         free(prompt)
+        free(continuationPrompt)
     }
 
-    func next() -> LineInput {
+    func next(isContinuation: Bool) -> LineInput {
         var count: Int32 = 0
+        self.isContinuation = isContinuation
         isInterrupted = false
         guard let text = el_gets(editor, &count), count > 0 else { return .end }
         if isInterrupted { return .interrupted }
-        var line = String(cString: text)
-        if line.hasSuffix("\n") { line.removeLast() }
+        var line = Array(UnsafeRawBufferPointer(start: text, count: strlen(text)))
+        if line.last == 10 { line.removeLast() }
         return .line(line)
     }
 

@@ -65,7 +65,7 @@ struct Prompt: Sendable {
             let leader = status.leader.isEmpty ? "no leader at the moment" : "\(status.leader) leads"
             return Printed(line: "Swiftwater \(status.version): \(members), \(leader). Type help, or Ctrl-D to leave.")
         } catch {
-            return Printed(line: "No member answers yet: \(error)\nType help, or Ctrl-D to leave.")
+            return Printed(line: "No member is reachable: \(error)\nType help, or Ctrl-D to leave.")
         }
     }
 
@@ -73,22 +73,31 @@ struct Prompt: Sendable {
         _ source: some LineSource, isTerminal: Bool, remember: (String) -> Void = { _ in }
     ) -> ExitCode {
         var worst = ExitCode.done
+        var reader = CommandReader(source)
         while true {
-            switch source.next() {
+            switch reader.next() {
+            case .unreadable(let error):
+                show(Printed(errors: "\(error)\n", code: .usage))
+                return .usage
             case .end:
                 if isTerminal { show(Printed(line: "")) }
                 return isTerminal ? .done : worst
             case .interrupted:
                 continue
             case .line(let line):
-                if HistoryFile.isWorthKeeping(line) { remember(line) }
+                // The history holds single lines, and JSON means the same on one.
+                if isTerminal, let text = String(validating: line.map { $0 == 10 ? 32 : $0 }, as: UTF8.self),
+                    HistoryFile.isWorthKeeping(text)
+                {
+                    remember(text)
+                }
                 let printed: Printed
                 switch understand(line) {
                 case .leave: return isTerminal ? .done : worst
                 case .show(let answer): printed = answer
                 case .ask(let request): printed = StatusLine.during(request.activity) { interruptibly { await runner.run(request) } }
                 }
-                show(printed)
+                show(printed, line: isTerminal ? nil : reader.lineNumber)
                 worst = max(worst, printed.code)
             }
         }
@@ -101,7 +110,7 @@ struct Prompt: Sendable {
         case leave
     }
 
-    func understand(_ line: String) -> Step {
+    func understand(_ line: some Collection<UInt8>) -> Step {
         do throws(UsageError) {
             switch try grammar.parse(line: line) {
             case nil:
@@ -112,11 +121,11 @@ struct Prompt: Sendable {
                 return .show(Printed(lines: Help(.prompt).overview))
             case .help(let name?):
                 guard let lines = Help(.prompt).about(name) else {
-                    throw UsageError("there is no command '\(name)'", hint: "try: help")
+                    throw UsageError("unknown command '\(name)'", hint: "try: help")
                 }
                 return .show(Printed(lines: lines))
             case .transactionFromInput:
-                throw Grammar.wrongCount("transaction", "its operations are missing")
+                throw Grammar.wrongCount("transaction", "no operations given")
             case .request(let request):
                 return .ask(request)
             }
@@ -125,15 +134,16 @@ struct Prompt: Sendable {
         }
     }
 
-    private func show(_ printed: Printed) {
+    private func show(_ printed: Printed, line: Int? = nil) {
         _ = writeAll(printed.output)
-        writeErrors(runner.style == .json ? printed.withErrorAsJSON.errors : printed.errors)
+        let shown = runner.style == .json ? printed.withErrorAsJSON : printed
+        writeErrors((line.map(shown.onLine) ?? shown).errors)
     }
 
     // MARK: Completion
 
     /// How long Tab may wait for the cluster.
-    private static let lookUpTimeout = Interval.milliseconds(400)
+    private static let lookUpTimeout = Interval.seconds(2)
 
     /// Asked from the editor, which holds the thread: the answer is waited for.
     private static func lookUp(_ what: Completion.Lookup, _ client: Client) -> [Bytes] {
@@ -141,9 +151,7 @@ struct Prompt: Sendable {
             do throws(ClientError) {
                 switch what {
                 case .keys(let prefix):
-                    // What this member has is good enough, and it has it without asking others.
-                    return try await client.keys(
-                        prefix: prefix, limit: UInt64(Completion.limit), consistency: .local)
+                    return try await Completion.sampleKeys(under: prefix, client)
                 case .members:
                     return try await client.status().members.map { Bytes(utf8: $0.name) }.sorted()
                 }

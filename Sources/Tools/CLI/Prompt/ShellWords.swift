@@ -7,6 +7,8 @@ import Base
 /// - `'…'` keeps everything; `"…"` keeps everything but the backslash before `"`, `\`, `$`, a backquote or the end
 ///   of a line; a backslash outside of quotes keeps the character after it.
 /// - `$'…'` knows `\n`, `\t`, `\xNN`, `\uNNNN` and the rest of what bash knows: how any byte can be typed.
+/// - Unlike a shell, it keeps an unquoted JSON object or array as one word, exactly as typed. It refuses malformed JSON that would lose
+///   its quotes, and a Windows path that would lose its backslashes.
 struct ShellWords {
     /// What stands after a half-typed line: for completion.
     struct Unfinished: Equatable {
@@ -25,6 +27,11 @@ struct ShellWords {
         case lonelyBackslash(column: Int)
         /// `\x` or `\u` in `$'…'` without hexadecimal digits.
         case badEscape(column: Int)
+        /// An unquoted backslash before a letter or digit.
+        case strayBackslash(column: Int)
+        /// The text ends inside a JSON value.
+        case openJSON(column: Int)
+        case malformedJSON(column: Int)
     }
 
     private let line: [UInt8]
@@ -33,6 +40,9 @@ struct ShellWords {
     private var words: [Bytes] = []
     private var word: [UInt8] = []
     private var wordStart: Int?
+    /// Unquoted brackets that are open in this word.
+    private var openBrackets = 0
+    private var statementStarts: [Int] = []
 
     private init(_ line: [UInt8]) { self.line = line }
 
@@ -46,6 +56,31 @@ struct ShellWords {
 
     static func statements(in text: String) throws(Failure) -> [[Bytes]] {
         try statements(in: Array(text.utf8))
+    }
+
+    /// The statements of a file, and the line on which each starts.
+    static func numberedStatements(in text: [UInt8]) throws(UsageError) -> (statements: [[Bytes]], lines: [Int]) {
+        var lexer = ShellWords(text)
+        do { try lexer.run() } catch {
+            let lines = text.prefix(error.column).split(separator: 10, omittingEmptySubsequences: false)
+            throw UsageError("line \(lines.count): \(error.message(column: lines.last?.count ?? 1))")
+        }
+        lexer.endStatement()
+        var (number, counted) = (1, 0)
+        let lines = lexer.statementStarts.map { start in
+            number += text[counted..<start].count { $0 == 10 }
+            counted = start
+            return number
+        }
+        return (lexer.statements, lines)
+    }
+
+    /// The offset of a JSON value that the next line may continue.
+    static func startOfOpenJSON(in text: [UInt8]) -> Int? {
+        guard text.contains(where: { JSONExtent.opens($0) }) else { return nil }
+        var lexer = ShellWords(text)
+        do { try lexer.run() } catch { if case .openJSON(let column) = error { return column - 1 } }
+        return nil
     }
 
     /// Where a half-typed line ends. A quote may still be open.
@@ -68,28 +103,57 @@ struct ShellWords {
                 endStatement()
                 offset += 1
             case UInt8(ascii: "#") where wordStart == nil:
-                while offset < line.count, line[offset] != UInt8(ascii: "\n") { offset += 1 }
+                while offset < line.count, line[offset] != UInt8(ascii: "\n"), line[offset] != UInt8(ascii: "\r") { offset += 1 }
             default:
-                if wordStart == nil { wordStart = offset }
+                if wordStart == nil {
+                    wordStart = offset
+                    if words.isEmpty { statementStarts.append(offset) }
+                    if JSONExtent.opens(byte), try readJSON() { continue }
+                }
                 try readPiece(byte)
             }
         }
     }
 
+    private func endsWord(at place: Int) -> Bool { place >= line.count || " \t\r\n;".utf8.contains(line[place]) }
+
+    /// False for an ordinary word that starts with a bracket, such as `{user}:1` or `[::1]:7401`.
+    private mutating func readJSON() throws(Failure) -> Bool {
+        var json = JSONExtent()
+        json.read(line[offset...])
+        if json.state == .open { throw .openJSON(column: offset + 1) }
+        let text = line[offset..<offset + json.length]
+        let isMeantAsJSON = text.contains(UInt8(ascii: "\"")) || text.contains(10)
+        guard json.state == .closed, endsWord(at: text.endIndex), isMeantAsJSON || text.contains(UInt8(ascii: ",")) else {
+            if isMeantAsJSON { throw .malformedJSON(column: offset + 1) }
+            return false
+        }
+        word += text
+        offset = text.endIndex
+        return true
+    }
+
     /// One quoted run, one escaped character or one plain byte.
     private mutating func readPiece(_ byte: UInt8) throws(Failure) {
         switch byte {
+        case UInt8(ascii: "'") where openBrackets > 0, UInt8(ascii: "\"") where openBrackets > 0:
+            throw .malformedJSON(column: (wordStart ?? offset) + 1)
         case UInt8(ascii: "'"):
             try readQuoted("'")
         case UInt8(ascii: "\""):
             try readQuoted("\"") { $0.readDoubleQuotedEscape() }
+            // As in "{"a":1}", where the second quote was not meant to close the first.
+            if JSONExtent.opens(word.first), !endsWord(at: offset) { throw .malformedJSON(column: (wordStart ?? offset) + 1) }
         case UInt8(ascii: "$") where offset + 1 < line.count && line[offset + 1] == UInt8(ascii: "'"):
             try readQuoted("'", opening: 2) { (words) throws(Failure) in try words.readEscape() }
         case UInt8(ascii: "\\"):
             guard offset + 1 < line.count else { throw .lonelyBackslash(column: offset + 1) }
+            let next = Character(Unicode.Scalar(line[offset + 1]))
+            if !next.isASCII || next.isLetter || next.isNumber { throw .strayBackslash(column: offset + 1) }
             if line[offset + 1] != UInt8(ascii: "\n") { word.append(line[offset + 1]) }
             offset += 2
         default:
+            if JSONExtent.opens(byte) { openBrackets += 1 } else if openBrackets > 0, "}]".utf8.contains(byte) { openBrackets -= 1 }
             word.append(byte)
             offset += 1
         }
@@ -125,6 +189,7 @@ struct ShellWords {
         words.append(Bytes(word))
         word.removeAll()
         wordStart = nil
+        openBrackets = 0
     }
 
     private mutating func endStatement() {
@@ -149,14 +214,16 @@ extension ShellWords {
         case UInt8(ascii: "f"): word.append(12)
         case UInt8(ascii: "v"): word.append(11)
         case UInt8(ascii: "e"): word.append(27)
-        case UInt8(ascii: "0"): word.append(0)
+        case UInt8(ascii: "0")...UInt8(ascii: "7"):
+            offset -= 1
+            word.append(UInt8(truncatingIfNeeded: readNumber(atMost: 3, radix: 8) ?? 0))
         case UInt8(ascii: "\\"), UInt8(ascii: "'"), UInt8(ascii: "\""), UInt8(ascii: "?"): word.append(letter)
         case UInt8(ascii: "x"):
-            guard let number = readHexadecimal(atMost: 2) else { throw .badEscape(column: column) }
+            guard let number = readNumber(atMost: 2) else { throw .badEscape(column: column) }
             word.append(UInt8(number))
         case UInt8(ascii: "u"), UInt8(ascii: "U"):
             let digits = letter == UInt8(ascii: "u") ? 4 : 8
-            guard let number = readHexadecimal(atMost: digits), let scalar = Unicode.Scalar(number) else {
+            guard let number = readNumber(atMost: digits), let scalar = Unicode.Scalar(number) else {
                 throw .badEscape(column: column)
             }
             word.append(contentsOf: String(scalar).utf8)
@@ -164,11 +231,11 @@ extension ShellWords {
         }
     }
 
-    private mutating func readHexadecimal(atMost limit: Int) -> UInt32? {
+    private mutating func readNumber(atMost limit: Int, radix: UInt32 = 16) -> UInt32? {
         var number: UInt32 = 0
         var count = 0
-        while count < limit, offset < line.count, let digit = Character(Unicode.Scalar(line[offset])).hexDigitValue {
-            number = number << 4 | UInt32(digit)
+        while count < limit, offset < line.count, let digit = Character(Unicode.Scalar(line[offset])).hexDigitValue, digit < radix {
+            number = number * radix + UInt32(digit)
             count += 1
             offset += 1
         }
@@ -177,11 +244,25 @@ extension ShellWords {
 }
 
 extension ShellWords.Failure: CustomStringConvertible {
-    var description: String {
+    var description: String { message(column: column) }
+
+    fileprivate var column: Int {
         switch self {
-        case .openQuote(let quote, let column): "the \(quote) at column \(column) is never closed"
-        case .lonelyBackslash(let column): "there is nothing after the backslash at column \(column)"
-        case .badEscape(let column): "the escape at column \(column) needs hexadecimal digits of a character"
+        case .openQuote(_, let column), .lonelyBackslash(let column), .badEscape(let column), .strayBackslash(let column),
+            .openJSON(let column), .malformedJSON(let column):
+            column
+        }
+    }
+
+    fileprivate func message(column: Int) -> String {
+        switch self {
+        case .openQuote(let quote, _): "the \(quote) at column \(column) is never closed"
+        case .lonelyBackslash: "trailing backslash at column \(column)"
+        case .badEscape: "invalid hexadecimal escape at column \(column)"
+        case .strayBackslash: "the backslash at column \(column) would be dropped; use '…' to keep it, or $'…' for escapes"
+        case .openJSON: "unterminated JSON at column \(column); to use it as typed, put it in single quotes"
+        case .malformedJSON:
+            "the argument at column \(column) is not JSON and would lose its quotes; enclose it in the other kind of quotes"
         }
     }
 }

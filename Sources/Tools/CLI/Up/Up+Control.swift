@@ -50,13 +50,13 @@ extension Up {
     func openControl(_ feed: AsyncStream<Event>.Continuation) -> LocalListener? {
         do throws(LocalSocket.Failure) {
             return try LocalListener(in: plan.directory) { question in
-                guard let order = UpOrder(question) else { return "no that is no order: \(question)" }
+                guard let order = UpOrder(question) else { return "no invalid command: \(question)" }
                 let answer = Answer()
                 feed.yield(.order(order, answer))
-                return answer.take(within: Self.orderPatience) ?? "no it takes too long"
+                return answer.take(within: Self.orderPatience) ?? "no timed out"
             }
         } catch {
-            print("swiftwater up: nobody can stop or restart members through the laboratory: \(error)")
+            print("swiftwater up: lab stop and lab restart are unavailable: \(error)")
             return nil
         }
     }
@@ -64,14 +64,14 @@ extension Up {
     func obey(_ order: UpOrder, _ answer: Answer, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members) {
         guard case .member(let verb, let name, let fromPage) = order else { return answer.put("ok\n" + listing(members)) }
         guard let member = plan.members.first(where: { $0.name == name }) else {
-            return answer.put("no there is no member '\(name)'; there are \(plan.members.map(\.name).joined(separator: ", "))")
+            return answer.put("no unknown member '\(name)'; members are \(plan.members.map(\.name).joined(separator: ", "))")
         }
         guard members.hasLeader, !members.isStopping else {
             return answer.put(
-                "no " + (members.isStopping ? "the cluster is being stopped" : "the cluster has not got its first leader yet"))
+                "no " + (members.isStopping ? "the cluster is being stopped" : "the cluster has not elected its first leader yet"))
         }
         guard let child = members.running[name] else {
-            guard verb == .restart else { return answer.put("no \(name) does not run; it can be restarted") }
+            guard verb == .restart else { return answer.put("no \(name) is not running; restart it first") }
             return restart(member, answer, feed, &members)
         }
         // The page is served by the members: without any, nobody could start them from there again.
@@ -79,7 +79,7 @@ extension Up {
             other != name && members.ordered[other] == nil && !Self.isFrozen(child.id)
         }
         guard !fromPage || verb == .resume || isAnotherServing else {
-            return answer.put("no \(name) is the last member that runs, and the page needs one; `swiftwater lab` can stop it")
+            return answer.put("no \(name) is the last member that runs, and the dashboard needs one; use `swiftwater lab stop`")
         }
         switch verb {
         case .stop, .terminate, .restart:
@@ -89,12 +89,12 @@ extension Up {
             if verb == .terminate { child.signal(SIGCONT) }
         case .freeze:
             child.freeze()
-            print("\(name) is frozen, as ordered.")
-            answer.put("ok \(name) is frozen: it is there, and does nothing")
+            print("\(name) is frozen on request.")
+            answer.put("ok \(name) is frozen")
         case .resume:
             child.signal(SIGCONT)
-            print("\(name) goes on, as ordered.")
-            answer.put("ok \(name) goes on")
+            print("\(name) resumed on request.")
+            answer.put("ok \(name) resumed")
         }
     }
 
@@ -107,10 +107,10 @@ extension Up {
         }
         if let (_, answer) = orders.first(where: { $0.0 == .restart }) {
             restart(member, answer, feed, &members)
-            for (_, other) in orders.filter({ $0.0 == .restart }).dropFirst() { other.put("ok \(name) runs again") }
+            for (_, other) in orders.filter({ $0.0 == .restart }).dropFirst() { other.put("ok \(name) restarted") }
         } else {
             members.stopped.insert(name)
-            print("\(name) is stopped, as ordered.")
+            print("\(name) is stopped on request.")
         }
         return true
     }
@@ -121,8 +121,8 @@ extension Up {
         guard !members.isStopping else { return answer.put("no the cluster is being stopped") }
         do throws(Failure) {
             let child = try start(member, feed, &members)
-            print("\(member.name) runs again, as ordered: process \(child.id).")
-            answer.put("ok \(member.name) runs again, as process \(child.id)")
+            print("\(member.name) restarted on request: process \(child.id).")
+            answer.put("ok \(member.name) restarted as process \(child.id)")
         } catch {
             answer.put("no \(error)")
         }

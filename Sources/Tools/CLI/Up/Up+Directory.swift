@@ -15,7 +15,7 @@ struct DirectoryLock {
         guard descriptor >= 0 else { throw Failure(cannot: "open", path) }
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
             close(descriptor)
-            throw Failure("another `swiftwater up` runs in \(directory)")
+            throw Failure("another `swiftwater up` is running in \(directory)")
         }
         self.descriptor = descriptor
     }
@@ -37,7 +37,7 @@ func makeDirectory(_ path: String) throws(Failure) {
     }
 }
 
-/// All of a small file (1 MiB at most); nil when there is none.
+/// The lines of a small text file (1 MiB at most); nil when there is none.
 func readSmallFile(_ path: String) throws(Failure) -> [UInt8]? {
     let descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
@@ -45,8 +45,7 @@ func readSmallFile(_ path: String) throws(Failure) -> [UInt8]? {
         throw Failure(cannot: "open", path)
     }
     defer { close(descriptor) }
-    guard let bytes = readAll(descriptor, limit: 1 << 20) else { throw Failure(cannot: "read", path) }
-    return bytes
+    do { return try TextReader(descriptor, named: path).remainingText(limit: 1 << 20) } catch { throw Failure(error.message) }
 }
 
 /// Writes a small file as a whole: a reader sees the old or the new one.
@@ -95,12 +94,12 @@ extension Up {
                 Self.program(of: id) == server
             else { continue }
             throw Failure(
-                "\(member.name) still runs as process \(id), from an earlier start. Stop it first: kill \(id)")
+                "\(member.name) is still running as process \(id) from an earlier start. Stop it first: kill \(id)")
         }
         for member in plan.members {
             if isTaken(member.address) {
                 throw Failure(
-                    "the port of \(member.name), \(member.address), is in use: by another cluster? See --base-port")
+                    "the port of \(member.name), \(member.address), is in use; choose another --base-port")
             }
             if let http = member.http, isTaken(http) {
                 throw Failure(

@@ -36,7 +36,7 @@ extension Up {
             guard case .failure(let failure) = report.answer else { return nil }
             return "\(report.endpoint): \(failure.brief)"
         }
-        feed.yield(.noLeader(silent.isEmpty ? "all members answer, and none of them leads" : silent.joined(separator: "; ")))
+        feed.yield(.noLeader(silent.isEmpty ? "all members respond, but none is the leader" : silent.joined(separator: "; ")))
     }
 
     private func sendRequest(_ client: Client, _ feed: AsyncStream<Event>.Continuation) async {

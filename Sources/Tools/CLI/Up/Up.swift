@@ -121,7 +121,7 @@ struct Up: Sendable {
                 unlink("\(plan.directory)/\(name).pid")
                 if !settle(name, feed, &members), !members.isStopping { report(name, ending) }
                 if isNew, !members.hasLeader, !members.isStopping {
-                    print("A new cluster needs all its members once: giving up.")
+                    print("A new cluster cannot form without all its members; giving up.")
                     members.code = .clusterError
                     stop(&members, feed)
                 }
@@ -140,7 +140,7 @@ struct Up: Sendable {
                 members.code = max(members.code, printed.code)
             case .wantsUser:
                 members.hasLeader = true
-                print("The members run, and authentication is on: swiftwater --endpoints \(plan.members[0].address) login NAME")
+                print("The members are running and authentication is on: swiftwater --endpoints \(plan.members[0].address) login NAME")
             case .noLeader(let why):
                 print("No leader after \(Durations.short(Self.patience)): \(why)")
                 print("Their logs are in \(plan.directory)/*.log; Ctrl-C stops them all.")

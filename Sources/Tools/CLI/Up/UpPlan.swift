@@ -39,12 +39,12 @@ struct UpPlan: Equatable, Sendable {
             if let nodes, nodes != members.count {
                 throw UsageError(
                     "\(directory) holds a cluster of \(members.count) members, not \(nodes)",
-                    hint: "leave --nodes out to start it, or name another --data-dir for a new one")
+                    hint: "omit --nodes to start it, or choose another --data-dir for a new one")
             }
             if let basePort, basePort != members[0].address.port {
                 throw UsageError(
                     "\(directory) holds a cluster whose ports begin at \(members[0].address.port), not \(basePort)",
-                    hint: "leave --base-port out to start it, or name another --data-dir for a new one")
+                    hint: "omit --base-port to start it, or choose another --data-dir for a new one")
             }
             if let httpBasePort { try serveHTTP(from: Int(httpBasePort)) }
             return
@@ -52,12 +52,12 @@ struct UpPlan: Equatable, Sendable {
         let count = nodes ?? Self.defaultNodes
         let first = Int(basePort ?? Self.defaultPort)
         guard (1...Self.maxNodes).contains(count) else {
-            throw UsageError("--nodes is a number from 1 to \(Self.maxNodes), not \(count)")
+            throw UsageError("--nodes must be from 1 to \(Self.maxNodes), not \(count)")
         }
         guard first > 0, first + count <= Self.firstEphemeralPort else {
             throw UsageError(
                 "--base-port \(first) leaves no room for \(count) ports below \(Self.firstEphemeralPort)",
-                hint: "from there on the system gives ports to outgoing connections")
+                hint: "higher ports are reserved for outgoing connections")
         }
         members = (0..<count).map {
             Member(name: "n\($0 + 1)", address: Endpoint(host: "127.0.0.1", port: UInt16(first + $0)))
@@ -70,7 +70,7 @@ struct UpPlan: Equatable, Sendable {
         let ports = first..<first + members.count
         guard first > 0, ports.upperBound <= Self.firstEphemeralPort else {
             throw UsageError(
-                "the dashboards' ports from \(first) on are not all below \(Self.firstEphemeralPort)",
+                "dashboard ports starting at \(first) must all be below \(Self.firstEphemeralPort)",
                 hint: "choose others with --http-base-port")
         }
         if let member = members.first(where: { ports.contains(Int($0.address.port)) }) {
@@ -154,9 +154,9 @@ extension UpPlan {
         let scheme = usesTLS ? "https" : "http"
         let dashboard = members[0].http.map { ["The dashboard, at any member: \(scheme)://\($0)/\(key)", ""] } ?? []
         return dashboard + ["Try, in another terminal:"] + (export.map { ["  " + $0] } ?? []) + [
-            line("swiftwater", "a prompt; type help there"),
-            line("swiftwater set greeting hello", "write something"),
-            line("swiftwater status", "who leads, and how far everybody is"),
+            line("swiftwater", "open a prompt"),
+            line("swiftwater set greeting hello", "write a key"),
+            line("swiftwater status", "show the leader and replication progress"),
         ]
             + (usesTLS
                 ? [
@@ -164,12 +164,12 @@ extension UpPlan {
                     "  grpcurl -cacert $SWIFTWATER_CA -cert $SWIFTWATER_CERT -key $SWIFTWATER_KEY \(members[0].address) swiftwater.v1.KV/Ping",
                     "  Python:  grpc.secure_channel('\(members[0].address)', grpc.ssl_channel_credentials(",
                     "             *(open(os.environ['SWIFTWATER_' + name], 'rb').read() for name in ('CA', 'KEY', 'CERT'))))",
-                    "  Browser: import $SWIFTWATER_CA, and what this makes:",
+                    "  Browser: import $SWIFTWATER_CA, and the file created by:",
                     "             openssl pkcs12 -export -in $SWIFTWATER_CERT -inkey $SWIFTWATER_KEY -out admin.p12",
                 ] : [])
             + [
-                line("kill -9 \(process)", "the leader, gone: then ask for status again"),
-                "Ctrl-C stops them all; the same command brings the same cluster back.",
+                line("kill -9 \(process)", "kill the leader, then check status again"),
+                "Ctrl-C stops them all; run the same command to restart the cluster.",
             ]
     }
 }

@@ -16,7 +16,7 @@ final class ImportFile {
         var status = stat()
         guard descriptor >= 0, fstat(descriptor, &status) == 0 else { throw Failure("open", on: name) }
         if path == "-" {
-            try spool(TextReader(STDIN_FILENO, named: name))
+            try spool(TextReader.standardInput)
         } else if status.st_mode & S_IFMT == S_IFREG {
             size = UInt64(status.st_size)
         } else {

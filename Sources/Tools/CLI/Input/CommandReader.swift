@@ -1,0 +1,40 @@
+/// Numbers the lines of a source, and joins the lines of a pasted JSON value into one command.
+struct CommandReader {
+    /// The line on which the latest command starts.
+    private(set) var lineNumber = 0
+    private let source: any LineSource
+    private var linesRead = 0
+    /// Input that turned out not to continue a JSON value.
+    private var lookahead: LineInput?
+
+    init(_ source: any LineSource) { self.source = source }
+
+    mutating func next() -> LineInput {
+        let first = lookahead.take() ?? read(isContinuation: false)
+        lineNumber = linesRead
+        guard case .line(var text) = first else { return first }
+        while let start = ShellWords.startOfOpenJSON(in: text) {
+            var json = JSONExtent()
+            json.read(text[start...])
+            while json.state == .open {
+                let input = read(isContinuation: true)
+                if input == .interrupted { return input }
+                if case .line(let more) = input, text.count < maxInputBytes {
+                    json.read(more[...])
+                    if json.state != .notJSON {
+                        text += [10] + more
+                        continue
+                    }
+                }
+                lookahead = input
+                return .line(text)
+            }
+        }
+        return .line(text)
+    }
+
+    private mutating func read(isContinuation: Bool) -> LineInput {
+        linesRead += 1
+        return source.next(isContinuation: isContinuation)
+    }
+}
