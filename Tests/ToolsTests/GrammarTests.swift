@@ -180,7 +180,7 @@ struct GrammarTests {
                 "set k v w", "set: one argument too many: quote a value that contains spaces",
                 "usage: set K V\n       set --list K V…"
             ),
-            ("ping x", "ping: it takes no arguments", "usage: ping"),
+            ("ping x", "ping: expected no arguments", "usage: ping"),
             ("append --itme k v", "append: unknown option --itme", "did you mean: --item"),
             (
                 "append k --item v", "append: --item must come before the key",

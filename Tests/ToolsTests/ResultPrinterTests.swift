@@ -107,7 +107,7 @@ struct ResultPrinterTests {
         let alone = TransactionAnswer(succeeded: false, results: [], revision: 7)
         #expect(
             ResultPrinter(.prompt).printed(alone, of: Transaction(if: [condition], []))
-                == Printed(errors: "condition failed: nothing was done\n", code: .noSuchKey))
+                == Printed(errors: "condition failed: nothing was changed\n", code: .noSuchKey))
     }
 
     @Test("A set whose condition does not hold prints nothing, and the key's revision on standard error")
