@@ -18,7 +18,7 @@ let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
 let settings: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("MemberImportVisibility"),
-    // Large values are copied without the runtime's help, and the linker may move each function (docs/decisions/code-layout.md).
+    // Large values are copied without the runtime's help, and the linker may move each function (docs/internals/decisions/build.md).
     .unsafeFlags(["-Xfrontend", "-disable-type-layout", "-Xfrontend", "-function-sections"], .when(configuration: .release)),
 ]
 
@@ -82,7 +82,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
-        // For its HTTP/1.1 parser (docs/decisions/http.md).
+        // For its HTTP/1.1 parser (docs/internals/decisions/runtime.md).
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
         // Only with the NIO trait.
         .package(url: "https://github.com/grpc/grpc-swift-2", from: "2.4.3"),

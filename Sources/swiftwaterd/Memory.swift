@@ -1,6 +1,6 @@
 import CJemalloc
 
-/// The server allocates with jemalloc (docs/decisions/allocator.md). A thread of its own gives pages that are free for
+/// The server allocates with jemalloc (docs/internals/decisions/build.md). A thread of its own gives pages that are free for
 /// long back to the system, so that no request pays for it.
 func returnFreedMemory() {
     var enabled = true

@@ -4,7 +4,7 @@ import Testing
 import Wire
 
 extension ClusterTests {
-    /// What docs/RECOVERY.md tells people to do.
+    /// What docs/operate/recovery.md tells people to do.
     @Suite(.serialized) struct RecoveryTests {
         private let commands = CommandLineTests()
 
@@ -44,7 +44,7 @@ extension ClusterTests {
             }
         }
 
-        /// The highest commit index in a witness of any segment (docs/DISK-FORMAT.md).
+        /// The highest commit index in a witness of any segment (docs/internals/disk-format.md).
         private func witnessedCommit(in directory: URL) throws -> UInt64 {
             let names = try FileManager.default.contentsOfDirectory(atPath: directory.path).filter { $0.hasSuffix(".log") }
             let places = names.flatMap { name in [4096, 8192].map { (name, $0 + 52) } }

@@ -32,7 +32,7 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
         #expect(header.lastIndex == header.firstIndex.advanced(by: entries.count - 1))
     }
 
-    @Test("The first bytes of a frame are what docs/DISK-FORMAT.md draws")
+    @Test("The first bytes of a frame are what docs/internals/disk-format.md draws")
     func layout() throws {
         let (bytes, header) = frame(entries([3]))
         let numbers = bytes.array

@@ -1,4 +1,4 @@
-# Three members on three nodes. docs/INSTALL.md says how to push the image and make the secret.
+# Three members on three nodes. docs/start/install.md says how to push the image and make the secret.
 apiVersion: v1
 kind: Service
 metadata:
@@ -94,7 +94,7 @@ spec:
             httpGet: {path: /readyz, port: api, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
-          # The store's quota derives from the memory limit, or from the node's RAM without one (docs/MEMORY.md).
+          # The store's quota derives from the memory limit, or from the node's RAM without one (docs/operate/sizing.md).
           resources:
             requests: {cpu: 500m, memory: 1Gi}
           securityContext:

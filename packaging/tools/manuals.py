@@ -70,7 +70,7 @@ def page(command, section, version, others):
             lines += [".RS 2", roff(line[2:]), ".RE"]
         else:
             lines.append(roff(line))
-    return "\n".join([*lines, ".SH SEE ALSO", roff(others), ".PP", "/usr/share/doc/swiftwater/docs/OPERATIONS.md", ""])
+    return "\n".join([*lines, ".SH SEE ALSO", roff(others), ".PP", "/usr/share/doc/swiftwater/docs/operate/runbook.md", ""])
 
 
 def files(programs, version):

@@ -13,7 +13,7 @@ extension EtcdStatus {
 
 // etcd's Cluster service (proto/etcd/rpc.proto). Changes go to the leader as our own clients ask for them: Cluster.AddServer and
 // RemoveServer. etcd adds a member that is not started yet; a member of ours must run, as the leader asks it who it is
-// (docs/decisions/joining.md).
+// (docs/internals/decisions/membership.md).
 extension EtcdServices {
     func registerCluster() {
         unary("/etcdserverpb.Cluster/MemberList") { call, message throws(Wire.DecodeFailure) in

@@ -1,5 +1,5 @@
 // Keeps the memory that a member maps close to what it uses, since RLIMIT_DATA and RLIMIT_AS count all of it
-// (docs/decisions/allocator.md). These settings must be in place before the first allocation and the first thread.
+// (docs/internals/decisions/build.md). These settings must be in place before the first allocation and the first thread.
 
 #define _GNU_SOURCE
 #include <pthread.h>

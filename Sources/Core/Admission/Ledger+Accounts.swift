@@ -1,5 +1,5 @@
 extension Ledger {
-    /// docs/MEMORY.md lists the limits and what happens at each.
+    /// docs/reference/limits.md lists the limits and what happens at each.
     public enum Account: CaseIterable, Sendable {
         /// gRPC and HTTP/1.1 together; see `ConnectionTable`.
         case connections

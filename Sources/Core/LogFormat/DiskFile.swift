@@ -1,4 +1,4 @@
-/// The files of a data directory. Names are fixed here and nowhere else; docs/DISK-FORMAT.md lists them.
+/// The files of a data directory. Names are fixed here and nowhere else; docs/internals/disk-format.md lists them.
 public enum DiskFile: Hashable, Sendable {
     /// Who the member is. Replaced whole, through its draft.
     case identity

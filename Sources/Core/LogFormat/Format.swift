@@ -1,6 +1,6 @@
 import Base
 
-/// The numbers that every file of a data directory shares. docs/DISK-FORMAT.md draws them.
+/// The numbers that every file of a data directory shares. docs/internals/disk-format.md draws them.
 public enum Format {
     /// What a disk writes whole or not at all. Frames begin and end on sectors, so that no write ever touches a
     /// sector that holds something acknowledged.

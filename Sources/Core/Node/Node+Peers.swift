@@ -121,7 +121,7 @@ extension Node {
             note(id, contradicts: disputed, into: &effects)
             if let first = disputed?.lowerBound {
                 return complain(
-                    id, "has committed different entries from index \(first): a data directory was rolled back (docs/RECOVERY.md)",
+                    id, "has committed different entries from index \(first): a data directory was rolled back (docs/operate/recovery.md)",
                     into: &effects)
             }
             for group in turns.indices {

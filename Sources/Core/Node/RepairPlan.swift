@@ -11,7 +11,7 @@ struct RepairPlan {
     var end: LogPosition { stretches.last?.end ?? base }
 }
 
-/// All that a damaged member and the members that answered it hold together. docs/DIVERGENCES.md has the argument for its rules.
+/// All that a damaged member and the members that answered it hold together. docs/internals/divergences.md has the argument for its rules.
 struct Inventory {
     /// Snapshots to begin with, the member's own first.
     private let bases: [LogPosition]

@@ -162,7 +162,7 @@ extension Storage {
 
     /// An older snapshot that nobody needs is written over. To find space for a new file and to give back that of an old one
     /// costs a disk as much as half of the writing, and a large removal is one thing that all else on the disk waits for
-    /// (docs/decisions/snapshots.md).
+    /// (docs/internals/decisions/storage.md).
     private mutating func create(_ draft: inout SnapshotDraft, _ steps: inout [DiskStep]) {
         draft.isCreated = true
         if keepsStaleSnapshot, let old = staleSnapshots.last, !isBeingRead(old.index) {

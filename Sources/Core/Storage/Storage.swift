@@ -4,7 +4,8 @@ import DequeModule
 import LogFormat
 
 /// What one Raft group keeps on its process's disk, as a machine without threads or clocks: its entries in the common log, its term and
-/// vote, and its snapshots. Requests and completions in, disk operations and events out. docs/DISK-FORMAT.md tells what it assumes of
+/// vote, and its snapshots. Requests and completions in, disk operations and events out. docs/internals/disk-format.md tells what it
+/// assumes of
 /// disks and what then holds.
 ///
 /// In each turn: `startTurn`, then requests, then `gather`, and `nextOperations` once the log has its own. Writes become durable in the

@@ -68,6 +68,6 @@ public struct Damage: Error, Sendable, Equatable, CustomStringConvertible {
     public static let advice = """
         If a majority of the cluster is running, remove this member and add it again with an empty data directory. If it is \
         the only member, or the majority is lost, keep this directory: it may be the only copy. 'swiftwater restore' creates a \
-        new cluster from its readable data (docs/RECOVERY.md)
+        new cluster from its readable data (docs/operate/recovery.md)
         """
 }

@@ -9,7 +9,7 @@ import Synchronization
 /// that reports its free memory to its host each time stood still for some ten milliseconds while that took and gave them back.
 ///
 /// Whole blocks are written, as the cache would do it. The last one is in memory with all that the disk has of it; behind the log's end
-/// a segment is zeros (docs/DISK-FORMAT.md). Where a file system has no such writes all goes through the cache.
+/// a segment is zeros (docs/internals/disk-format.md). Where a file system has no such writes all goes through the cache.
 final class SegmentWriter: Sendable {
     private struct State {
         var direct = DirectFile()

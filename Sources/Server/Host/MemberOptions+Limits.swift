@@ -3,7 +3,7 @@ import Keyspace
 import Replica
 import Wire
 
-// The limits that follow from --memory, --quota and the size flags (docs/MEMORY.md).
+// The limits that follow from --memory, --quota and the size flags (docs/operate/sizing.md).
 extension MemberOptions {
     /// A request must fit into one log segment.
     private static let largestRequest = 15 << 20

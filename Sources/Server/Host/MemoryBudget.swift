@@ -1,7 +1,7 @@
 import Glibc
 import Keyspace
 
-/// The memory that a member may use. Its quota and its buffers derive from it (docs/MEMORY.md).
+/// The memory that a member may use. Its quota and its buffers derive from it (docs/operate/sizing.md).
 public struct MemoryBudget: Sendable, Equatable {
     public let bytes: Int
 

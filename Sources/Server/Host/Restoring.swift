@@ -8,7 +8,7 @@ import Storage
 
 /// Makes the data directory of a new cluster's first member out of a keyspace that came from a backup. Blocking.
 ///
-/// The member is the cluster's only one; others join it (docs/decisions/backups.md says why no more are made here). Its log is
+/// The member is the cluster's only one; others join it (docs/internals/decisions/migration.md says why no more are made here). Its log is
 /// empty and begins where no entry of the old cluster can have been.
 public struct Restoring: Sendable {
     public let member: MemberID

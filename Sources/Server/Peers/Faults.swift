@@ -6,7 +6,7 @@ import Replica
 import Wire
 
 /// What this member loses or holds back on purpose of what it says to the others and hears from them. It exists only
-/// with `--enable-faults` (docs/decisions/fault-switch.md); without, nobody has anything to ask.
+/// with `--enable-faults` (docs/internals/decisions/runtime.md); without, nobody has anything to ask.
 ///
 /// Confined to the member's loop.
 public final class Faults: @unchecked Sendable {

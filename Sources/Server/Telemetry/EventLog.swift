@@ -112,7 +112,7 @@ final class EventLog {
             log.error(
                 """
                 this member lost entries that it had acknowledged, and votes only for a member that has them. If no leader is elected, \
-                start the members that are down; if they are gone for good, see docs/RECOVERY.md
+                start the members that are down; if they are gone for good, see docs/operate/recovery.md
                 """, metadata: ["through": "\(through)"])
         case .toldOfLoss(let through):
             log.error(

@@ -3,7 +3,7 @@ import Base
 import EventLoop
 import GRPC
 
-/// What a member has measured since it started, beyond `MemberReport`. docs/MONITORING.md says what each figure means.
+/// What a member has measured since it started, beyond `MemberReport`. docs/operate/monitoring.md says what each figure means.
 public struct Measurements: Sendable {
     /// By gRPC method or HTTP route.
     public var requests: [String: CallDurations]

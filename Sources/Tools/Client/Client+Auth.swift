@@ -3,7 +3,7 @@ import GRPC
 import Keyspace
 import Wire
 
-// Users and roles (docs/USERS.md).
+// Users and roles (docs/operate/users.md).
 extension Client {
     /// Gives a token for `ClientOptions.token`.
     public func signIn(user: String, password: String) async throws(ClientError) -> String {

@@ -66,7 +66,7 @@ extension InspectArguments: Tool {
         return """
             this is the only member of its cluster: keep this directory, it is the only copy. The member starts if every entry is intact, \
             and otherwise lists the lost entries. In that case, run 'swiftwater restore' on a backup or on this directory \
-            (docs/RECOVERY.md)
+            (docs/operate/recovery.md)
             """
     }
 

@@ -1,4 +1,4 @@
-"""Writes packaging/hot-functions.txt: the functions that members call for every request (docs/decisions/code-layout.md).
+"""Writes packaging/hot-functions.txt: the functions that members call for every request (docs/internals/decisions/build.md).
 
 Three members run under callgrind, with TLS, while one client sends each kind of request of scripts/bench-vs-etcd through both APIs.
 """

@@ -1,4 +1,4 @@
-"""A command under `swiftwater lock` runs as it would from the shell (docs/decisions/child-processes.md)."""
+"""A command under `swiftwater lock` runs as it would from the shell (docs/internals/decisions/build.md)."""
 
 import os
 

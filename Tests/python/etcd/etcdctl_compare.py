@@ -1,5 +1,5 @@
 """Every command of `etcdctl help`, against real etcd and against Swiftwater: what it prints must be the same, but for what
-docs/ETCD.md explains.
+docs/reference/etcd.md explains.
 
     etcdctl_compare.py BINARIES [--table]
 

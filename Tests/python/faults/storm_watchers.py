@@ -1,6 +1,6 @@
 """Watchers and keys with a time to live, in the storm. Imported once the stubs are there.
 
-Each watcher follows all keys from member to member, as docs/WATCHING.md does. In the end they must have heard the same, each change once
+Each watcher follows all keys from member to member, as docs/use/watches.md does. In the end they must have heard the same, each change once
 and in order, and every acknowledged write among it; and no leased key went too early or too late.
 """
 

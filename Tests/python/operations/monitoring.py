@@ -2,7 +2,7 @@
 
     monitoring.py .build/release
 
-The disk of n3 is a small file system in a namespace of its own. A new alert needs a check here and a line in docs/MONITORING.md.
+The disk of n3 is a small file system in a namespace of its own. A new alert needs a check here and a line in docs/operate/monitoring.md.
 """
 
 import contextlib

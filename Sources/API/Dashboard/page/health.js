@@ -1,4 +1,4 @@
-// Judges the cluster at one moment from the reports of all members. Every view draws this one judgement: docs/DASHBOARD.md has its rules.
+// Judges the cluster at one moment from the reports of all members. Every view draws this one judgement: docs/use/dashboard.md has its rules.
 
 import { count, listed } from './dom.js';
 

@@ -8,7 +8,7 @@ import Keyspace
 import Server
 import Wire
 
-/// `/metrics`. Each metric has its line in docs/MONITORING.md: a test compares the two.
+/// `/metrics`. Each metric has its line in docs/reference/metrics.md: a test compares the two.
 struct Metrics {
     private let report: MemberReport
     private let measured: Measurements

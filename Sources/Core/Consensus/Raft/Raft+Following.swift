@@ -47,7 +47,7 @@ extension Raft {
     }
 
     /// Part of a message from `member` has come. On a thin link one large entry takes longer than an election timeout, and heartbeats
-    /// queue behind it. So the part counts as a heartbeat, and is answered as one (docs/DIVERGENCES.md).
+    /// queue behind it. So the part counts as a heartbeat, and is answered as one (docs/internals/divergences.md).
     mutating func receivePart(from member: MemberID, into effects: inout Effects) {
         guard role == .follower, leader == member, now - following.lastContact >= parameters.heartbeatInterval else { return }
         following.lastContact = now

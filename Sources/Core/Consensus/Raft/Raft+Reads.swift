@@ -25,7 +25,8 @@ extension Raft {
         leading.round += 1
         reads.startRound(leading.round, index: commitIndex, now: now)
         effects.noteRoutine(.readRoundStarted(leading.round, readIndex: commitIndex))
-        // A quorum is enough, so a busy leader first asks only the voters that confirmed the last round (docs/decisions/read-rounds.md).
+        // A quorum is enough, so a busy leader first asks only the voters that confirmed the last round
+        // (docs/internals/decisions/consensus.md).
         let quick = peers.count { $0.isQuick && electorate.includes($0.id) }
         if isBusy, quick + (electorate.includesSelf ? 1 : 0) >= electorate.quorum {
             for place in peers.indices where peers[place].isQuick { peers[place].owesHeartbeat = true }

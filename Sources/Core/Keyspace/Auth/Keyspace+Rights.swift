@@ -1,6 +1,7 @@
 public import Base
 
-// The one place where callers are judged (docs/decisions/users.md): a write when its entry is applied, a read by the state that answers it.
+// The one place where callers are judged (docs/internals/decisions/security.md): a write when its entry is applied, a read by the state
+// that answers it.
 extension Keyspace {
     public var auth: AuthTable { contents.auth }
     /// Needs no copy of the table, as `auth.isOn` would.

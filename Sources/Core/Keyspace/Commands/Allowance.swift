@@ -1,6 +1,6 @@
 import Base
 
-/// How much work one entry may cause, in the unit of `Keyspace.work` (docs/decisions/allowances.md). An entry that would cost more
+/// How much work one entry may cause, in the unit of `Keyspace.work` (docs/internals/decisions/keyspace.md). An entry that would cost more
 /// changes nothing, and its session does not remember it.
 ///
 /// Every member must fail the same entries. So only what follows from the log is charged, and another price needs another feature level.

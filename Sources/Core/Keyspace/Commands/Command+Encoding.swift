@@ -3,7 +3,7 @@ import Base
 /// The encoding of a command: `Entry.data` of an entry of kind `command`, under `Entry.version`.
 ///
 /// Version 1: one byte says the form (1: one operation, 2: a transaction, then a varint count); each operation is
-/// one byte of kind and its fields. A field of bytes is a varint length and the bytes. docs/decisions has the
+/// one byte of kind and its fields. A field of bytes is a varint length and the bytes. docs/internals/command-encoding.md has the
 /// table and the reasons.
 ///
 /// Version 2, in a session: a varint in front, the lowest sequence whose answer the client still waits for (dissertation 6.3).

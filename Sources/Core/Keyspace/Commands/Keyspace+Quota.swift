@@ -1,6 +1,6 @@
 import Base
 
-/// The store's size against its quota (docs/MEMORY.md). All members agree on it at every log index.
+/// The store's size against its quota (docs/operate/sizing.md). All members agree on it at every log index.
 public struct StoreSpace: Sendable, Equatable {
     /// Current keys, values and leases. History is not included: it gives way to them.
     public var usedBytes: Int

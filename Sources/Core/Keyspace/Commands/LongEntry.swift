@@ -1,6 +1,6 @@
 import Base
 
-/// An entry that would hold the event loop for too long, such as the deletion of a million keys (docs/decisions/long-entries.md).
+/// An entry that would hold the event loop for too long, such as the deletion of a million keys (docs/internals/decisions/keyspace.md).
 /// Another thread applies it to a copy of the keyspace, which then replaces the original.
 ///
 /// Only one thread at a time uses it. The original may be read meanwhile, but must not apply entries: both share the history's memory.

@@ -1,6 +1,7 @@
 public import Base
 
-/// What changed in an etcd, for a store that follows it (docs/decisions/moving.md): each of its revisions becomes one of the store's, under
+/// What changed in an etcd, for a store that follows it (docs/internals/decisions/migration.md): each of its revisions becomes one of the
+/// store's, under
 /// the same number.
 public struct MirrorBatch: Equatable, Sendable {
     /// The revision that the store must have. Else the entry changes nothing: it came twice, or too early.

@@ -3,7 +3,7 @@ import Base
 /// What keys were before they changed, for as long as `HistoryLimits` say: enough to read the store as it was at any revision from
 /// `compacted` on, and to tell every change since. Values that are replaced are copied behind each other into chunks, and go with
 /// them: what is kept costs little more than its bytes, and the memory of the present stays as it would be without a past
-/// (docs/decisions/history.md).
+/// (docs/internals/decisions/keyspace.md).
 ///
 /// What it answers depends on the entries applied alone; when the memory of a past that is over is given back does not.
 struct History: Sendable {

@@ -1,4 +1,4 @@
-/// Chooses the revision at which a restored store continues (docs/decisions/backups.md).
+/// Chooses the revision at which a restored store continues (docs/internals/decisions/migration.md).
 ///
 /// The clock counts faster than a cluster writes on average. So it is ahead of the lost cluster, and of every cluster restored earlier.
 public enum RevisionClock {

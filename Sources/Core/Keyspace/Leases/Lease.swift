@@ -1,7 +1,7 @@
 import Base
 
 /// Time that a client is given: keys that are attached to a lease go when nobody has kept it alive for its time to live. State
-/// machine and log know no deadlines: the leader watches the time, and ends a lease with an entry (docs/decisions/leases.md).
+/// machine and log know no deadlines: the leader watches the time, and ends a lease with an entry (docs/internals/decisions/clients.md).
 public struct Lease: Hashable, Sendable {
     /// Never 0.
     public var id: UInt64

@@ -121,7 +121,7 @@ extension Keyspace {
     /// The log's time as of the last entry applied, in milliseconds since 1970.
     public var logTimeMs: UInt64 { contents.timeMs }
 
-    /// Makes a restored keyspace the start of a new log at `index`, without sessions or tokens (docs/decisions/backups.md).
+    /// Makes a restored keyspace the start of a new log at `index`, without sessions or tokens (docs/internals/decisions/migration.md).
     /// It continues at `revision`, with all history compacted. With nil it follows an etcd, and keeps its revision and history.
     public mutating func beginAnew(at index: Index, revision: UInt64?) {
         contents.appliedIndex = index

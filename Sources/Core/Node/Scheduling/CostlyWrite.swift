@@ -4,7 +4,7 @@ import Consensus
 import Keyspace
 import Replica
 
-/// The expected work of a write that may cost much more than its bytes, and its allowance (docs/decisions/allowances.md).
+/// The expected work of a write that may cost much more than its bytes, and its allowance (docs/internals/decisions/keyspace.md).
 struct CostlyWrite {
     /// A write with this much work may cost whatever the ceilings of a command allow.
     static let mostWork = 400_000

@@ -1,7 +1,7 @@
 import Admission
 import Replica
 
-/// The sizes of the scheduler's lanes (docs/OVERLOAD.md). Work is in the unit of `Keyspace.work`.
+/// The sizes of the scheduler's lanes (docs/operate/overload.md). Work is in the unit of `Keyspace.work`.
 public struct SchedulerLimits: Sendable {
     /// Work of large writes in the log at a time. Small writes have half as much for themselves.
     public var workInLog = 2 * CostlyWrite.mostWork

@@ -3,7 +3,8 @@ import Consensus
 import Keyspace
 import Storage
 
-/// Clients' leases (docs/decisions/leases.md). The leader watches their time and ends them with entries; to keep one alive writes
+/// Clients' leases (docs/internals/decisions/clients.md). The leader watches their time and ends them with entries; to keep one alive
+/// writes
 /// nothing. It is answered as a linearizable read is, when a quorum has confirmed the leader and all is applied that was committed: so
 /// whatever an earlier leader left in the log to end a lease has ended it before, and a leader that was deposed promises nothing.
 struct LeaseKeeper: ~Copyable {

@@ -3,7 +3,7 @@ import Base
 import Consensus
 import Keyspace
 
-// When the keyspace is asked to judge a caller (docs/decisions/users.md).
+// When the keyspace is asked to judge a caller (docs/internals/decisions/security.md).
 extension ReplicaCore {
     /// Judges a request that becomes no entry, at the moment when it is answered. True when it was refused, or postponed as a read.
     mutating func forbids(_ request: Request, mayWait: Bool = false, into effects: inout ReplicaEffects) -> Bool {

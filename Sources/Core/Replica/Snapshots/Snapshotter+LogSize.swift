@@ -3,7 +3,7 @@ import Consensus
 import Keyspace
 import Storage
 
-// How long the log may become (docs/decisions/snapshots.md).
+// How long the log may become (docs/internals/decisions/storage.md).
 extension Snapshotter {
     /// Two snapshots, S of the old state and S + f L of the one to come, the log L between them and what else there is of it
     /// (R) are to take no more than p (S + f L), where f is the part of the log that made new keys:

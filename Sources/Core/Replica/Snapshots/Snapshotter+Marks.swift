@@ -4,7 +4,7 @@ import Keyspace
 import Storage
 
 // The log names the indexes of snapshots. So all members write the same bytes: they can repair each other's chunks, and compare their
-// stores by one checksum (docs/decisions/repair.md).
+// stores by one checksum (docs/internals/decisions/storage.md).
 extension Snapshotter {
     mutating func proposeMark(_ room: borrowing DiskRoom, _ core: inout ReplicaCore) {
         guard core.raft.role == .leader else { return }

@@ -29,7 +29,7 @@ public struct Loss: Sendable, Equatable, CustomStringConvertible {
         """
         \(isAlone ? "this is the only member, and it has no" : "no member has an") intact copy of \(summary). Keep \
         \(isAlone ? "this directory: it is the only copy" : "the directories of all members"). 'swiftwater restore' creates a \
-        new cluster from a backup, or from a directory's data up to the first lost entry (docs/RECOVERY.md)
+        new cluster from a backup, or from a directory's data up to the first lost entry (docs/operate/recovery.md)
         """
     }
 

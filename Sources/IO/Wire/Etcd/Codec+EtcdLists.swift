@@ -2,7 +2,7 @@ public import Base
 public import Keyspace
 
 // The keys in the answer to Range are written by hand: protobuf-c walks a message's descriptor three times for each of them, which took
-// a seventh of the time of a long list (docs/decisions/wire-messages.md).
+// a seventh of the time of a long list (docs/internals/decisions/runtime.md).
 extension Wire.Codec {
     /// The answer to Range; or a part of it: parts of a message may stand behind each other.
     public func encodeEtcdRange(

@@ -3,7 +3,7 @@ import EventLoop
 import Glibc
 import Logging
 
-/// Who did what, from where, with which outcome: one line of JSON for each, without values and without secrets (docs/USERS.md).
+/// Who did what, from where, with which outcome: one line of JSON for each, without values and without secrets (docs/operate/users.md).
 struct AuditTrail {
     /// Lines for reads and writes too.
     let hasData: Bool

@@ -28,7 +28,8 @@ struct EtcdAccess: ParsableArguments {
         guard let etcdCa else {
             guard addresses?.lowercased().contains("https://") != true, etcdCert == nil else {
                 throw UsageError(
-                    "connecting to etcd over TLS needs --etcd-ca, and usually --etcd-cert and --etcd-key", hint: "see docs/MOVING.md")
+                    "connecting to etcd over TLS needs --etcd-ca, and usually --etcd-cert and --etcd-key",
+                    hint: "see docs/operate/migration.md")
             }
             return nil
         }

@@ -97,7 +97,7 @@ struct  Swiftwater__V1__Entry
    */
   uint64_t version;
   /*
-   * For a command, the store's own encoding (docs/DISK-FORMAT.md); for a configuration, its own.
+   * For a command, the store's own encoding (docs/internals/disk-format.md); for a configuration, its own.
    */
   ProtobufCBinaryData data;
   /*
@@ -363,7 +363,7 @@ struct  Swiftwater__V1__AppendEntriesResponse
 
 /*
  * One chunk of a snapshot. The chunks of one call belong to one snapshot. What the snapshot holds (keys, sessions, and
- * the figure's lastConfig) and the checksums that vouch for it are in its bytes: docs/DISK-FORMAT.md.
+ * the figure's lastConfig) and the checksums that vouch for it are in its bytes: docs/internals/disk-format.md.
  */
 struct  Swiftwater__V1__InstallSnapshotRequest
 {
