@@ -6,7 +6,7 @@ import HTTP
 import Keyspace
 import Server
 
-/// Takes a request through the browser guard and the gate, reads its body, and hands it to its route as a `Call`.
+/// Takes a request through the gate, reads its body, and hands it to its route as a `Call`.
 final class Responder {
     private let services: Services
     private let routes: Routes
