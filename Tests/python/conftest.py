@@ -1,4 +1,4 @@
-"""The `cluster` fixture, and the collection of stand-alone test programs as one test each."""
+"""The `cluster` and `etcd` fixtures, and the collection of stand-alone test programs as one test each."""
 
 import os
 import subprocess
@@ -32,6 +32,18 @@ def cluster(request):
         yield members
         if request.session.testsfailed > failures:
             print(members.logs())
+
+
+@pytest.fixture
+def etcd(request):
+    """Starts members with etcd's command lines: `etcd.cluster(3)`, or `etcd.cluster(3, real=True)` for real etcd."""
+    from etcd_rig import EtcdRig
+    failures = request.session.testsfailed
+    rig = EtcdRig(programs_directory())
+    yield rig
+    if request.session.testsfailed > failures:
+        print(rig.logs())
+    rig.close()
 
 
 class Program(pytest.Item):

@@ -118,5 +118,5 @@ def discover() -> dict[Path, Suite]:
         is_program = "__main__" in text or path.stem not in imported
         is_apart = path.parent.name in ("benchmarks", "harness") or path.stem in RUN_ELSEWHERE
         if path.stem.startswith("test_") or is_program and not is_apart:
-            found.setdefault(path, Suite(quick=path.parent.name not in ("overload", "harness")))
+            found.setdefault(path, Suite(quick=path.parent.name not in ("overload", "harness", "dropin")))
     return found
