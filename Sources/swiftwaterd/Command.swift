@@ -95,6 +95,8 @@ struct Command: ParsableCommand {
             valueName: "size"))
     var quota: ByteSize?
 
+    @OptionGroup(title: "Retention") var retention: RetentionFlags
+
     @Option(help: ArgumentHelp("Largest value, up to 15MiB. Default: --max-request-size, or 1536KiB.", valueName: "size"))
     var maxValueSize: ByteSize?
 
@@ -228,6 +230,7 @@ struct Command: ParsableCommand {
         options.maxRequestSize = maxRequestSize?.bytes
         options.maxTransactionOperations = maxTxnOps
         options.quota = quota?.bytes
+        try retention.apply(to: &options)
         if let memory {
             guard memory.bytes >= MemoryBudget.baseBytes / 2 else { throw .usage("--memory must be at least 64 MiB") }
             options.memory = MemoryBudget(bytes: memory.bytes)

@@ -44,10 +44,12 @@ public struct FeatureLevel: Number {
     public static let allowances: FeatureLevel = 17
     /// The store has a quota, and keeps history until it is compacted or out of room. A deletion of any size is one revision.
     public static let quotas: FeatureLevel = 18
+    /// A token may have its own lifetime.
+    public static let reservations: FeatureLevel = 19
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
-    public static let newest = quotas
+    public static let newest = reservations
 }
 
 extension Entry {
@@ -68,6 +70,7 @@ extension Entry {
         case (.auth, ...1): .users
         case (.command, 6): .allowances
         case (.settings, ...1), (.mirror, 2): .quotas
+        case (.auth, 2): .reservations
         default: nil
         }
     }

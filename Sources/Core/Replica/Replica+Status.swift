@@ -74,7 +74,7 @@ extension Replica {
         return core.keyspace.work(ofJudgingLeasesIn: proposal.kind, proposal.data, version: proposal.version, to: caller)
     }
 
-    public func needsRenewal(_ caller: Caller) -> Bool { core.keyspace.needsRenewal(caller) }
+    public func renewalDelay(of caller: Caller) -> Interval? { core.keyspace.renewalDelay(of: caller) }
 
     /// Authentication is off, but an entry that is not applied yet may turn it on.
     public var mayTurnAuthOn: Bool {

@@ -34,6 +34,7 @@ public struct Replica: ~Copyable {
     var transfer = LeadershipTransfer()
     var features: SharedFeatures
     var ticker = LogTicker()
+    var compactor: AutoCompactor
 
     var snapshotter = Snapshotter()
     var installer = SnapshotInstaller()
@@ -57,6 +58,7 @@ public struct Replica: ~Copyable {
         // The start has read everything.
         scrubber = Scrubber(firstScrub: now + limits.scrubInterval)
         watchers = WatchSet(limits.watch)
+        compactor = AutoCompactor(limits.compaction, now: now)
         core = ReplicaCore(raft: raft, firstIndex: firstIndex, storage: storage, limits: limits, now: now)
         deadline = findDeadline()
     }
@@ -143,6 +145,7 @@ public struct Replica: ~Copyable {
         next = min(next, transfer.deadline)
         next = min(next, features.deadline(core))
         next = min(next, ticker.due(core) ?? .never)
+        next = min(next, compactor.deadline)
         next = min(next, snapshotter.deadline(core))
         return min(next, scrubber.deadline)
     }

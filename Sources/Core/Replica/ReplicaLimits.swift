@@ -98,6 +98,7 @@ public struct ReplicaLimits: Sendable {
     public var keyspace = Limits()
     /// The largest store that this member can hold. Nil: it has no limit, and proposes no `StoreSettings` when it leads.
     public var quota: Int?
+    public var compaction = CompactionPolicy()
     /// An entry that deletes more keys of leases than this is applied on another thread.
     public var leasedKeysPerTurn = 2_000
     /// How long a leader waits for a higher feature level to be committed before it proposes it again.

@@ -66,6 +66,7 @@ public actor Member {
         turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
         every(.milliseconds(250)) { [grpc, store] in
             grpc.updateHealth()
+            store.gate.renewTokensIfDue()
             store.pinned.review(written: store.engine.node.replica.bytesWritten)
         }
         every(.seconds(1)) { [peers, telemetry] in

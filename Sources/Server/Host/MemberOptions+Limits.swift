@@ -7,7 +7,6 @@ import Wire
 extension MemberOptions {
     /// A request must fit into one log segment.
     private static let largestRequest = 15 << 20
-    private static let leastQuota = 1 << 20
     /// What etcd lets a gRPC message have beyond its request limit.
     public static let messageOverhead = 512 << 10
 
@@ -31,6 +30,7 @@ extension MemberOptions {
     var fittedReplicaLimits: ReplicaLimits {
         var limits = replicaLimits
         limits.quota = ownQuota
+        if ownQuota > memory.quota { limits.compaction.storeBytes = memory.quota }
         limits.maxRequestBytes = buffer(16, atMost: limits.maxRequestBytes)
         limits.keyspace.valueSize = maxValueSize ?? maxRequestSize ?? limits.keyspace.valueSize
         limits.keyspace.requestSize = maxRequestSize
@@ -48,7 +48,7 @@ extension MemberOptions {
         }
         guard 1...30_000 ~= maxTransactionOperations ?? 1 else { throw .usage("--max-txn-ops must be between 1 and 30000") }
         if let quota {
-            guard Self.leastQuota...StoreSettings.mostQuota ~= quota else { throw .usage("--quota must be between 1 MiB and 1024 TiB") }
+            guard 1...StoreSettings.mostQuota ~= quota else { throw .usage("--quota must be between 1 byte and 1024 TiB") }
         }
     }
 

@@ -1,5 +1,6 @@
 public import Base
 import Consensus
+public import Keyspace
 public import Replica
 import Storage
 public import TLS
@@ -46,6 +47,8 @@ public struct MemberOptions: Sendable {
     public var auditLog: String?
     /// Every read and write gets a line there.
     public var auditsData = false
+    /// Of the tokens that this member issues. Nil: 12 idle hours.
+    public var tokenLifetime: TokenLifetime?
     /// Nil: no traces.
     public var traceEndpoint: TraceEndpoint?
     /// The share of requests without a traceparent that are traced.

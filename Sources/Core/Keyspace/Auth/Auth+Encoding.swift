@@ -13,9 +13,10 @@ extension AuthChange {
         switch self {
         case .enable: writer.put(.enable)
         case .disable: writer.put(.disable)
-        case .signIn(let user, let hash, let token):
+        case .signIn(let user, let hash, let token, let lifetime):
             writer.put(.signIn, user, hash)
             writer.write(token)
+            lifetime?.encode(into: &writer)
         case .signOut(let token):
             writer.put(.signOut)
             writer.write(token)
@@ -45,14 +46,17 @@ extension AuthChange {
 
     /// Any bytes at all are safe to pass.
     public init(decoding bytes: Bytes, version: UInt64) throws(Command.Failure) {
-        guard version == Self.version else { throw .unknownVersion(version) }
+        guard version == Self.version || version == Self.lifetimeVersion else { throw .unknownVersion(version) }
         // The table keeps names for long: they must not keep the frame of their entry.
         var fields = FieldReader(bytes.compacted())
         let code = try fields.byte()
         switch Code(rawValue: code) {
         case .enable: self = .enable
         case .disable: self = .disable
-        case .signIn: self = try .signIn(user: fields.counted(), hash: fields.counted(), token: fields.caller())
+        case .signIn:
+            self = try .signIn(
+                user: fields.counted(), hash: fields.counted(), token: fields.caller(),
+                lifetime: version == Self.lifetimeVersion ? TokenLifetime(from: &fields) : nil)
         case .signOut: self = try .signOut(token: fields.caller())
         case .renew: self = try .renew(fields.list { (fields) throws(Command.Failure) in try fields.caller() })
         case .addUser: self = try .user(fields.counted(), .add(hash: fields.counted()))
@@ -91,11 +95,7 @@ extension AuthTable {
             writer.writeVarint(role.administers ? 1 : 0)
             writer.writeList(role.permissions) { $0.write($1) }
         }
-        writer.writeList(tokens.tokens) { writer, token in
-            writer.write(token.digest)
-            writer.write(token.user)
-            writer.writeVarint(token.usedAt)
-        }
+        writer.writeList(tokens.tokens) { $1.encode(into: &$0) }
         return writer.finish()
     }
 
@@ -118,15 +118,35 @@ extension AuthTable {
                 fields.counted(), administers: fields.number() == 1,
                 permissions: fields.list { (fields) throws(Command.Failure) in try fields.permission() })
         }
-        let given = try fields.list { (fields) throws(Command.Failure) in
-            try TokenTable.Token(digest: fields.caller(), user: fields.caller(), usedAt: fields.number())
+        let given = try fields.list { (fields) throws(Command.Failure) in try TokenTable.Token(from: &fields) }
+        guard max(revision, generation) < 1 << 62, zip(given, given.dropFirst()).allSatisfy({ $0.digest < $1.digest }) else {
+            throw .tooLong(at: fields.offset)
         }
-        guard max(revision, generation) < 1 << 62, given.allSatisfy({ $0.usedAt < 1 << 40 }),
-            zip(given, given.dropFirst()).allSatisfy({ $0.digest < $1.digest })
-        else { throw .tooLong(at: fields.offset) }
         for user in users { usersByID[Caller(name: user.name)] = user }
         for role in roles { rolesByName[role.name] = role }
         tokens = TokenTable(given)
+    }
+}
+
+/// Two digests and the last renewal in minutes. If that number has the bit `hasLifetime`, it counts milliseconds, and the lifetime follows.
+extension TokenTable.Token {
+    private static let hasLifetime: UInt64 = 1 << 55
+
+    fileprivate func encode(into writer: inout ByteWriter) {
+        writer.write(digest)
+        writer.write(user)
+        writer.writeVarint(lifetime == nil ? usedAt / 60_000 : usedAt | Self.hasLifetime)
+        lifetime?.encode(into: &writer)
+    }
+
+    fileprivate init(from fields: inout FieldReader) throws(Command.Failure) {
+        let (digest, user, time) = try (fields.caller(), fields.caller(), fields.number())
+        switch time {
+        case ..<(1 << 40): self.init(digest: digest, user: user, usedAt: time * 60_000)
+        case Self.hasLifetime..<2 * Self.hasLifetime:
+            self.init(digest: digest, user: user, usedAt: time - Self.hasLifetime, lifetime: try TokenLifetime(from: &fields))
+        default: throw .tooLong(at: fields.offset)
+        }
     }
 }
 

@@ -7,7 +7,7 @@ public enum AuthChange: Equatable, Sendable {
     case user(Bytes, OfUser)
     case role(Bytes, OfRole)
     /// A member has checked the user's password against this hash.
-    case signIn(user: Bytes, hash: Bytes, token: Caller)
+    case signIn(user: Bytes, hash: Bytes, token: Caller, lifetime: TokenLifetime? = nil)
     case signOut(token: Caller)
     /// These tokens are in use.
     case renew([Caller])
@@ -33,6 +33,10 @@ public enum AuthChange: Equatable, Sendable {
     }
 
     public static let version: UInt64 = 1
+    static let lifetimeVersion: UInt64 = 2
+
+    /// The lowest entry version that can hold this change.
+    public var version: UInt64 { if case .signIn(_, _, _, .some) = self { Self.lifetimeVersion } else { Self.version } }
 }
 
 /// For the audit trail.
@@ -41,7 +45,7 @@ extension AuthChange: CustomStringConvertible {
         switch self {
         case .enable: "enable authentication"
         case .disable: "disable authentication"
-        case .signIn(let user, _, _): "sign in as \(user.brief)"
+        case .signIn(let user, _, _, _): "sign in as \(user.brief)"
         case .signOut: "sign out"
         case .renew(let tokens): "renew \(tokens.count) tokens"
         case .user(let name, .add): "add user \(name.brief)"

@@ -45,7 +45,7 @@ public struct AuthTable: Equatable, Sendable {
     /// When it throws, nothing has changed.
     mutating func apply(_ change: AuthChange, timeMs: UInt64, at level: FeatureLevel = .newest) throws(AuthRefusal) {
         switch change {
-        case .signIn(let name, let hash, let token):
+        case .signIn(let name, let hash, let token, let lifetime):
             guard isOn else { throw .isOff }
             // The password may have changed while it was checked.
             guard !hash.isEmpty, self[user: name]?.passwordHash == hash else { throw .wrongPassword }
@@ -53,7 +53,7 @@ public struct AuthTable: Equatable, Sendable {
                 tokens.trimGreediestUser()
                 generation += 1
             }
-            return tokens.add(token, for: Caller(name: name), timeMs: timeMs)
+            return tokens.add(token, for: Caller(name: name), lifetime: lifetime, timeMs: timeMs)
         case .renew(let used):
             for token in used { tokens.renew(token, timeMs: timeMs) }
             return

@@ -73,9 +73,9 @@ extension Keyspace {
         return min(walks * (permissions - 1) * (UserRights.workPerLeap + user.roles.count), Lookups.mostWork)
     }
 
-    /// Whether the caller's token should be renewed, now that it is in use.
-    public borrowing func needsRenewal(_ caller: Caller) -> Bool {
-        contents.auth.tokens[caller.credential].map { $0.usedAt + TokenTable.renewalMinutes <= contents.timeMs / 60_000 } ?? false
+    /// How soon the caller's token must be renewed, now that it is in use; nil when it need not be.
+    public borrowing func renewalDelay(of caller: Caller) -> Interval? {
+        contents.auth.tokens[caller.credential]?.renewalDelayMs(at: contents.timeMs).map(Interval.milliseconds)
     }
 }
 

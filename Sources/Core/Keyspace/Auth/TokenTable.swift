@@ -5,8 +5,10 @@ struct TokenTable: Equatable, Sendable {
     struct Token: Equatable {
         var digest: Caller
         var user: Caller
-        /// The log's time when it was last renewed, in minutes: tokens end together, once a minute at most.
+        /// The log's time when it was last renewed, rounded by `stamp`.
         var usedAt: UInt64
+        /// Nil: `idleMinutes`.
+        var lifetime: TokenLifetime?
     }
 
     /// Invariant: digests ascend.
@@ -21,6 +23,7 @@ struct TokenTable: Equatable, Sendable {
     static let idleMinutes: UInt64 = 12 * 60
     /// A token in use is renewed so often.
     static let renewalMinutes: UInt64 = 5
+    static let longestRenewalDelayMs: UInt64 = 60_000
 
     init(_ tokens: [Token] = []) {
         self.tokens = tokens
@@ -34,10 +37,10 @@ struct TokenTable: Equatable, Sendable {
         return place < tokens.count && tokens[place].digest == digest ? place : nil
     }
 
-    mutating func add(_ digest: Caller, for user: Caller, timeMs: UInt64) {
+    mutating func add(_ digest: Caller, for user: Caller, lifetime: TokenLifetime?, timeMs: UInt64) {
         guard place(of: digest) == nil else { return }
         if isFull { makeRoom(for: user) }
-        let token = Token(digest: digest, user: user, usedAt: timeMs / 60_000)
+        let token = Token(digest: digest, user: user, usedAt: Self.stamp(timeMs, lifetime), lifetime: lifetime)
         tokens.insert(token, at: tokens.partitionPoint { $0.digest >= digest })
         nextExpiryMs = min(nextExpiryMs, token.expiryMs)
     }
@@ -65,12 +68,24 @@ struct TokenTable: Equatable, Sendable {
     }
 
     mutating func renew(_ digest: Caller, timeMs: UInt64) {
-        if let place = place(of: digest) { tokens[place].usedAt = timeMs / 60_000 }
+        guard let place = place(of: digest), tokens[place].lifetime?.isFixed != true else { return }
+        tokens[place].usedAt = Self.stamp(timeMs, tokens[place].lifetime)
+    }
+
+    /// Expiry scans the table, so tokens expire together: once a minute by default, otherwise once a second.
+    private static func stamp(_ timeMs: UInt64, _ lifetime: TokenLifetime?) -> UInt64 {
+        lifetime == nil ? timeMs / 60_000 * 60_000 : (min(timeMs, 1 << 54) + 999) / 1_000 * 1_000
     }
 
     mutating func removeAll(where ends: (Token) -> Bool) { self = TokenTable(tokens.filter { !ends($0) }) }
 }
 
 extension TokenTable.Token {
-    var expiryMs: UInt64 { (usedAt + TokenTable.idleMinutes) * 60_000 }
+    var expiryMs: UInt64 { usedAt + (lifetime?.totalMs ?? TokenTable.idleMinutes * 60_000) }
+
+    /// How soon a use at the log's time `timeMs` must be reported; nil when it need not be.
+    func renewalDelayMs(at timeMs: UInt64) -> UInt64? {
+        if let lifetime { return lifetime.isFixed ? nil : lifetime.renewalDelayMs }
+        return usedAt + TokenTable.renewalMinutes * 60_000 <= timeMs ? TokenTable.longestRenewalDelayMs : nil
+    }
 }

@@ -13,6 +13,7 @@ extension Replica {
         let ending = leases.proposeEnds(reads, &core)
         ticker.tick(&core)
         room.relieveDisks(&core)
+        compactor.step(&core)
         snapshotter.proposeMark(room, &core)
         if membership.count > 0 { membership.propose(&core, into: &effects) }
         core.input.applied = core.keyspace.appliedIndex

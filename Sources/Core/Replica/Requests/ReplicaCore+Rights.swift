@@ -54,6 +54,6 @@ extension Request.Body {
 
     /// Answered with an outcome without a result.
     public static func change(_ change: AuthChange) -> Request.Body {
-        .propose(Proposal(kind: .auth, version: AuthChange.version, data: change.encode()), isForwarded: false)
+        .propose(Proposal(kind: .auth, version: change.version, data: change.encode()), isForwarded: false)
     }
 }

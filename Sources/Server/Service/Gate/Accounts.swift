@@ -40,6 +40,10 @@ public final class Accounts {
         gate.catchUp.wait { [self] isCurrent in
             guard isCurrent else { return call.fail(.unjudged) }
             guard engine.node.replica.isAuthOn else { return call.fail(AuthRefusal.isOff.failure) }
+            let lifetime = call.store.options.tokenLifetime
+            guard lifetime == nil || engine.node.replica.featureLevel >= .reservations else {
+                return call.fail(.needsFinalizing("--token-ttl"))
+            }
             // A name that no user has may be a password in the wrong field: it stays out of the audit trail.
             let user = engine.node.replica.auth[user: attempt.user] ?? User(Bytes())
             call.visit?.name = user.name
@@ -51,7 +55,8 @@ public final class Accounts {
                 case .right:
                     if !user.isRoot, let dismissal = gate.countRequest(of: user.name, user.quota) { return call.fail(dismissal) }
                     let token = secretBytes(24).array.map { String(Int($0) + 256, radix: 16).dropFirst() }.joined()
-                    let change = AuthChange.signIn(user: user.name, hash: user.passwordHash, token: Caller(token: Bytes(utf8: token)))
+                    let change = AuthChange.signIn(
+                        user: user.name, hash: user.passwordHash, token: Caller(token: Bytes(utf8: token)), lifetime: lifetime)
                     propose(change, asMember: true, for: call) { then(token) }
                 }
             }

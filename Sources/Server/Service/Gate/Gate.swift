@@ -21,6 +21,7 @@ public final class Gate {
     private var limiters: [Bytes: (requests: RateLimiter, bytes: RateLimiter)] = [:]
     /// Tokens that are in use, and due for renewal.
     private var usedTokens: Set<Caller> = []
+    private var renewsTokensAt = Instant.zero
     /// The callers of long-lived calls.
     private var streams = Slots<Caller>()
 
@@ -142,7 +143,11 @@ public final class Gate {
 
     // MARK: Tokens
 
-    func noteUse(by caller: Caller) { if engine.node.replica.needsRenewal(caller) { usedTokens.insert(caller.credential) } }
+    func noteUse(by caller: Caller) {
+        guard let delay = engine.node.replica.renewalDelay(of: caller) else { return }
+        usedTokens.insert(caller.credential)
+        renewsTokensAt = min(renewsTokensAt, loop.now + delay)
+    }
 
     /// A watch is a use, however quiet it is.
     func keepToken(of call: Call) {
@@ -155,10 +160,14 @@ public final class Gate {
     func sweep() {
         audit.sweep()
         limiters = limiters.filter { !$0.value.requests.isRested(at: loop.now) || !$0.value.bytes.isRested(at: loop.now) }
-        guard engine.node.replica.isAuthOn else { return }
-        streams.reduce(()) { noteUse(by: $1) }
+    }
+
+    /// Call this several times a second.
+    func renewTokensIfDue() {
+        guard engine.node.replica.isAuthOn, loop.now >= renewsTokensAt else { return }
         if !usedTokens.isEmpty { requests.submitAsMember(.change(.renew(Array(usedTokens))), then: { _ in }) }
-        usedTokens = []
+        (usedTokens, renewsTokensAt) = ([], loop.now + .seconds(60))
+        streams.reduce(()) { noteUse(by: $1) }
     }
 }
 

@@ -145,3 +145,12 @@ extension Parameters {
         return parameters
     }
 }
+
+extension CompactionPolicy {
+    /// Every rule takes effect within a short run.
+    static func eager(storeBytes: Int) -> CompactionPolicy {
+        var policy = CompactionPolicy()
+        (policy.age, policy.revisions, policy.revisionsPeriod, policy.storeBytes) = (.seconds(2), 100, .seconds(1), storeBytes)
+        return policy
+    }
+}

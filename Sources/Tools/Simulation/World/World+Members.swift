@@ -82,6 +82,7 @@ extension World {
         var limits = plan.replicaLimits
         limits.featureLevel = member.featureLevel
         if let quotas = plan.quotas { limits.quota = quotas.randomly(&member.dice) }
+        if let quota = limits.quota, member.number == 1 { limits.compaction = .eager(storeBytes: quota / 2) }
         var parameters = plan.parameters
         if plan.mixesTimeouts {
             let timeout = Interval.milliseconds(member.dice.next(below: 2) == 0 ? 100 : 450)
