@@ -21,8 +21,7 @@ extension EtcdServices {
             call.reply(call.codec.encode(status(of: call.store), call.header))
         }
         unary("/etcdserverpb.Maintenance/Alarm") { call, message throws(Wire.DecodeFailure) in
-            let (action, type) = try call.codec.decodeEtcdAlarm(message)
-            tellAlarms(call, action, type)
+            answer(try call.codec.decodeEtcdAlarm(message), call)
         }
         // There is nothing to be tidied up.
         unary("/etcdserverpb.Maintenance/Defragment") { call, _ in call.reply(Bytes()) }
@@ -51,18 +50,17 @@ extension EtcdServices {
     }
 
     private func status(of store: Store) -> Wire.Etcd.Status {
-        let (cluster, own, space) = (store.cluster, store.cluster.status(), store.space)
+        let (cluster, own, size) = (store.cluster, store.cluster.status(), store.reportedSize)
         var errors: [String] = []
         if cluster.leader == nil { errors.append(EtcdStatus.noLeader.message) }
-        if cluster.hasSpaceAlarm { errors.append("memberID:\(cluster.memberID.rawValue) alarm:NOSPACE ") }
-        // An empty etcd has a size too, and clients divide by it.
-        let bytes = max(space.usedBytes + space.historyBytes, 1)
+        if store.spaceAlarm.isRaised { errors.append("memberID:\(cluster.memberID.rawValue) alarm:NOSPACE ") }
         return Wire.Etcd.Status(
-            bytes: bytes, quotaBytes: space.quotaBytes, leader: cluster.leader ?? 0, commitIndex: own.commitIndex,
+            bytes: size.bytes, quotaBytes: size.quota, leader: cluster.leader ?? 0, commitIndex: own.commitIndex,
             appliedIndex: own.appliedIndex, isLearner: cluster.configuration[cluster.memberID]?.isVoter == false, errors: errors)
     }
 
-    private func tellAlarms(_ call: Call, _ action: Wire.Etcd.AlarmAction, _ type: Wire.Etcd.AlarmType?) {
+    private func answer(_ request: Wire.Etcd.AlarmRequest, _ call: Call) {
+        let (action, type, alarm, own) = (request.action, request.type, call.store.spaceAlarm, call.store.cluster.memberID)
         if action != .get, let refusal = call.store.gate.refusal(of: .administer, to: call) {
             return call.fail(Status(etcd: refusal.failure))
         }
@@ -70,8 +68,14 @@ extension EtcdServices {
             return call.fail(
                 Status(.failedPrecondition, "alarms cannot be raised manually: NOSPACE is set by the quota and by free disk space"))
         }
-        let isListed = action == .get && call.store.cluster.hasSpaceAlarm && (type == .unspecified || type == .noSpace)
-        call.reply(call.codec.encodeEtcdAlarms(full: isListed ? [call.store.cluster.memberID] : [], call.header))
+        func reply() {
+            let isMatch = action == .get ? type == .unspecified || type == .noSpace : type == .noSpace && request.member == own
+            let members = isMatch && alarm.isRaised ? [own] : []
+            if action == .deactivate, !members.isEmpty { alarm.disarm() }
+            call.reply(call.codec.encodeEtcdAlarms(full: members, call.header))
+        }
+        // A follower may not have applied the write that filled or emptied the store yet.
+        if call.store.cluster.isReady { call.store.latestRevision(call) { _ in reply() } } else { reply() }
     }
 
     /// Hashes work without a leader, as in etcd: operators compare the survivors of a lost quorum.

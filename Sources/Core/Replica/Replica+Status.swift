@@ -54,6 +54,7 @@ extension Replica {
     /// For metrics. Unlike `view`, these allocate nothing.
     public var logEnds: (last: Index, committed: Index) { (core.raft.lastIndex, core.raft.commitIndex) }
     public var storeCounts: (keys: Int, leases: Int) { (core.keyspace.count, core.keyspace.leaseCount) }
+    public var storeActivity: StoreActivity { core.keyspace.activity }
     public var succession: Succession { core.successionRecord.committed }
     /// The revision through which a watcher has been given all its changes; nil unless it is up to date.
     public func progress(of id: WatchID) -> UInt64? { watchers.progress(of: id) }

@@ -15,6 +15,16 @@ public struct Durations: Sendable, Equatable {
 
     public var isEmpty: Bool { counts.allSatisfy { $0 == 0 } }
 
+    public var count: UInt64 { counts.reduce(0, +) }
+
+    /// `bound` is one of `bounds`.
+    public func count(over bound: Interval) -> UInt64 { counts.dropFirst(Self.bounds.count { $0 <= bound }).reduce(0, +) }
+
+    public mutating func add(_ other: Durations) {
+        for place in counts.indices { counts[place] += other.counts[place] }
+        seconds += other.seconds
+    }
+
     public mutating func note(_ time: Interval) {
         counts[Self.bounds.firstIndex { time <= $0 } ?? Self.bounds.count] += 1
         seconds += Double(time.nanoseconds) / 1e9

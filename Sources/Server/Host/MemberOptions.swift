@@ -22,6 +22,8 @@ public struct MemberOptions: Sendable {
     public var join: HostPort?
     /// One that joins is to stay a learner.
     public var isLearner = false
+    /// Whether a learner fails `/readyz`.
+    public var readyzRequiresVoter = false
     /// The largest value that this member accepts when it leads, in bytes. Nil: `maxRequestSize`, or 1.5 MiB.
     public var maxValueSize: Int?
     /// These two hold on every API. Nil: each API has its own default.

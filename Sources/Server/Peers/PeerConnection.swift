@@ -18,7 +18,6 @@ final class PeerConnection {
     private unowned let peers: Peers
     private var channel: Channel
     private var stream: ClientStream?
-    private(set) var roundTrips = Durations()
 
     /// How long the answer to a RequestVote may take.
     private static let voteTimeout = Interval.seconds(10)
@@ -70,13 +69,14 @@ final class PeerConnection {
     }
 
     /// By a health check: Raft's replies do not name their requests, and many of them wait for a disk.
-    func measureRoundTrip() {
+    func measureRoundTrip(into traffic: PeerTraffic) {
         // The check goes past the fault switch, whose counts are for Raft's messages. Its result shows the fault all the same.
         let fault = peers.faults?.link(to: peers.name(of: id))
-        guard fault?.dropsTo != true, fault?.dropsFrom != true else { return }
+        guard fault?.dropsTo != true, fault?.dropsFrom != true else { return traffic.sendFailures += 1 }
         let start = Loop.now
-        channel.unary("/grpc.health.v1.Health/Check", message: Bytes(), timeout: .seconds(10)) { [weak self] result in
-            if result.status.isOK { self?.roundTrips.note(Loop.now - start + .milliseconds(fault?.delayMs ?? 0)) }
+        channel.unary("/grpc.health.v1.Health/Check", message: Bytes(), timeout: .seconds(10)) { result in
+            guard result.status.isOK else { return traffic.sendFailures += 1 }
+            traffic.roundTrips.note(Loop.now - start + .milliseconds(fault?.delayMs ?? 0))
         }
     }
 
@@ -194,6 +194,7 @@ extension Channel {
         options.seed = peers.engine.node.identity.member.rawValue
         let target = HostPort(address) ?? HostPort(host: address, port: 0)
         self.init(loop: peers.loop, host: target.host, port: target.port, options: options)
+        meter = peers.traffic[id]?.bytes
     }
 }
 

@@ -26,6 +26,8 @@ final class Peers {
     private var service: RaftService!
     /// To the members that the node speaks to.
     private(set) var connections: [MemberID: PeerConnection] = [:]
+    /// Outlives a change of address, unlike a connection.
+    private(set) var traffic: [MemberID: PeerTraffic] = [:]
     /// The snapshots that it sends, by number.
     private(set) var transfers: [UInt64: TransferConnection] = [:]
     /// Writes on their way to the leader.
@@ -47,7 +49,12 @@ final class Peers {
         for (call, answer) in effects.groups[0].fetched { service.give(answer, to: call) }
     }
 
-    func measureRoundTrips() { for (id, connection) in connections where engine.node.reaches(id) { connection.measureRoundTrip() } }
+    func measureRoundTrips() {
+        traffic = traffic.filter { connections[$0.key] != nil }
+        for (id, traffic) in traffic {
+            if engine.node.reaches(id) { connections[id]?.measureRoundTrip(into: traffic) } else { traffic.sendFailures += 1 }
+        }
+    }
 
     func close() {
         for connection in connections.values { connection.close() }
@@ -72,14 +79,16 @@ final class Peers {
     private func deliver(_ message: Message) {
         switch message.body {
         case .appendEntries, .requestVote, .timeoutNow, .readIndex:
-            if engine.node.reaches(message.to) { connections[message.to]?.send(message) }
+            if engine.node.reaches(message.to) { connections[message.to]?.send(message) } else { traffic[message.to]?.sendFailures += 1 }
         case .appendEntriesReply, .requestVoteReply, .readIndexReply: service.give(message)
         }
     }
 
     private func obey(_ order: Order) {
         switch order {
-        case .connect(let id, let address): connections[id] = PeerConnection(to: id, at: address, of: self)
+        case .connect(let id, let address):
+            traffic[id] = traffic[id] ?? PeerTraffic()
+            connections[id] = PeerConnection(to: id, at: address, of: self)
         case .disconnect(let id): connections.removeValue(forKey: id)?.close()
         case .greet(let id, let hello): greet(id, hello)
         case .forward(let call, let group, let id, let writes): forward(call, of: group, to: id, writes)

@@ -59,6 +59,7 @@ final class RaftService {
             // What its clients wait for comes by it, and heartbeats when it leads.
             if peer.cluster == engine.node.identity.cluster, engine.node.replica.configuration[peer.from] != nil {
                 call.preferConnection(of: peer.from.rawValue)
+                call.meterConnection(with: peers.traffic[peer.from]?.bytes)
             }
             engine.input.heard.append(.greetedBy(peer))
             call.reply(codec.encode(engine.node.hello(to: peer.from)))
@@ -125,7 +126,10 @@ final class RaftService {
     /// fault drops is not even refused.) `isOpen`: any member's certificate will do.
     private func accepts(_ header: Header, _ call: ServerCall, isOpen: Bool = false) -> Bool {
         let certified = isOpen ? nil : call.certificate?.name
-        guard let reason = engine.node.objection(to: header, from: certified, now: peers.loop.now) else { return peers.hears(header.from) }
+        guard let reason = engine.node.objection(to: header, from: certified, now: peers.loop.now) else {
+            call.meterConnection(with: peers.traffic[header.from]?.bytes)
+            return peers.hears(header.from)
+        }
         peers.log.warning("a peer was refused: \(reason)", metadata: ["peer": "\(call.peerAddress)"])
         call.fail(Status(.failedPrecondition, reason), trailers: .notApplied)
         return false

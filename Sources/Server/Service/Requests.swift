@@ -21,11 +21,17 @@ final class Requests {
         }
     }
 
+    /// The requests of clients that are counted and timed.
+    enum Kind { case read, write, lease }
+
     private let engine: Engine
-    private var pending = Slots<(waiter: Waiter, isTimed: Bool)>()
+    private var pending = Slots<(waiter: Waiter, kind: Kind?)>()
     /// Pending requests that count toward the clients' waiting time.
     private(set) var timed = 0
     private(set) var counts: (reads: UInt64, writes: UInt64, answered: UInt64) = (0, 0, 0)
+    private(set) var pendingWrites = 0
+    /// Requests that failed because the cluster was unavailable or too slow.
+    private(set) var unserved = (reads: 0, writes: 0)
     private(set) var refusals: [RefusalReason: UInt64] = [:]
     /// Of traced requests, which the node may forward to the leader.
     private(set) var traceparents: [RequestID: String] = [:]
@@ -38,14 +44,14 @@ final class Requests {
     @inline(__always)
     func submit(_ body: Request.Body, for call: Call, _ waiter: Waiter, adjust: (inout Request) -> Void = { _ in }) {
         call.visit?.note(body)
-        var isTimed = true
+        let kind: Kind?
         switch body {
-        case .propose: counts.writes += 1
-        case .read, .freeze: counts.reads += 1
-        case .lease: break
-        default: isTimed = false
+        case .propose: (kind, counts.writes) = (.write, counts.writes + 1)
+        case .read, .freeze: (kind, counts.reads) = (.read, counts.reads + 1)
+        case .lease: kind = .lease
+        default: kind = nil
         }
-        var request = Request(id: expect(waiter, isTimed: isTimed), deadline: call.deadline, caller: call.caller, body: body)
+        var request = Request(id: expect(waiter, kind: kind), deadline: call.deadline, caller: call.caller, body: body)
         request.flow = call.flow
         adjust(&request)
         if let traceparent = call.traceparent { traceparents[request.id] = traceparent }
@@ -63,9 +69,10 @@ final class Requests {
     }
 
     /// The id under which the node is to answer.
-    func expect(_ waiter: Waiter, isTimed: Bool = false) -> RequestID {
-        if isTimed { timed += 1 }
-        return RequestID(pending.add((waiter, isTimed)))
+    func expect(_ waiter: Waiter, kind: Kind? = nil) -> RequestID {
+        if kind != nil { timed += 1 }
+        if kind == .write { pendingWrites += 1 }
+        return RequestID(pending.add((waiter, kind)))
     }
 
     func cancel(_ id: RequestID) { engine.input.cancelled.append(id) }
@@ -74,8 +81,8 @@ final class Requests {
 
     /// Each request is answered exactly once, so an unknown id is a defect.
     func give(_ answer: Answer) {
-        guard let (waiter, isTimed) = pending.take(answer.id.rawValue) else { preconditionFailure("an answer to no request") }
-        if isTimed { (timed, counts.answered) = (timed - 1, counts.answered &+ 1) }
+        guard let (waiter, kind) = pending.take(answer.id.rawValue) else { preconditionFailure("an answer to no request") }
+        if let kind { note(answer.result, of: kind) }
         if !traceparents.isEmpty { traceparents[answer.id] = nil }
         if let reason = RefusalReason(answer.result) { refusals[reason, default: 0] += 1 }
         switch waiter {
@@ -88,6 +95,13 @@ final class Requests {
             if case .failed(let failed) = outcome.result { return call.fail(failed, inTransaction: inTransaction) }
             if !call.isClosed { then(outcome) }
         }
+    }
+
+    private func note(_ result: Answer.Result, of kind: Kind) {
+        (timed, counts.answered) = (timed - 1, counts.answered &+ 1)
+        if kind == .write { pendingWrites -= 1 }
+        guard case .failed(let failure) = result, [.unavailable, .unknown, .deadlineExceeded].contains(failure.code) else { return }
+        if kind == .write { unserved.writes += 1 } else if kind == .read { unserved.reads += 1 }
     }
 
     /// After a cut network heals, a write may arrive together with its reset. It would overwrite what its client has written since.

@@ -22,6 +22,7 @@ public final class Store {
     public let accounts: Accounts
     public let cluster: Cluster
     public let watches: Watches
+    public let spaceAlarm: SpaceAlarm
     public let leases = Leases()
     public let locks = Locks()
     public let backups: Backups
@@ -42,6 +43,7 @@ public final class Store {
         accounts = Accounts(engine, gate, Passwords(loop, workers))
         cluster = Cluster(loop, engine, options: options)
         watches = Watches(engine, ledger)
+        spaceAlarm = SpaceAlarm(engine, requests)
         backups = Backups(log: log)
         pinned = PinnedVersions(maxBytesKept: ledger.limit(.outbound))
     }
@@ -53,6 +55,10 @@ public final class Store {
     public var historyStatus: HistoryStatus { engine.node.replica.historyStatus }
     public var featureLevel: FeatureLevel { engine.node.replica.featureLevel }
     public var space: StoreSpace { engine.node.replica.space }
+    /// For etcd's clients and alerts, which divide by both numbers. Until the cluster has a quota, this member's own is given.
+    public var reportedSize: (bytes: Int, quota: Int) {
+        (max(space.usedBytes + space.historyBytes, 1), space.quotaBytes > 0 ? space.quotaBytes : engine.node.replica.ownQuota ?? 0)
+    }
     public var logBounds: (first: Index, durable: Index, committed: Index) {
         (engine.node.replica.firstIndex, engine.node.replica.view.durableIndex, engine.node.replica.logEnds.committed)
     }
@@ -61,6 +67,7 @@ public final class Store {
     func deliver(_ effects: borrowing NodeEffects) {
         for id in effects.queued { requests.noteQueued(id) }
         cluster.noteLeader()
+        spaceAlarm.review()
         if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }
         for answer in effects.groups[0].answers { requests.give(answer) }
         watches.deliver(effects.groups[0].news)

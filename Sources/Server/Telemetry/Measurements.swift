@@ -2,11 +2,30 @@ import Admission
 import Base
 import EventLoop
 import GRPC
+import Keyspace
 
 /// What a member has measured since it started, beyond `MemberReport`. docs/operate/monitoring.md says what each figure means.
 public struct Measurements: Sendable {
-    /// By gRPC method or HTTP route.
-    public var requests: [String: CallDurations]
+    public struct Peer: Sendable {
+        public let id: MemberID
+        public let name: String
+        public let roundTrips: Durations
+        public let sentBytes: Int
+        public let receivedBytes: Int
+        public let sendFailures: Int
+
+        init(_ id: MemberID, named name: String, _ traffic: PeerTraffic) {
+            (self.id, self.name, roundTrips, sendFailures) = (id, name, traffic.roundTrips, traffic.sendFailures)
+            (sentBytes, receivedBytes) = (traffic.bytes.sent, traffic.bytes.received)
+        }
+    }
+
+    /// By gRPC path.
+    public var methods: [String: MethodStatistics]
+    /// By HTTP route.
+    public var routes: [String: CallDurations]
+    public var pendingWrites: Int
+    public var unserved: (reads: Int, writes: Int)
     public var refusals: [(reason: String, count: UInt64)]
     public var turns: Durations
     public var turnWork: Durations
@@ -15,10 +34,13 @@ public struct Measurements: Sendable {
     public var pendingSync: Interval
     public var commits: Durations
     public var applies: Durations
-    public var roundTrips: [(peer: String, durations: Durations)]
+    public var peers: [Peer]
     public var diskQueues: [(lane: String, count: Int)]
     public var connections: Int
     public var unsentBytes: Int
+    public var size: (bytes: Int, quota: Int)
+    public var activity: StoreActivity
+    public var authRevision: UInt64
     public var store: (keys: Int, leases: Int)
     public var sessions: Int
     public var memoryBudget: Int

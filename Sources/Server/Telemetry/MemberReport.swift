@@ -7,8 +7,9 @@ public struct MemberReport: Sendable {
     public var status: Wire.Status
     public var counters: Counters
     public var durableIndex: Index = 0
+    public var leader: MemberID?
     /// Whether a leader is known: one that hears from no quorum steps down.
-    public var hasQuorum = false
+    public var hasQuorum: Bool { leader != nil }
     public var isDiskFull = false
     /// Damaged data has yet to be replaced, or lost entries to come again.
     public var isRepairing = false

@@ -87,15 +87,17 @@ public final class Telemetry {
         let counters = store.gate.counters
         let ofCallers = [("unauthenticated", counters.unauthenticated), ("denied", counters.denied), ("quota", counters.overQuota)]
         return Measurements(
-            requests: server.clientDurations.merging(routes) { call, _ in call },
+            methods: server.clientStatistics, routes: routes, pendingWrites: store.requests.pendingWrites,
+            unserved: store.requests.unserved,
             refusals: ofCallers + RefusalReason.allCases.map { ($0.rawValue, store.requests.refusals[$0] ?? 0) },
             turns: loop.turnTimes, turnWork: loop.turnWork.durations, syncs: disk.syncs,
             pendingSync: disk.syncingSince.map { loop.now - $0 } ?? .zero,
             commits: commits.durations, applies: applies,
-            roundTrips: engine.node.replica.configuration.members.compactMap { peer in
-                peers.connections[peer.id].map { (peer.name, $0.roundTrips) }
+            peers: engine.node.replica.configuration.members.compactMap { peer in
+                peers.traffic[peer.id].map { Measurements.Peer(peer.id, named: peer.name, $0) }
             },
             diskQueues: disk.queues, connections: server.connectionCount, unsentBytes: server.outboundBytes,
+            size: store.reportedSize, activity: engine.node.replica.storeActivity, authRevision: engine.node.replica.auth.revision,
             store: engine.node.replica.storeCounts, sessions: engine.node.replica.sessionCount, memoryBudget: store.options.memory.bytes,
             admission: engine.node.admission, spans: tracer?.exporter.counts)
     }
@@ -110,7 +112,7 @@ public final class Telemetry {
         report.tlsFailures = TLSLedger.shared(on: loop).failures
         let view = engine.node.replica.view
         report.durableIndex = view.durableIndex
-        report.hasQuorum = view.leader != nil
+        report.leader = view.leader
         report.isDiskFull = engine.node.replica.isDiskFull
         let health = engine.node.replica.diskHealth
         report.isRepairing = health.isDamaged || engine.node.replica.hasLostEntries

@@ -37,7 +37,7 @@ struct Metrics {
         addStore()
         addDisk()
         addConnections()
-        return page.text + ProcessMetrics.text()
+        return page.text + EtcdMetrics(report, measured).text() + ProcessMetrics.text()
     }
 
     private static let repairingHelp = "1 until damaged or lost data is replaced."
@@ -46,7 +46,7 @@ struct Metrics {
     static var whileRepairing: String {
         var page = MetricsPage(prefix: "swiftwater_")
         page.add("disk_repairing", .gauge, repairingHelp, 1)
-        return page.text
+        return page.text + EtcdMetrics.whileStarting
     }
 
     private mutating func addConsensus() {
@@ -76,7 +76,7 @@ struct Metrics {
             each: report.peers.map { (["peer": $0.name], $0.isConnected ? 1 : 0) })
         page.add(
             "peer_round_trip_seconds", "Round-trip time to the peer, measured once a second.",
-            each: measured.roundTrips.map { (["peer": $0.peer], $0.durations) })
+            each: measured.peers.map { (["peer": $0.name], $0.roundTrips) })
         let followers = report.peers.compactMap { peer in peer.progress.map { (name: peer.name, progress: $0) } }
         page.add(
             "peer_match_index", .gauge, "Highest log index known to be replicated on the peer (leader only).",
@@ -120,7 +120,8 @@ struct Metrics {
     }
 
     private func calls(openEnded: Bool) -> [(MetricsPage.Labels, Durations)] {
-        let methods = measured.requests.filter { Self.openEnded.contains(where: $0.key.hasSuffix) == openEnded }
+        let requests = measured.methods.mapValues(\.durations).merging(measured.routes) { call, _ in call }
+        let methods = requests.filter { Self.openEnded.contains(where: $0.key.hasSuffix) == openEnded }
         return methods.sorted { $0.key < $1.key }.flatMap { method, calls in
             calls.seen.map { (["method": method, "code": $0.code.name], $0.durations) }
         }

@@ -49,8 +49,19 @@ struct MetricsPage {
     }
 
     private static func pairs(_ labels: Labels) -> [String] {
-        labels.sorted { $0.key < $1.key }.map { name, value in
-            "\(name)=\"\(value.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"").replacing("\n", with: "\\n"))\""
+        labels.sorted { $0.key < $1.key }.map { name, value in "\(name)=\"\(escaped(value))\"" }
+    }
+
+    /// Works on bytes: a quote followed by a combining mark, or a line feed after a carriage return, is no `Character` of its own.
+    private static func escaped(_ value: String) -> String {
+        var bytes: [UInt8] = []
+        for byte in value.utf8 {
+            switch Unicode.Scalar(byte) {
+            case "\n": bytes += #"\n"#.utf8
+            case "\\", "\"": bytes += [UInt8(ascii: "\\"), byte]
+            default: bytes.append(byte)
+            }
         }
+        return String(decoding: bytes, as: UTF8.self)
     }
 }

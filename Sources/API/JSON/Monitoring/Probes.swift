@@ -12,13 +12,15 @@ enum Probes {
         var whyNotReady: String?
         var hasLeader = false
         var isLearner = false
+        var requiresVoter = false
         var hasSpaceAlarm = false
         var isRepairing = false
 
         init(of services: Services) {
             let (report, cluster) = (services.telemetry.report(), services.store.cluster)
-            (whyNotReady, hasSpaceAlarm) = (cluster.whyNotReady, cluster.hasSpaceAlarm)
+            (whyNotReady, hasSpaceAlarm) = (cluster.whyNotReady, services.store.spaceAlarm.isRaised)
             (hasLeader, isLearner) = (report.hasQuorum, report.status.role == .learner)
+            requiresVoter = services.store.options.readyzRequiresVoter
         }
 
         init(notStarted reason: String, isRepairing: Bool) {
@@ -51,10 +53,9 @@ enum Probes {
         if liveness.contains(asked.path) { return report([(.serializableRead, nil)], to: asked) }
         let condition = condition()
         if asked.path == "/health" { return health(condition, to: asked) }
-        // Unlike etcd's learners, ours serve every request, so they are ready.
-        let checks = Check.allCases.filter {
-            asked.path == "/readyz" ? $0 != .nonLearner || !condition.isLearner : asked.path.hasSuffix($0.rawValue)
-        }
+        // Unlike etcd's learners, ours serve every request, so by default they are ready.
+        let exempt: Check? = condition.isLearner && !condition.requiresVoter ? .nonLearner : nil
+        let checks = Check.allCases.filter { asked.path == "/readyz" ? $0 != exempt : asked.path.hasSuffix($0.rawValue) }
         return report(checks.map { ($0, $0.failure(in: condition)) }, to: asked)
     }
 

@@ -12,9 +12,13 @@ enum ProcessMetrics {
         page.add("start_time_seconds", .gauge, "Process start time since the Unix epoch.", field(22).map { bootTime + seconds($0) })
         page.add("virtual_memory_bytes", .gauge, "Virtual memory size.", field(23))
         page.add("resident_memory_bytes", .gauge, "Resident memory size.", field(24).map { $0 * sysconf(Int32(_SC_PAGESIZE)) })
-        page.add("open_fds", .gauge, "Open file descriptors.", openDescriptors())
-        page.add("max_fds", .gauge, "Maximum number of open file descriptors.", sysconf(Int32(_SC_OPEN_MAX)))
-        return page.text
+        let (open, limit) = (openDescriptors(), sysconf(Int32(_SC_OPEN_MAX)))
+        page.add("open_fds", .gauge, "Open file descriptors.", open)
+        page.add("max_fds", .gauge, "Maximum number of open file descriptors.", limit)
+        var etcd = MetricsPage(prefix: "os_fd_")
+        etcd.add("used", .gauge, "Open file descriptors.", open)
+        etcd.add("limit", .gauge, "Maximum number of open file descriptors.", limit)
+        return page.text + etcd.text
     }
 
     /// The fields of /proc/self/stat by their numbers in the manual. The second one is a name in brackets, which may hold blanks.

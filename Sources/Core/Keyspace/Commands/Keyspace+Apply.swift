@@ -151,6 +151,8 @@ extension KeyspaceContents {
             enter(entry)
             revision += 1
             bytesWritten += bytes.count + Self.nodeBytes
+            activity.puts += 1
+            if set.condition != nil { activity.transactions += 1 }
             let key = UnsafeRawBufferPointer(rebasing: bytes[set.key])
             let lease = map.set(
                 key, UnsafeRawBufferPointer(rebasing: bytes[set.data]), revision: revision, timeMs: timeMs, keeping: &history)
@@ -225,6 +227,7 @@ extension KeyspaceContents {
                 try allowance.charge(for: result)
                 try checkGrowth(from: usedBefore, by: changes)
                 if !changes.isEmpty { finish(changes) }
+                activity.note(operation)
                 return Outcome(revision: revision, result: wantsResult ? .single(result) : .none)
             } catch {
                 return fail(error, undoing: changes)

@@ -8,6 +8,7 @@ private struct Course {
     /// Keys whose values the allowance was charged for copying.
     var copied: Set<Bytes> = []
     var changes: [Change] = []
+    var activity = StoreActivity()
     /// For each transaction that runs, in order, whether its comparisons hold.
     var branches: [Bool] = []
     private var branchesTaken = 0
@@ -104,6 +105,7 @@ extension KeyspaceContents {
             let (results, succeeded) = try apply(transaction, at: nil, &course)
             try checkGrowth(from: usedBefore, by: course.changes)
             if !course.changes.isEmpty { finish(course.changes) }
+            activity.note(transaction: course.activity)
             return Outcome(revision: revision, result: wantsResult ? .transaction(results, succeeded: succeeded) : .none)
         } catch {
             return fail(error, undoing: course.changes)
@@ -193,6 +195,7 @@ extension KeyspaceContents {
                     operation, at: place ?? number, tellsHistory: course.tellsHistory, within: course.allowance, &course.changes)
                 try course.add(result, at: place ?? number)
             }
+            course.activity.note(operation)
             if course.wantsResults { results.append(result) }
         }
         return (results, succeeded)

@@ -57,11 +57,14 @@ extension KeyspaceContents {
             let id = wanted == 0 ? freeLeaseID() : wanted
             leases.set(id, LeaseTable.Terms(ttlMs: ttlMs))
             work += 10
+            activity.leasesGranted += 1
             return Outcome(revision: revision, result: wantsResult ? .lease(Lease(id: id, ttlMs: ttlMs, leftMs: ttlMs)) : .none)
         case .revoke(let id):
             guard leases.isAlive(id) else { return failure(.leaseUnknown(id)) }
             end([id])
-        case .end(let ids): end(ids)
+        case .end(let ids):
+            activity.leasesExpired += ids.count(where: leases.isAlive)
+            end(ids)
         }
         return Outcome(revision: revision, result: .none)
     }
@@ -98,6 +101,7 @@ extension KeyspaceContents {
         work += ids.count * 20 + changes.count * Self.workPerLeasedKey
         if !changes.isEmpty { finish(changes) }
         for id in ended { leases.remove(id) }
+        activity.leasesEnded += ended.count
     }
 
     private mutating func removeKeys(of lease: UInt64) -> Change {

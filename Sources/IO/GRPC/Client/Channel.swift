@@ -31,6 +31,8 @@ public final class Channel: @unchecked Sendable {
         didSet { if state != oldValue { onStateChange?(state) } }
     }
     public var onStateChange: ((State) -> Void)?
+    /// Counts the traffic of connections made from now on.
+    public var meter: ByteMeter?
     /// Why the last attempt to connect failed, or the last connection ended.
     public private(set) var lastFailure = ""
 
@@ -190,6 +192,7 @@ extension Channel {
         case .success(let tcp):
             guard state == .connecting else { return tcp.close() }
             let session = ClientSession(core: core, options: options, authority: authority, channel: self)
+            session.meter = meter
             let link = SessionLink(tcp: tcp, session: session, buffer: core.buffer)
             tcp.isReadFirst = options.isReadFirst
             if let credentials = options.credentials, !speaksPlain {

@@ -58,6 +58,7 @@ class HTTP2Session {
     /// Nil once the connection is over.
     final private(set) var session: OpaquePointer?
     let peer: String
+    final var meter: ByteMeter?
     private let flushList: FlushList
     final unowned(unsafe) var carrier: (any SessionCarrier)?
     final fileprivate(set) var isDirty = false

@@ -99,6 +99,7 @@ final class SessionLink: SessionCarrier {
             let taken = feed(bytes)
             return taken < bytes.count ? Bytes(copying: UnsafeRawBufferPointer(rebasing: bytes[taken...])) : Bytes()
         }
+        session.meter?.received += bytes.byteCount
         if !rest.isEmpty { session.noteUnfed(bytes: rest.count) }
         afterFeeding()
     }
@@ -253,6 +254,7 @@ final class OutputBuffer {
             (base + count).copyMemory(from: frame.baseAddress!, byteCount: frame.count)
             count += frame.count
         }
+        session.meter?.sent += count
         return count > 0
     }
 

@@ -88,9 +88,9 @@ public final class GRPCServer: @unchecked Sendable {
     /// The registered paths, in byte order.
     public var methods: [MethodPath] { core.methods.values.map(\.path).sorted { $0.bytes < $1.bytes } }
 
-    /// How long the calls of clients took, by method.
-    public var clientDurations: [String: CallDurations] {
-        Dictionary(uniqueKeysWithValues: core.methods.values.filter { $0.policy.access == .client }.map { ("\($0.path)", $0.durations) })
+    /// The calls of clients, by method.
+    public var clientStatistics: [String: MethodStatistics] {
+        Dictionary(uniqueKeysWithValues: core.methods.values.filter { $0.policy.access == .client }.map { ("\($0.path)", $0.statistics) })
     }
 
     // MARK: Running

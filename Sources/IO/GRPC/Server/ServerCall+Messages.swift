@@ -75,7 +75,9 @@ extension ServerCall {
     private func nextMessage(_ rest: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         let limit = maxMessageBytes
         do throws(MessageAssembler.Fault) {
-            return try assembler.next(from: &rest, limit: limit)
+            let message = try assembler.next(from: &rest, limit: limit)
+            if message != nil { serverMethod?.statistics.receivedMessages += 1 }
+            return message
         } catch {
             abort(error.status)
             return nil

@@ -16,6 +16,7 @@ extension ServerCall {
         guard phase == .running else { return }
         if let session, session.failure == nil {
             outgoing.append(message)
+            serverMethod?.statistics.sentMessages += 1
             heldBySource = max(bytes, 1)
             countUnread(heldBySource, session)
         }
@@ -32,6 +33,7 @@ extension ServerCall {
 
     /// Starts a message that is too long to hold in memory. Exactly `length` bytes must follow through `send(part:)`, and nothing else.
     public func beginMessage(length: Int) {
+        serverMethod?.statistics.sentMessages += 1
         send(part: Bytes([0] + [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: length >> $0) }))
     }
 
@@ -121,6 +123,7 @@ extension ServerCall {
         // One that is being closed would only hold it.
         guard let session, session.failure == nil else { return }
         outgoing.append(message)
+        serverMethod?.statistics.sentMessages += 1
         countUnread(message.count + outgoing.prefixBytes, session)
     }
 
@@ -255,6 +258,7 @@ extension ServerCall {
         guard let session else { return Int(NGHTTP2_ERR_CALLBACK_FAILURE.rawValue) }
         let count = outgoing.fill(target)
         movedBytes += UInt64(count)
+        serverMethod?.statistics.sentBytes += count
         account(gone: count)
         guard outgoing.isEmpty else { return count }
         if outgoing.isEnded, !outgoing.isFramed {

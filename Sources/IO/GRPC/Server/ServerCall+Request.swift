@@ -122,7 +122,10 @@ extension ServerCall {
         switch nameBytes.count {
         case 2 where nameBytes.equals("te"): break
         case 5 where nameBytes.equals(":path"):
+            // A second path makes the request malformed, and must not start a second call.
+            guard serverMethod == nil else { break }
             serverMethod = session?.method(at: valueBytes)
+            serverMethod?.statistics.started += 1
             if serverMethod == nil { request.add(name, value) }
         case 7 where nameBytes.equals(":method"):
             request.isPost = valueBytes.equals("POST")
@@ -219,6 +222,7 @@ extension ServerCall {
         guard let session else { return }
         let id = streamID
         movedBytes += UInt64(bytes.count)
+        serverMethod?.statistics.receivedBytes += bytes.count
         if !syntax.take(bodyBytes: bytes.count) { rejectMalformed() }
         take(bytes, isLastFrame: isLastFrame, session)
         // The handler may have ended the call; the bytes were taken all the same.

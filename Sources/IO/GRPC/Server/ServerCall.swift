@@ -235,7 +235,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         // A client whose deadline passes often resets the stream before our own timer fires, which started a little later.
         let code: StatusCode =
             outgoing.isEnded ? status.code : core.now + core.deadlines.tick >= deadline ?? .never ? .deadlineExceeded : .cancelled
-        serverMethod.durations.note(code, core.now - openedAt)
+        serverMethod.statistics.durations.note(code, core.now - openedAt)
         core.onCallMeasured?(self, code, openedAt..<core.now)
     }
 

@@ -17,7 +17,7 @@ final class ServerMethod {
     /// Longest request message, in bytes; nil: `ServerOptions.maxMessageBytes`.
     let maxMessageBytes: Int?
     let handler: Handler
-    var durations = CallDurations()
+    var statistics = MethodStatistics()
 
     init(path: MethodPath, policy: MethodPolicy = MethodPolicy(.client), maxMessageBytes: Int? = nil, handler: Handler) {
         self.path = path

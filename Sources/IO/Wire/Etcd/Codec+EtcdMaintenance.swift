@@ -6,7 +6,6 @@ extension Wire.Etcd {
     public struct Status: Equatable, Sendable {
         /// Of the store and its history.
         public var bytes: Int
-        /// 0: no quota is in force.
         public var quotaBytes: Int
         public var leader: MemberID
         public var commitIndex: Index
@@ -32,6 +31,13 @@ extension Wire.Etcd {
 
     public enum AlarmType: UInt32, Sendable { case unspecified, noSpace, corrupt }
 
+    public struct AlarmRequest: Sendable {
+        public var action: AlarmAction
+        public var member: MemberID
+        /// Nil for a type that this version does not know.
+        public var type: AlarmType?
+    }
+
     public enum DowngradeAction: Sendable { case validate, enable, cancel }
 }
 
@@ -53,15 +59,16 @@ extension Wire.Codec {
         return pack(message)
     }
 
-    public func decodeEtcdAlarm(_ span: RawSpan) throws(Wire.DecodeFailure) -> (action: Wire.Etcd.AlarmAction, type: Wire.Etcd.AlarmType?) {
+    public func decodeEtcdAlarm(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.Etcd.AlarmRequest {
         try unpack(etcdserverpb__alarm_request__unpack, "AlarmRequest", span) { request throws(Wire.DecodeFailure) in
-            let type = Wire.Etcd.AlarmType(rawValue: request.alarm.rawValue)
+            let action: Wire.Etcd.AlarmAction
             switch request.action {
-            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET: return (.get, type)
-            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE: return (.activate, type)
-            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE: return (.deactivate, type)
+            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET: action = .get
+            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE: action = .activate
+            case ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE: action = .deactivate
             default: throw .unknownValue("AlarmAction", Int(request.action.rawValue))
             }
+            return Wire.Etcd.AlarmRequest(action: action, member: MemberID(request.memberid), type: .init(rawValue: request.alarm.rawValue))
         }
     }
 

@@ -46,8 +46,6 @@ public final class Cluster {
     public var isLeader: Bool { engine.node.replica.role == .leader }
     /// This member lags because its disk hangs or is full.
     public var lagsByDisk: Bool { engine.node.replica.lagsByDisk }
-    /// etcd's NOSPACE alarm. It ends by itself when there is room again.
-    public var hasSpaceAlarm: Bool { engine.node.replica.isDiskFull || engine.node.replica.space.isFull }
 
     /// Whether this member has had no leader for longer than an election takes.
     public var hasLostLeader: Bool {

@@ -1,0 +1,23 @@
+import Base
+import Consensus
+import EventLoop
+import Server
+import Wire
+
+extension MemberReport {
+    /// etcd's `/debug/vars`, without the command line and Go's memory statistics.
+    var debugVariables: JSONObject {
+        let state =
+            switch status.role {
+            case .leader: "StateLeader"
+            case .candidate: "StateCandidate"
+            case .preCandidate: "StatePreCandidate"
+            case .follower, .learner, .unspecified: "StateFollower"
+            }
+        let raft: JSONObject = [
+            "id": status.memberID.hexadecimal, "term": status.term, "commit": status.commitIndex, "applied": status.appliedIndex,
+            "lead": (leader ?? 0).hexadecimal, "raftState": state,
+        ]
+        return ["file_descriptor_limit": openFileLimit(), "raft.status": raft]
+    }
+}
