@@ -184,6 +184,8 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("With --trace-endpoint: fraction of requests without a traceparent to trace, 0 to 1.", valueName: "share"))
     var traceSample = 0.0
 
+    @OptionGroup(title: "Probes") var probes: ProbeFlags
+
     /// This value holds the flags alone. `merged` holds the environment and the file, too.
     func run() throws {
         do {
@@ -244,6 +246,7 @@ struct Command: ParsableCommand {
         options.electionTimeout = electionTimeout.interval
         options.watchProgressInterval = watchProgressInterval.interval
         options.enableFaults = enableFaults
+        probes.apply(to: &options)
         options.credentials = try credentials()
         options.isInsecure = insecure
         (options.auditLog, options.auditsData) = (auditLog, auditData)

@@ -22,8 +22,6 @@ public struct MemberOptions: Sendable {
     public var join: HostPort?
     /// One that joins is to stay a learner.
     public var isLearner = false
-    /// Whether a learner fails `/readyz`.
-    public var readyzRequiresVoter = false
     /// The largest value that this member accepts when it leads, in bytes. Nil: `maxRequestSize`, or 1.5 MiB.
     public var maxValueSize: Int?
     /// These two hold on every API. Nil: each API has its own default.
@@ -55,6 +53,8 @@ public struct MemberOptions: Sendable {
     public var traceEndpoint: TraceEndpoint?
     /// The share of requests without a traceparent that are traced.
     public var traceSample = 0.0
+    /// Whether a learner fails `/readyz`.
+    public var readyzRequiresVoter = false
     /// Serves the Fault service: for experiments and tests, never where anything depends on this member.
     public var enableFaults = false
 

@@ -128,7 +128,10 @@ def test_limits_that_derive_from_memory(cluster, memory, quota):
 @pytest.mark.cluster(members=1)
 def test_metrics_and_their_types(cluster):
     documented = {name.strip("`"): kind for name, kind, _ in rows(page("reference/metrics"), "Metric")}
+    documented |= {name.strip("`"): kind for name, kind, _ in rows(page("reference/metrics"), "Series")}
     served = dict(re.findall(r"^# TYPE (?:swiftwater_)?(\w+) (\w+)", metrics(cluster), re.M))
     # Some metrics appear only with peers, TLS or tracing.
-    declared = {name: kind or "histogram" for name, kind in re.findall(r'page\.add\(\s*"(\w+)",\s*(?:\.(\w+))?', source("Metrics"))}
+    declared = {
+        prefix + name: kind or "histogram" for file, prefix in [("Metrics", ""), ("EtcdMetrics", "etcd_")]
+        for name, kind in re.findall(r'page\.add\(\s*"(\w+)",\s*(?:\.(\w+))?', source(file))}
     assert documented == declared | served
