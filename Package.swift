@@ -131,11 +131,12 @@ let package = Package(
         busyRoom("IO/HTTP", ["Base", "Admission", "EventLoop", "TLS", "GRPC", nioCore, nioEmbedded, nioHTTP1, deque]),
         busyRoom("IO/Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
         busyRoom("IO/Disk", ["Base", "LogFormat", "Storage", "EventLoop"]),
+        room("IO/EtcdFiles", ["Base", "Keyspace", "Wire"]),
         busyRoom(
             "Server",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "EventLoop", "TLS",
-                "GRPC", "Wire", "Disk", deque, logging,
+                "GRPC", "Wire", "Disk", "EtcdFiles", deque, logging,
             ]),
         busyRoom("API/Native", ["Base", "Keyspace", "Watch", "GRPC", "Wire", "Server"]),
         busyRoom("API/Etcd", ["Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "GRPC", "Wire", "Server", deque]),
@@ -151,7 +152,7 @@ let package = Package(
             "Tools",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
-                "Wire", "Disk", "Server", "Client", "CEdit", histogram, argumentParser,
+                "Wire", "Disk", "EtcdFiles", "Server", "Client", "CEdit", histogram, argumentParser,
             ], exclude: ["Client", "ClientCompat", "Simulation"]),
         .executableTarget(
             name: "swiftwaterd",
@@ -209,6 +210,7 @@ let package = Package(
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
         tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),
         tests("WireTests", ["Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
+        tests("EtcdFilesTests", ["EtcdFiles", "Wire", "Keyspace", "Base"]),
         tests(
             "ServerTests",
             [

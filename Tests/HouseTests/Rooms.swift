@@ -3,8 +3,8 @@
 enum Rooms {
     static let order = [
         "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation",
-        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "Server", "NativeAPI", "EtcdAPI", "ClientCompat", "Client", "Gateway", "Tools",
-        "swiftwaterd", "swiftwater",
+        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "Server", "NativeAPI", "EtcdAPI", "ClientCompat", "Client",
+        "Gateway", "Tools", "swiftwaterd", "swiftwater",
     ]
     static let pure: Set = ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation"]
     static let knowsBaseAlone: Set = ["Consensus", "Keyspace", "LogFormat"]

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import Client
+import EtcdFiles
 import Keyspace
 
 /// `swiftwater import --file FILE` and `swiftwater import --from-etcd SOURCE --data-dir DIR`
@@ -72,7 +73,7 @@ extension ImportArguments: Tool {
         }
         do throws(Failure) {
             let file: BoltFile
-            if let etcd { file = try download(from: etcd, near: dataDir) } else { file = try BoltFile(path) }
+            if let etcd { file = try download(from: etcd, near: dataDir) } else { file = try BoltFile.at(path) }
             var keyspace = Keyspace()
             let source = try RestoreSource(etcd: file, into: &keyspace)
             let followed = follow ? (isFile ? "HOST:PORT" : fromEtcd) : nil

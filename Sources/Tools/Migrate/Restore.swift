@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import Client
+import EtcdFiles
 import Glibc
 import Keyspace
 import Replica
@@ -131,7 +132,7 @@ struct RestoreSource {
             origin = "cluster \(member.cluster) as of entry \(index)"
             swap(&keyspace, &member.salvage.keyspace)
         } else if BoltFile.begins(path) {
-            self = try RestoreSource(etcd: try BoltFile(path), into: &keyspace)
+            self = try RestoreSource(etcd: try BoltFile.at(path), into: &keyspace)
             return
         } else {
             let summary = try BackupFile.read(path, into: &keyspace)
@@ -142,7 +143,7 @@ struct RestoreSource {
     }
 
     init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(Failure) {
-        var found = try EtcdFile(file)
+        var found = try EtcdFile.load(file)
         (origin, index) = ("etcd", 0)
         let warnings = [
             "WARNING: \(file.name) is not from etcdctl snapshot save. If its etcd was killed or is still running, the last acknowledged "

@@ -1,6 +1,8 @@
 import Base
 import Client
+import EtcdFiles
 import Glibc
+import Keyspace
 import Synchronization
 
 /// A snapshot of an etcd that runs, on its way into a file that has no name: it is gone with this process, however that ends.
@@ -35,7 +37,12 @@ final class EtcdDownload: Sendable {
     /// The result of `fetch`.
     func file() throws(Failure) -> BoltFile {
         if let failure = state.withLock({ $0.failure }) { throw failure }
-        return try BoltFile(fcntl(descriptor, F_DUPFD_CLOEXEC, 0), name: "etcd's snapshot")
+        do { return try BoltFile(fcntl(descriptor, F_DUPFD_CLOEXEC, 0), name: "etcd's snapshot") } catch { throw Failure(error) }
+    }
+
+    func users() throws(Failure) -> AuthTable {
+        let file = try file()
+        do { return try file.users() } catch { throw Failure(error) }
     }
 
     private func take(_ pieces: [(piece: Bytes, left: UInt64)]) -> Bool {

@@ -25,7 +25,7 @@ extension EtcdMirror {
         try await requireAdditions(to: "import etcd's users")
         let download = try EtcdDownload(near: getenv("TMPDIR").map { String(cString: $0) } ?? "/var/tmp")
         await download.fetch(from: etcd)
-        let users = try download.file().users()
+        let users = try download.users()
         guard users.isOn, users.revision >= state.revision ?? 0 else {
             throw Failure("etcd's snapshot does not include the latest change to its users", hint: "run the command again", code: .noAnswer)
         }

@@ -3,17 +3,12 @@ import Glibc
 
 /// Reads a file of bbolt's, in which etcd keeps its store: B+trees of pages (https://github.com/etcd-io/bbolt). Numbers are little-endian.
 /// Any bytes at all are safe to read: every place is checked against the file, and no page counts twice.
-struct BoltFile: ~Copyable {
+public struct BoltFile: ~Copyable {
     /// For people.
-    let name: String
+    public let name: String
     private let descriptor: Int32
-    let size: UInt64
+    public let size: UInt64
     private var meta = Meta(pageBytes: 0, root: 0, pages: 0, transaction: 0)
-
-    struct Damage: Error {
-        var page: UInt64
-        var what: String
-    }
 
     private struct Meta {
         var pageBytes: Int
@@ -35,20 +30,20 @@ struct BoltFile: ~Copyable {
     /// 4 KiB pages have some 100 branches each: no tree is half as high.
     private static let mostLevels = 32
 
-    init(_ path: String) throws(Failure) {
+    public init(_ path: String) throws(EtcdFileError) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw Failure("open", on: path) }
+        guard descriptor >= 0 else { throw EtcdFileError("open", on: path) }
         try self.init(descriptor, name: path)
     }
 
     /// Takes the descriptor over.
-    init(_ descriptor: Int32, name: String) throws(Failure) {
+    public init(_ descriptor: Int32, name: String) throws(EtcdFileError) {
         self.descriptor = descriptor
         self.name = name
         var status = stat()
         size = fstat(descriptor, &status) == 0 ? UInt64(status.st_size) : 0
         guard let newest = findMeta() else {
-            throw Failure("\(name) is not an etcd snapshot, or its header is damaged", code: .damaged)
+            throw EtcdFileError("\(name) is not an etcd snapshot, or its header is damaged", code: .damaged)
         }
         meta = newest
     }
@@ -56,7 +51,7 @@ struct BoltFile: ~Copyable {
     deinit { close(descriptor) }
 
     /// Whether a file begins as bbolt's do.
-    static func begins(_ path: String) -> Bool {
+    public static func begins(_ path: String) -> Bool {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return false }
         defer { close(descriptor) }
@@ -64,7 +59,7 @@ struct BoltFile: ~Copyable {
         return pread(descriptor, &magic, 4, off_t(pageHeadBytes)) == 4 && UInt32(littleEndian: magic) == Self.magic
     }
 
-    func bytes(at offset: UInt64, count: Int) throws(Failure) -> Bytes {
+    public func bytes(at offset: UInt64, count: Int) throws(EtcdFileError) -> Bytes {
         var (done, code) = (0, Int32(0))
         let bytes = Bytes(capacity: count) { target in
             while done < count {
@@ -76,8 +71,8 @@ struct BoltFile: ~Copyable {
             }
             return done
         }
-        guard code == 0 else { throw Failure("\(name): read failed: \(String(cString: strerror(code)))", code: .diskError) }
-        guard done == count else { throw Failure("\(name) is truncated at byte \(offset + UInt64(done))", code: .damaged) }
+        guard code == 0 else { throw EtcdFileError("\(name): read failed: \(String(cString: strerror(code)))", code: .diskError) }
+        guard done == count else { throw EtcdFileError("\(name) is truncated at byte \(offset + UInt64(done))", code: .damaged) }
         return bytes
     }
 
@@ -106,10 +101,10 @@ struct BoltFile: ~Copyable {
 }
 
 extension BoltFile {
-    private typealias Visit = (_ key: Bytes, _ value: Bytes, _ isBucket: Bool) throws(Failure) -> Void
+    private typealias Visit = (_ key: Bytes, _ value: Bytes, _ isBucket: Bool) throws(EtcdFileError) -> Void
 
     /// Visits what a bucket holds, in the order of the keys; nothing when there is no such bucket.
-    func forEach(in bucket: Bytes, _ visit: (_ key: Bytes, _ value: Bytes) throws(Failure) -> Void) throws(Failure) {
+    public func forEach(in bucket: Bytes, _ visit: (_ key: Bytes, _ value: Bytes) throws(EtcdFileError) -> Void) throws(EtcdFileError) {
         var found: Bytes?
         var pagesLeft = meta.pages
         try walk(meta.root, level: 0, &pagesLeft) { name, value, isBucket in
@@ -120,18 +115,18 @@ extension BoltFile {
         let root = found.number(0)
         // A small bucket has its only page in the place of a number.
         guard root == 0 else {
-            return try walk(root, level: 0, &pagesLeft) { (key, value, _) throws(Failure) in try visit(key, value) }
+            return try walk(root, level: 0, &pagesLeft) { (key, value, _) throws(EtcdFileError) in try visit(key, value) }
         }
-        try read(found[16..<found.count], number: meta.root, level: 0, &pagesLeft) { (key, value, _) throws(Failure) in
+        try read(found[16..<found.count], number: meta.root, level: 0, &pagesLeft) { (key, value, _) throws(EtcdFileError) in
             try visit(key, value)
         }
     }
 
-    private func damaged(_ page: UInt64, _ what: String) -> Failure {
-        Failure("\(name) is damaged: page \(page): \(what)", code: .damaged)
+    private func damaged(_ page: UInt64, _ what: String) -> EtcdFileError {
+        EtcdFileError("\(name) is damaged: page \(page): \(what)", code: .damaged)
     }
 
-    private func walk(_ number: UInt64, level: Int, _ pagesLeft: inout UInt64, _ visit: Visit) throws(Failure) {
+    private func walk(_ number: UInt64, level: Int, _ pagesLeft: inout UInt64, _ visit: Visit) throws(EtcdFileError) {
         guard number > 1, number < meta.pages, level < Self.mostLevels, pagesLeft > 0 else {
             throw damaged(number, "invalid page reference")
         }
@@ -146,7 +141,7 @@ extension BoltFile {
         try read(page, number: number, level: level, &pagesLeft, visit)
     }
 
-    private func read(_ page: Bytes, number: UInt64, level: Int, _ pagesLeft: inout UInt64, _ visit: Visit) throws(Failure) {
+    private func read(_ page: Bytes, number: UInt64, level: Int, _ pagesLeft: inout UInt64, _ visit: Visit) throws(EtcdFileError) {
         guard page.count >= Self.pageHeadBytes else { throw damaged(number, "it is too short") }
         let (kind, count) = (page.number(8, as: UInt16.self), Int(page.number(10, as: UInt16.self)))
         guard kind == Self.branch || kind == Self.leaf, page.count >= Self.pageHeadBytes + count * Self.elementBytes else {

@@ -1,0 +1,33 @@
+import EtcdFiles
+import Server
+
+extension EtcdFile {
+    /// Loads the store with a progress bar.
+    static func load(_ file: borrowing BoltFile) throws(Failure) -> EtcdFile {
+        let bar = ProgressBar()
+        defer { bar.clear() }
+        do {
+            return try EtcdFile(file, quota: MemoryBudget.detected().quota, nowMs: wallMilliseconds(), progress: bar.show)
+        } catch {
+            throw Failure(error)
+        }
+    }
+}
+
+extension ProgressBar {
+    func show(_ progress: EtcdFile.Progress) {
+        show(
+            progress.bytes, of: progress.total,
+            progress.revision.map { "revision \(BenchReport.grouped($0))" } ?? "checking \(Self.size(progress.bytes))")
+    }
+}
+
+extension BoltFile {
+    static func at(_ path: String) throws(Failure) -> BoltFile {
+        do { return try BoltFile(path) } catch { throw Failure(error) }
+    }
+}
+
+extension Failure {
+    init(_ error: EtcdFileError) { self.init(error.description, code: error.code == .damaged ? .damaged : .diskError) }
+}
