@@ -95,7 +95,7 @@ def run_suites(run: Run, phases: list[Phase], build: plan.Build, serial: bool) -
         idle = pool.submit(stage, Stage.IDLE, 2)
         stage(Stage.PAIRED, 2)
         stage(Stage.ALONE, 1)
-        stage(Stage.LIGHT, 3)
+        stage(Stage.LIGHT, 5)
         idle.result()
         stage(Stage.LAST, 1)
 

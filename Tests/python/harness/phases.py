@@ -13,7 +13,8 @@ from suites import ROOT, Stage
 from supervise import supervised
 
 LOGS = ROOT / ".build/test-logs"
-PORTS_PER_LANE = 4000
+# Shared by the lanes of a stage. The Swift tests take their ports from above this range.
+PORTS = 12000
 
 
 @dataclasses.dataclass(frozen=True)
@@ -74,7 +75,7 @@ class Run:
         """Runs `count` phases at a time, each on ports of its own."""
         ports: queue.SimpleQueue[int] = queue.SimpleQueue()
         for lane in range(count):
-            ports.put(int(os.environ.get("SWIFTWATER_FIRST_PORT", 10000)) + lane * PORTS_PER_LANE)
+            ports.put(int(os.environ.get("SWIFTWATER_FIRST_PORT", 10000)) + lane * (PORTS // count))
 
         def run(phase: Phase) -> None:
             port = ports.get()

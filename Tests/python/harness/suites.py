@@ -20,7 +20,7 @@ PROGRAM_TIMEOUT = 600
 class Stage(enum.Enum):
     PAIRED = "two at a time: suites with real processes mostly wait"
     ALONE = "one at a time: they measure how long clients wait, or must keep up with etcd"
-    LIGHT = "three at a time, beside the Swift tests that use sockets"
+    LIGHT = "five at a time, beside the Swift tests that use sockets"
     IDLE = "throughout, at idle priority: they only compute"
     LAST = "one at a time, after all others: they have builds of their own"
 
@@ -93,6 +93,12 @@ PROGRAMS = {
     "packages": Suite(stage=Stage.LIGHT),
 }
 
+# The test_*.py files that differ from their folder's default. They start before the programs of their stage.
+TEST_FILES = {
+    "test_kubeadm": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver")),
+}
+FOLDER_DEFAULTS = {"overload": Suite(), "harness": Suite(), "dropin": Suite(stage=Stage.LIGHT)}
+
 # Programs that are not suites, and the command that runs each. Nothing in benchmarks/ is a suite either.
 RUN_ELSEWHERE = {
     "consumers": "scripts/test consumers",
@@ -108,9 +114,9 @@ def discover() -> dict[Path, Suite]:
     paths = {path.stem: path for path in FILES}
     if twins := [str(path) for path in FILES if paths[path.stem] != path]:
         raise ValueError(f"file names in Tests/python must be unique; rename {', '.join(twins)}")
-    if gone := sorted({*PROGRAMS, *RUN_ELSEWHERE} - set(paths)):
+    if gone := sorted({*TEST_FILES, *PROGRAMS, *RUN_ELSEWHERE} - set(paths)):
         raise ValueError(f"{__file__} lists programs that do not exist: {', '.join(gone)}")
-    found = {paths[name]: suite for name, suite in PROGRAMS.items()}
+    found = {paths[name]: suite for name, suite in (TEST_FILES | PROGRAMS).items()}
     texts = {path: path.read_text() for path in FILES}
     sources = "\n".join([*texts.values(), (ROOT / "Tests/python/conftest.py").read_text()])
     imported = set(re.findall(r"^ *(?:from|import) (\w+)", sources, re.M))
@@ -118,5 +124,5 @@ def discover() -> dict[Path, Suite]:
         is_program = "__main__" in text or path.stem not in imported
         is_apart = path.parent.name in ("benchmarks", "harness") or path.stem in RUN_ELSEWHERE
         if path.stem.startswith("test_") or is_program and not is_apart:
-            found.setdefault(path, Suite(quick=path.parent.name not in ("overload", "harness", "dropin")))
+            found.setdefault(path, FOLDER_DEFAULTS.get(path.parent.name, Suite(quick=True)))
     return found

@@ -65,11 +65,14 @@ class EtcdMember:
     def is_running(self):
         return self.process is not None and self.process.poll() is None
 
+    def command(self, real):
+        flags = [f"--{name}={value}" for name, value in self.flags.items() if value is not None]
+        return [self.rig.program(real), *flags, *self.arguments]
+
     def start(self, real=False, wait=True):
         assert not self.is_running, f"{self.name} is already running"
         self.log_start = self.log_file.stat().st_size if self.log_file.exists() else 0
-        flags = [f"--{name}={value}" for name, value in self.flags.items() if value is not None]
-        self.process = self.rig.spawn(self.name, self.rig.program(real), *flags, *self.arguments, env=self.env)
+        self.process = self.rig.spawn(self.name, *self.command(real), env=self.env)
         return self.wait_until_ready() if wait else self
 
     def wait_until_ready(self, seconds=60):
