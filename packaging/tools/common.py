@@ -32,15 +32,18 @@ def mode(data):
     return 0o755 if data.startswith((b"\x7fELF", b"#!")) else 0o644
 
 
-def tar(files, homes=None):
-    """`files` maps paths to bytes, all owned by root. `homes` maps further directories to the ids of their owners."""
-    homes = homes or {}
-    directories = {str(parent) for path in [*files, *homes] for parent in pathlib.PurePath(path).parents} - {"."}
+def tar(files, homes=None, links=None):
+    """`files` maps paths to bytes, all owned by root. `homes` maps further directories to the ids of their owners,
+    and `links` symbolic links to their targets."""
+    homes, links = homes or {}, links or {}
+    directories = {str(parent) for path in [*files, *homes, *links] for parent in pathlib.PurePath(path).parents} - {"."}
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.USTAR_FORMAT) as archive:
-        for path in sorted({*directories, *homes, *files}):
+        for path in sorted({*directories, *homes, *files, *links}):
             entry, data = tarfile.TarInfo(path), files.get(path, b"")
             entry.type, entry.mode = (tarfile.REGTYPE, mode(data)) if path in files else (tarfile.DIRTYPE, 0o755)
+            if path in links:
+                entry.type, entry.linkname = tarfile.SYMTYPE, links[path]
             entry.size, entry.mtime = len(data), EPOCH
             entry.uid = entry.gid = homes.get(path, 0)
             archive.addfile(entry, io.BytesIO(data))

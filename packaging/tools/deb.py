@@ -1,4 +1,4 @@
-"""The Debian package. Its own files lie in packaging/debian."""
+"""The Debian packages. Their own files are in packaging/debian and packaging/debian-etcd."""
 
 import email.utils
 import hashlib
@@ -11,22 +11,38 @@ DOCS = "usr/share/doc/swiftwater"
 
 
 def make(programs, shared, notices, version, level, work):
-    control = (SOURCE / "control").read_text()
     files = content(programs) | {f"usr/{path}": data for path, data in shared.items()}
     files[f"{DOCS}/THIRD-PARTY.gz"] = gzipped(notices)
-    files[f"{DOCS}/changelog.gz"] = gzipped(changelog(version, re.search(r"^Maintainer: (.*)", control, re.M)[1]).encode())
+    maintainer = re.search(r"^Maintainer: (.*)", (SOURCE / "control").read_text(), re.M)[1]
+    files[f"{DOCS}/changelog.gz"] = gzipped(changelog(version, maintainer).encode())
     write(files, work / "tree")
-    (work / "tree/DEBIAN").mkdir()
+    return pack(SOURCE, files, work / "tree", level, version=version, libraries=libraries(work))
+
+
+def make_etcd(version, level, work):
+    """The package that replaces etcd-server."""
+    source, tree = ROOT / "packaging/debian-etcd", work / "etcd-tree"
+    files = {"usr/lib/systemd/system/etcd.service": (source / "etcd.service").read_bytes()}
+    write(files, tree)
+    for path, target in {"usr/bin/etcd": "swiftwaterd", f"{DOCS}-etcd": "swiftwater"}.items():
+        (tree / path).parent.mkdir(parents=True, exist_ok=True)
+        (tree / path).symlink_to(target)
+    return pack(source, files, tree, level, version=version)
+
+
+def pack(source, files, tree, level, **fields):
+    """Builds a package from `tree`, which holds `files`, and from the control file and maintainer scripts in `source`."""
     size = sum(len(data) // 1024 + 1 for data in files.values())
-    metadata = {name: (SOURCE / name).read_text() for name in ["postinst", "prerm", "postrm"]} | {
-        "control": control.format(version=version, architecture=ARCHITECTURE, size=size, libraries=libraries(work)),
+    metadata = {path.name: path.read_text() for path in source.iterdir() if path.name in ("preinst", "postinst", "prerm", "postrm")} | {
+        "control": (source / "control").read_text().format(architecture=ARCHITECTURE, size=size, **fields),
         "conffiles": "".join(f"/{path}\n" for path in files if path.startswith("etc/")),
         "md5sums": "".join(f"{hashlib.md5(files[path]).hexdigest()}  {path}\n" for path in sorted(files) if not path.startswith("etc/")),
     }
-    write({name: text.encode() for name, text in metadata.items()}, work / "tree/DEBIAN")
+    write({name: text.encode() for name, text in metadata.items() if text}, tree / "DEBIAN")
+    made = tree.with_suffix(".deb")
     # gzip unpacks several times faster than xz.
-    output("dpkg-deb", "--root-owner-group", "-Zgzip", f"-z{level}", "--build", "tree", "made.deb", cwd=work, SOURCE_DATE_EPOCH=str(EPOCH))
-    return (work / "made.deb").read_bytes()
+    output("dpkg-deb", "--root-owner-group", "-Zgzip", f"-z{level}", "--build", tree, made, SOURCE_DATE_EPOCH=str(EPOCH))
+    return made.read_bytes()
 
 
 def write(files, directory):

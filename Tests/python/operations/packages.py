@@ -3,6 +3,8 @@
     packages.py .build/release
 """
 
+import contextlib
+import json
 import os
 import pathlib
 import pty
@@ -15,6 +17,7 @@ import tempfile
 import yaml
 
 from cluster import ROOT, Cluster, free_ports
+from etcd_rig import http_get
 from expect import equal, eventually, true
 from runner import Runner, checks_of
 
@@ -35,8 +38,8 @@ def run(*words, code=0, **environment):
 def check_packing_twice_gives_the_same_bytes():
     for out in ["first", "second"]:
         run(ROOT / "scripts/package", "--programs", BINARIES, "--version", "1.0", "--out", out)
-    run("sh", "-c", "dpkg-deb --extract first/*.deb deb")
-    equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 3)
+    run("sh", "-c", "dpkg-deb --extract first/swiftwater_*.deb deb")
+    equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 5)
 
 
 def check_man_pages_render_cleanly_and_name_every_option():
@@ -96,7 +99,7 @@ def check_the_packaged_configuration_is_valid_with_and_without_its_examples():
 
 
 def check_the_image_unpacks_and_accepts_the_settings_of_the_stateful_set():
-    run("sh", "-c", "mkdir layout && tar -C layout -xf first/*.oci.tar && umoci unpack --rootless --image layout:1.0 bundle")
+    run("sh", "-c", "mkdir layout && tar -C layout -xf first/swiftwater_*.oci.tar && umoci unpack --rootless --image layout:1.0 bundle")
     for request in ["ca", "member swiftwater-0 swiftwater-0.swiftwater-members"]:
         run(BINARIES / "swiftwater", "certs", *request.split(), "--dir", "bundle/rootfs/etc/swiftwater")
     *_, members = yaml.safe_load_all((ROOT / "packaging/kubernetes/swiftwater.yaml").read_text())
@@ -105,6 +108,44 @@ def check_the_image_unpacks_and_accepts_the_settings_of_the_stateful_set():
     # This root has no /proc, so the program must see its arguments without it.
     user = ["--map-root-user"] if os.getuid() else []
     run("unshare", *user, "--root", "bundle/rootfs", "/usr/bin/swiftwaterd", "--check-config", **settings)
+
+
+@contextlib.contextmanager
+def healthy_etcd(*command, **settings):
+    client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
+    urls = {"ETCD_LISTEN_CLIENT_URLS": client, "ETCD_ADVERTISE_CLIENT_URLS": client, "ETCD_LISTEN_PEER_URLS": peer,
+            "ETCD_INITIAL_ADVERTISE_PEER_URLS": peer}
+    with subprocess.Popen(command, env=settings | urls | {"ETCD_LOG_LEVEL": "error"}) as member:
+        try:
+            eventually(lambda: http_get(f"{client}/health")[0] == 200, f"{command} is healthy", 30)
+            yield
+        finally:
+            member.kill()
+
+
+def check_the_etcd_image_starts_a_member_as_root_and_both_images_have_etcd():
+    run("sh", "-c", "mkdir etcd && tar -C etcd -xf first/swiftwater-etcd_*.oci.tar && umoci unpack --rootless --image etcd:1.0 etcd-bundle")
+    unshare = ["unshare", *(["--map-root-user"] if os.getuid() else [])]
+    for bundle, user, command in [("bundle", 7401, "/usr/bin/swiftwaterd"), ("etcd-bundle", 0, "/usr/local/bin/etcd")]:
+        process = json.loads(pathlib.Path(bundle, "config.json").read_text())["process"]
+        equal((process["user"]["uid"], process["args"]), (user, [command]))
+        inside = [*unshare, "--root", f"{bundle}/rootfs", "--wd", process["cwd"]]
+        settings = dict(entry.split("=", 1) for entry in process["env"])
+        for program in ["etcd", "/usr/local/bin/etcd"]:
+            equal(run(*inside, program, "--version", **settings)[:13], "etcd Version:")
+    with healthy_etcd(*inside, command, **settings):
+        equal(os.listdir("etcd-bundle/rootfs/var/lib/etcd"), ["default.etcd"])
+
+
+def check_the_etcd_unit_starts_a_member_with_the_user_and_settings_of_debians():
+    def service(path):
+        pattern = r"^(?:Type|User|ExecStart|EnvironmentFile|Environment=ETCD_\w+)=.*"
+        return sorted(re.findall(pattern, pathlib.Path(path).read_text().replace("%p", "etcd"), re.M))
+
+    run("sh", "-c", "dpkg-deb --extract first/swiftwater-etcd_*.deb deb")
+    equal(service("deb/usr/lib/systemd/system/etcd.service"), service(ROOT / ".venv-etcd/usr/lib/systemd/system/etcd.service"))
+    with healthy_etcd("deb/usr/bin/etcd", ETCD_NAME="Host.example.net", ETCD_DATA_DIR="default"):
+        true(os.listdir("default"), "the data directory is empty")
 
 
 def check_the_nightly_backup_deletes_older_ones_only_after_its_proof():
