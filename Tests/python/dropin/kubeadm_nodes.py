@@ -1,18 +1,14 @@
-"""Control plane nodes that real kubeadm sets up. This module does the kubelet's part: it runs static pods and their probes.
-
-Each node has its own network, /etc and /var/lib, so kubeadm's default ports and paths apply. No route leads out of these networks.
-"""
+"""Control plane nodes that real kubeadm sets up. This module does the kubelet's part: it runs static pods and their probes."""
 
 import base64
-import contextlib
-import ctypes
 import http.client
 import shutil
 import ssl
 
 import yaml
 
-from etcd_rig import EtcdMember, http_get, output, wait_for
+from etcd_rig import http_get, output, wait_for
+from isolated_hosts import Host
 from kubernetes import API, program
 
 ADMIN = "/etc/kubernetes/admin.conf"
@@ -21,41 +17,15 @@ PODS = "/api/v1/namespaces/kube-system/pods"
 SHARED = ["admin.conf", "pki/ca.*", "pki/sa.*", "pki/front-proxy-ca.*", "pki/etcd/ca.*"]
 
 
-def set_network(namespace):
-    if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), 0) != 0:
-        raise OSError(ctypes.get_errno(), "setns")
-
-
-class Node(EtcdMember):
+class Node(Host):
     def __init__(self, rig, number):
-        super().__init__(rig, f"control-{number}.example.net", "https", "https")
-        self.address, self.root = f"192.0.2.{number}", rig.directory / self.name
-        self.client_url, self.peer_url = f"https://{self.address}:2379", f"https://{self.address}:2380"
-        self.data, self.files = self.root / "var/lib/etcd", self.root / "etc/kubernetes"
+        super().__init__(rig, f"control-{number}.example.net", number)
+        self.files = self.root / "etc/kubernetes"
         pki = self.files / "pki/etcd"
         self.ctl_flags = [f"--cacert={pki}/ca.crt", f"--cert={pki}/healthcheck-client.crt", f"--key={pki}/healthcheck-client.key"]
-        for directory in (pki, self.data.parent):
-            directory.mkdir(parents=True)
-        (self.root / "etc/hosts").write_text("127.0.0.1 localhost\n")
-        script = 'cd "$0"; ip link set lo up; mount --bind var/lib /var/lib; mount --bind etc /etc; touch booted; exec sleep infinity'
-        self.pid = rig.spawn("namespaces", "unshare", "--net", "--mount", "sh", "-ec", script, self.root).pid
-        wait_for((self.root / "booted").exists, f"{self.name} has its namespaces")
-        self.enter = ["nsenter", f"--target={self.pid}", "--net", "--mount"]
-        self.kubeadm = [*self.enter, program("kubeadm"), f"--rootfs={self.root}"]
+        pki.mkdir(parents=True)
+        self.kubeadm = [*self.prefix, program("kubeadm"), f"--rootfs={self.root}"]
         self.registration = {"name": self.name, "criSocket": "unix:///no-runtime.sock"}
-
-    @contextlib.contextmanager
-    def network(self):
-        """Moves this thread, and the threads and processes that it starts, into the node's network."""
-        with open("/proc/thread-self/ns/net") as before, open(f"/proc/{self.pid}/ns/net") as own:
-            set_network(own)
-            try:
-                yield
-            finally:
-                set_network(before)
-
-    def ip(self, *commands):
-        output(self.rig.run(*self.enter, "ip", "-batch", "-", input="\n".join(commands)))
 
     def configure(self, **kinds):
         documents = [{"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": kind, **fields} for kind, fields in kinds.items()]
@@ -73,7 +43,7 @@ class Node(EtcdMember):
         return self.manifest(name)["spec"]["containers"][0]
 
     def command(self, real):
-        return [*self.enter, "env", f"PATH={self.rig.program(real).parent}", *self.container("etcd")["command"]]
+        return ["env", f"PATH={self.rig.program(real).parent}", *self.container("etcd")["command"]]
 
     def probes(self):
         """Whether each probe of the etcd pod passes."""
@@ -96,8 +66,7 @@ class KubeadmCluster:
     def __init__(self, rig):
         self.rig, self.first = rig, Node(rig, 1)
         self.nodes = [self.first]
-        self.first.ip("link add lan address 02:00:00:00:00:01 type bridge", f"address add {self.first.address}/24 dev lan",
-                      "link set lan up", "route add default dev lan")
+        self.first.connect(self.first)
 
     def init(self, real=False):
         node = self.first
@@ -120,7 +89,7 @@ class KubeadmCluster:
 
     def start_api(self):
         name, *flags = self.first.container("kube-apiserver")["command"]
-        self.api_process = self.rig.spawn(name, *self.first.enter, program(name), *flags)
+        self.api_process = self.rig.spawn(name, *self.first.prefix, program(name), *flags)
         wait_for(lambda: http_get(f"https://{self.first.address}:6443/readyz", self.context)[0] == 200, "kube-apiserver is ready", 120)
 
     def kill_api(self):
@@ -144,10 +113,8 @@ class KubeadmCluster:
 
     def join(self, real=False):
         """kubeadm adds a learner, writes its manifest, waits for it to start, and promotes it."""
-        number = len(self.nodes) + 1
-        node = Node(self.rig, number)
-        self.first.ip(f"link add port{number} type veth peer name lan netns {node.pid}", f"link set port{number} master lan up")
-        node.ip(f"address add {node.address}/24 dev lan", "link set lan up", "route add default dev lan")
+        node = Node(self.rig, len(self.nodes) + 1)
+        node.connect(self.first)
         for pattern in SHARED:
             for path in self.first.files.glob(pattern):
                 shutil.copy(path, node.files / path.relative_to(self.first.files))

@@ -20,8 +20,6 @@ OBJECTS = 300 * SCALE
 def plane(etcd):
     if reason := suites.TEST_FILES["test_kubeadm"].skip_reason():
         pytest.skip(reason)
-    if os.getuid() != 0 or etcd.run("unshare", "--net", "--mount", "true").returncode != 0:
-        pytest.skip("kubeadm's nodes need root, with the right to create namespaces")
     cluster = KubeadmCluster(etcd)
     with cluster.first.network():
         yield cluster
@@ -125,7 +123,7 @@ def test_a_killed_etcd_cluster_is_taken_over_and_handed_back_with_every_object(p
     assert all(stored(node) == keys for node in plane.nodes)
 
     plane.kill_api()
-    plane.nodes[1].ctl("snapshot", "save", "back.db")
+    plane.nodes[1].ctl("snapshot", "save", etcd.directory / "back.db")
     for node in plane.nodes:
         node.kill()
     etcd.restore("back.db", plane.nodes)

@@ -29,7 +29,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="NAME", help="a suite, a Swift test target or file, or a group")
     parser.add_argument("--list", action="store_true", help="print the names")
     extent = parser.add_mutually_exclusive_group()
-    extent.add_argument("--all", action="store_true", help="also test the Swift library, both libraries by git URL, an upgrade and Patroni")
+    extent.add_argument("--all", action="store_true", help="also test the Swift libraries, an upgrade, Patroni and etcd's installers")
     extent.add_argument("--quick", action="store_true", help="linters and short suites, on your most recent build")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--programs", type=Path, metavar="DIR", help="test the programs in DIR; no build and no Swift tests")
@@ -63,7 +63,8 @@ def select(options: argparse.Namespace) -> tuple[list[str], plan.Build]:
         names = options.names or (["edges"] if kind == "thread" else ["edges", "pure"])
         return names, plan.Build(f".build-{kind}/debug", ("--sanitize", kind, "--scratch-path", f".build-{kind}"))
     names = list(dict.fromkeys(options.names + (plan.QUICK if options.quick else [])))
-    names = names or ([*plan.SIMULATOR, *plan.SUITES] if options.programs else plan.EVERYTHING)
+    default = [*plan.SIMULATOR, *plan.SUITES] if options.programs else plan.EVERYTHING
+    names = names or [name for name in default if options.all or name not in plan.SLOW]
     if options.all:
         names = [*names, *plan.EXTRAS]
     build = plan.build_for(names)
@@ -132,7 +133,7 @@ def main() -> int:
         print(listing())
         return 0
     names, build = select(options)
-    if set(names) >= set(plan.EVERYTHING):
+    if set(names) >= set(plan.EVERYTHING) - set(plan.SLOW):
         shutil.rmtree(LOGS, ignore_errors=True)
     run = Run(options.verbose, live={"setup-build", "setup-test", "build", *(["build-tests", *names] if len(names) == 1 else [])})
     for number in (signal.SIGINT, signal.SIGTERM):

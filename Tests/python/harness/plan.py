@@ -54,6 +54,7 @@ SWIFT = {"pure": PURE, "cluster": ["ClusterTests"], "edges": [name for name in T
 SWIFT_FILES = {path.stem for path in ROOT.glob("Tests/*Tests/**/*Tests.swift")}
 
 EVERYTHING = [*CHECKS, *SWIFT, *SIMULATOR, *SUITES]
+SLOW = [name for name, (_, suite) in SUITES.items() if not suite.in_ci]
 QUICK = ["format", "lint", "generated", *(name for name, (_, suite) in SUITES.items() if suite.quick)]
 
 
@@ -116,4 +117,5 @@ def phase(name: str, build: Build, programs: Path, timeout: float | None) -> Pha
     path, suite = SUITES[name]
     command = [PYTHON, "-m", "pytest", "--no-header", "--capture=no", "-v", str(path), *([f"--timeout={timeout}"] if timeout else [])]
     # pytest enforces the timeouts. The phase's own is for a pytest that hangs.
-    return Phase(name, command, suite.stage, may_skip=bool(suite.needs), timeout=(timeout or 0) + 2 * suites.PROGRAM_TIMEOUT)
+    may_skip = bool(suite.needs) or suite.needs_root
+    return Phase(name, command, suite.stage, may_skip=may_skip, timeout=(timeout or 0) + 2 * suites.PROGRAM_TIMEOUT)

@@ -34,6 +34,10 @@ class Suite:
     quick: bool = False
     # Programs from conda-forge, without which the suite is skipped.
     needs: tuple[str, ...] = ()
+    # Without root, all its tests skip themselves.
+    needs_root: bool = False
+    # False if it is too slow for CI: it then runs only with --all or by name.
+    in_ci: bool = True
 
     def skip_reason(self) -> str | None:
         path = f"{ROOT}/.venv/kubernetes/bin:{os.environ['PATH']}"
@@ -95,7 +99,8 @@ PROGRAMS = {
 
 # The test_*.py files that differ from their folder's default. They start before the programs of their stage.
 TEST_FILES = {
-    "test_kubeadm": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver")),
+    "test_kubeadm": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver"), needs_root=True),
+    "test_installers": Suite(stage=Stage.LIGHT, needs_root=True, in_ci=False),
 }
 FOLDER_DEFAULTS = {"overload": Suite(), "harness": Suite(), "dropin": Suite(stage=Stage.LIGHT)}
 

@@ -53,6 +53,8 @@ class EtcdMember:
         self.data, self.log_file = rig.directory / f"{name}.etcd", rig.directory / f"{name}.log"
         self.client_url, self.peer_url = f"{scheme}://127.0.0.1:{rig.port()}", f"{peer_scheme}://127.0.0.1:{rig.port()}"
         self.arguments, self.env, self.ctl_flags, self.log_start = [], {}, [], 0
+        # Goes before the commands of etcd and etcdctl.
+        self.prefix = []
         self.flags = {
             "name": name, "data-dir": self.data, "listen-client-urls": self.client_url, "advertise-client-urls": self.client_url,
             "listen-peer-urls": self.peer_url, "initial-advertise-peer-urls": self.peer_url, "initial-cluster": f"{name}={self.peer_url}"}
@@ -72,7 +74,7 @@ class EtcdMember:
     def start(self, real=False, wait=True):
         assert not self.is_running, f"{self.name} is already running"
         self.log_start = self.log_file.stat().st_size if self.log_file.exists() else 0
-        self.process = self.rig.spawn(self.name, *self.command(real), env=self.env)
+        self.process = self.rig.spawn(self.name, *self.prefix, *self.command(real), env=self.env)
         return self.wait_until_ready() if wait else self
 
     def wait_until_ready(self, seconds=60):
@@ -100,7 +102,7 @@ class EtcdMember:
         return self.log_file.read_bytes()[self.log_start:].decode(errors="replace")
 
     def try_ctl(self, *words, **options):
-        return self.rig.run(ETCD_BIN / "etcdctl", f"--endpoints={self.client_url}", *self.ctl_flags, *words, **options)
+        return self.rig.run(*self.prefix, ETCD_BIN / "etcdctl", f"--endpoints={self.client_url}", *self.ctl_flags, *words, **options)
 
     def ctl(self, *words, **options):
         return output(self.try_ctl(*words, **options))
