@@ -5,7 +5,7 @@ extension Wire {
     /// etcd's API, version 3 (proto/etcd): what its clients say, as values of this store.
     public enum Etcd {
         /// The release whose answers ours are like. Clients look at it before they ask for what is newer.
-        public static let version = "3.6.13"
+        public static let version = "3.6.14"
         /// The cluster version and the storage version of that release.
         public static let clusterVersion = "3.6.0"
 
