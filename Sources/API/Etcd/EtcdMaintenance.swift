@@ -27,7 +27,7 @@ extension EtcdServices {
         unary("/etcdserverpb.Maintenance/Defragment") { call, _ in call.reply(Bytes()) }
         unary("/etcdserverpb.Maintenance/Hash") { call, _ in
             call.reply(scanning: .inspect, hashFreshness(call)) { keyspace, header in
-                Wire.Codec().encodeEtcdHash(UInt32(truncatingIfNeeded: keyspace.digest(at: keyspace.revision)), header)
+                Wire.Codec().encodeEtcdHash(keyspace.etcdHash(at: keyspace.revision), header)
             }
         }
         unary("/etcdserverpb.Maintenance/HashKV") { call, message throws(Wire.DecodeFailure) in
@@ -86,7 +86,7 @@ extension EtcdServices {
             let revision = revision <= 0 ? keyspace.revision : UInt64(revision)
             guard revision <= keyspace.revision else { throw EtcdStatus.futureRevision }
             guard revision >= keyspace.compactedRevision else { throw EtcdStatus.compacted }
-            let hash = UInt32(truncatingIfNeeded: keyspace.digest(at: revision))
+            let hash = keyspace.etcdHash(at: revision)
             return Wire.Codec().encodeEtcdHashKV(hash, at: revision, compacted: keyspace.compactedRevision, header)
         }
     }
@@ -103,4 +103,9 @@ extension EtcdServices {
             call.store.presentRevision(call) { _ in call.reply(Bytes()) }
         }
     }
+}
+
+extension FrozenKeyspace {
+    /// Never 0, the digest of an empty store: JSON would omit the field, and scripts expect it.
+    fileprivate func etcdHash(at revision: UInt64) -> UInt32 { max(1, UInt32(truncatingIfNeeded: digest(at: revision))) }
 }
