@@ -132,21 +132,6 @@ struct Command: ParsableCommand {
                 + "partitioned leader; a leader whose process exits is replaced at once.", valueName: "time"))
     var electionTimeout = Duration(interval: .milliseconds(500))
 
-    @Option(
-        help: ArgumentHelp(
-            "Member certificate (PEM), with serverAuth and the member name as its common name. Requires --key and --ca. "
-                + "`swiftwater certs` creates these files; they are reloaded when they change.", valueName: "file"))
-    var cert: String?
-
-    @Option(help: ArgumentHelp("Private key for --cert.", valueName: "file"))
-    var key: String?
-
-    @Option(help: ArgumentHelp("Trusted certificate authorities; the file may contain several.", valueName: "file"))
-    var ca: String?
-
-    @Option(help: ArgumentHelp("Certificate revocation list, as written by `swiftwater certs revoke`.", valueName: "file"))
-    var crl: String?
-
     @Option(help: ArgumentHelp("Audit log of user and membership changes, sign-ins and denied requests.", valueName: "file|syslog"))
     var auditLog: String?
 
@@ -158,6 +143,10 @@ struct Command: ParsableCommand {
             "Without --cert: allow plaintext on non-loopback addresses. With --cert: also allow plaintext clients and peers, "
                 + "while a cluster migrates to TLS."))
     var insecure = false
+
+    @OptionGroup(title: "Separate listeners") var listeners: ListenerFlags
+    @OptionGroup(title: "TLS") var tls: TLSFlags
+    @OptionGroup(title: "HTTP access") var web: WebFlags
 
     @Flag(
         help: "Enable fault injection over gRPC (fault.proto), which lets any client isolate this member. For experiments and tests only.")
@@ -193,7 +182,7 @@ struct Command: ParsableCommand {
             let settings = try Settings(arguments: arguments, environment: ProcessInfo.processInfo.environment)
             if printConfig { print(settings.yaml) }
             let merged = try Self.parse(settings.arguments)
-            if merged.cert == nil, let name = settings.settingThatNeedsTLS {
+            if merged.tls.cert == nil, merged.listeners.listenPeer == nil, let name = settings.settingThatNeedsTLS {
                 throw settings.failure("--\(name) has an https:// URL, but TLS is off: add --cert, --key and --ca, or use http://")
             }
             let options: MemberOptions
@@ -247,10 +236,11 @@ struct Command: ParsableCommand {
         options.watchProgressInterval = watchProgressInterval.interval
         options.enableFaults = enableFaults
         probes.apply(to: &options)
-        options.credentials = try credentials()
         options.isInsecure = insecure
         (options.auditLog, options.auditsData) = (auditLog, auditData)
         options.http = http
+        try listeners.apply(to: &options)
+        try tls.apply(to: &options)
         (options.traceEndpoint, options.traceSample) = (traceEndpoint, traceSample)
         try options.validate()
         return options
@@ -260,17 +250,10 @@ struct Command: ParsableCommand {
         var gateway = GatewayOptions()
         gateway.names = httpNames?.split(separator: ",").map { String($0).bareAddress } ?? []
         gateway.names += (listen + [advertise, http].compactMap { $0 }).map(\.description)
+        let urls = (listeners.listenClient?.values ?? []) + (listeners.listenClientHttp?.values ?? [])
+        gateway.names += urls.compactMap { $0.address?.description }
+        gateway.access = web.access
         gateway.control = enableFaults ? control : nil
         return gateway
-    }
-
-    private func credentials() throws(StartFailure) -> CredentialStore? {
-        guard cert != nil || key != nil || ca != nil || crl != nil else { return nil }
-        guard let cert, let key, let ca else { throw .usage("--cert, --key and --ca must be given together") }
-        do {
-            return try CredentialStore(CredentialFiles(certificate: cert, key: key, authorities: ca, revocations: crl))
-        } catch {
-            throw .usage("--cert, --key, --ca or --crl: \(error)")
-        }
     }
 }

@@ -14,7 +14,7 @@ struct OtherProtocolTests {
         let harness = try await Harness()
         let taken = Mutexed("")
         await harness.onServer {
-            harness.server.onOtherProtocol = { connection, said in
+            harness.server.onOtherProtocol = { connection, said, _ in
                 let hear = { [unowned connection] (text: String) in
                     taken.set(taken.value + text)
                     if taken.value == Self.request { connection.write("hello" as Bytes) }

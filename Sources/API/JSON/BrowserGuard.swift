@@ -16,9 +16,9 @@ final class BrowserGuard {
     init(known: KnownAddresses) { self.known = known }
 
     /// Why a request is not answered; nil when it may be.
-    func refusal(of asked: Asked, from origin: Origin?, isSecure: Bool, report: () -> MemberReport?) -> Reply? {
+    func refusal(of asked: Asked, from origin: Origin?, isSecure: Bool, checksHost: Bool, report: () -> MemberReport?) -> Reply? {
         let field = asked.head["host"] ?? ""
-        if origin == nil, field == lastKnownHost { return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil }
+        if origin == nil, !checksHost || field == lastKnownHost { return Self.isFetchedByAnotherPage(asked) ? .foreignPage : nil }
         // Two `Host` fields are joined with a comma, which no authority has (RFC 9112, section 3.2).
         guard !field.utf8.contains(UInt8(ascii: ",")), let host = Authority(field) else {
             return .text(400, "the request must have exactly one valid Host header\n")
@@ -31,7 +31,7 @@ final class BrowserGuard {
         }
         // A name that somebody else owns may resolve to this machine (DNS rebinding): to the browser our answers are then that
         // site's own.
-        guard known.isName(host) else {
+        guard !checksHost || known.isName(host) else {
             return .text(
                 421, "'\(host.host)' is not a name of this member: use its address, or start it with --http-names \(host.host)\n")
         }

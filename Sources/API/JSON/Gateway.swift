@@ -12,6 +12,7 @@ public import Server
 /// Confined to the member's loop.
 public final class Gateway: HTTPFrontend, @unchecked Sendable {
     private let browsers: BrowserGuard
+    private let access: WebAccess
     private let laboratory: Laboratory
     private var http: HTTPServer?
     private var services: Services?
@@ -19,6 +20,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
     private var isRepairing = false
 
     public init(_ options: GatewayOptions, log: Logger) {
+        access = options.access
         (browsers, laboratory) = (BrowserGuard(known: KnownAddresses(options.names)), Laboratory(options.control, log: log))
     }
 
@@ -43,16 +45,13 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
     private func handle(_ call: HTTPCall) {
         guard let http else { return }
         let exchange = JSONExchange(call, on: http.loop)
-        let (asked, origin) = (exchange.asked, call.head["origin"].map(Origin.init))
+        let asked = exchange.asked
         let isProbe = Probes.paths.contains(asked.path)
-        let refusal = browsers.refusal(of: asked, from: origin, isSecure: call.client.isSecure) { services?.telemetry.report() }
-        // A probe asks by whatever name it knows. A foreign page may send one too, but must not read the answer.
-        if refusal == nil { exchange.origin = origin }
-        if let refusal, !isProbe {
+        if let refusal = screen(exchange, isProbe: isProbe) {
             exchange.respond(refusal)
-        } else if asked.method == "OPTIONS", exchange.origin != nil {
+        } else if asked.method == "OPTIONS", exchange.permission != nil {
             // A browser asks, without certificate or cookie, before it lets a page of another member's speak to us (Fetch, 3.2.5).
-            exchange.respond(Reply(204))
+            exchange.respond(Reply(access.allowedOrigins.isEmpty ? 204 : 200))
         } else if isProbe {
             exchange.respond(asked.method == "GET" ? Probes.answer(asked, condition) : .allowing(["GET"]))
         } else if asked.path != "/metrics", !call.servesClients {
@@ -60,13 +59,33 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
         } else if let services {
             // Made for the first request, so that a member with gRPC clients alone never loads the schema and the page.
             if responder == nil { responder = Responder(services, Routes(services, http, laboratory)) }
-            responder?.respond(to: exchange)
+            let isPublic = (access.hasPublicMetrics || call.client.role == .metrics) && WebAccess.isMetrics(asked.path)
+            responder?.respond(to: exchange, needsUser: !isPublic)
         } else if isRepairing, asked.path == "/metrics" {
             // The users are not known yet, and this one metric tells no more than `/readyz` does.
             exchange.respond(Metrics.reply(Metrics.whileRepairing))
         } else {
             exchange.refuse(Failure(.unavailable, whyNotStarted))
         }
+    }
+
+    /// Applies the rules for listeners, hosts and web pages. Returns the refusal, if any.
+    private func screen(_ exchange: JSONExchange, isProbe: Bool) -> Reply? {
+        let (asked, client, origin) = (exchange.asked, exchange.http.client, exchange.asked.head["origin"].map(Origin.init))
+        guard access.serves(asked.path, isProbe: isProbe, on: client.role) else { return .text(404, "not found\n") }
+        if let refusal = access.refusal(ofHostIn: asked, from: client) { return refusal }
+        let checksHost = access.allowedHosts == nil && client.role != .metrics
+        let refusal = browsers.refusal(of: asked, from: origin, isSecure: client.isSecure, checksHost: checksHost) {
+            services?.telemetry.report()
+        }
+        if refusal == nil, let origin {
+            exchange.permission = origin.permission
+        } else if refusal == nil || refusal?.status == 403 {
+            exchange.permission = access.permission(for: origin, toAsk: asked.path, isProbe: isProbe)
+            exchange.isFromForeignPage = refusal != nil
+        }
+        // A probe asks by whatever name it knows. A foreign page may send one too, but must not read the answer.
+        return isProbe || exchange.permission != nil ? nil : refusal
     }
 
     private var whyNotStarted: String {
@@ -85,6 +104,7 @@ public struct GatewayOptions: Sendable {
     public var names: [String] = []
     /// The directory of the `swiftwater up` that takes orders from the page, if one does.
     public var control: String?
+    public var access = WebAccess()
 
     public init() {}
 }

@@ -14,8 +14,10 @@ final class JSONExchange: Exchange {
     let asked: Asked
     let writer: ResponseWriter
     var style = Route.Style.native
-    /// The page that may read the response.
-    var origin: Origin?
+    /// The CORS fields of the response.
+    var permission: HTTPFields?
+    /// Another web site asks, so the browser's cookie and certificate name no user.
+    var isFromForeignPage = false
     /// Runs once, when the status is decided, with about the bytes of the response.
     var onStatus: ((Reply, _ bytes: Int) -> Void)?
     var bodyBytes = 0
@@ -74,7 +76,7 @@ final class JSONExchange: Exchange {
         guard !isClosed, !writer.hasBegun else { return }
         cancelDeadline()
         onStatus.take()?(reply, length ?? size)
-        writer.begin(reply.status, reply.fields + Self.securityFields + (origin?.permission ?? []), length: length)
+        writer.begin(reply.status, reply.fields + Self.securityFields + (permission ?? []), length: length)
     }
 
     func respond(_ reply: Reply) {

@@ -15,7 +15,7 @@ final class Responder {
     init(_ services: Services, _ routes: Routes) { (self.services, self.routes) = (services, routes) }
 
     /// The gate judges the head alone, so a refused client is never asked for its body.
-    func respond(to exchange: JSONExchange) {
+    func respond(to exchange: JSONExchange, needsUser: Bool) {
         let (asked, client, start) = (exchange.asked, exchange.http.client, Loop.now)
         let route = routes[asked]
         exchange.style = route.style
@@ -24,7 +24,7 @@ final class Responder {
         if route.clearance == .signIn, client.isStranger, asked.method == "POST", asked.head.contentLength ?? .max > most {
             return exchange.respond(.refusal(Failure(.invalidArgument, "a sign-in request needs a Content-Length of at most \(most)")))
         }
-        let visit = Visit(asked, by: client, route.clearance)
+        let visit = Visit(asked, by: client, needsUser ? route.clearance : .probe, isFromForeignPage: exchange.isFromForeignPage)
         services.telemetry.begin(visit, traceparent: asked.head["traceparent"])
         exchange.onStatus = { [telemetry = services.telemetry] reply, bytes in
             let answered = route.name.map { AnsweredRoute(asked.method, $0, reply.status, reply.code, start..<Loop.now) }
@@ -36,7 +36,7 @@ final class Responder {
                 let reply: Reply = route.style.isEtcd ? .etcdError(Status(etcd: dismissal.failure)) : .refusal(dismissal.failure)
                 return exchange.respond(dismissal.retryAfter.map { reply.setting("Retry-After", "\($0)") } ?? reply)
             }
-            if ![.signIn, .page].contains(route.clearance) { exchange.http.vouchForConnection() }
+            if ![.probe, .signIn, .page].contains(visit.clearance) { exchange.http.vouchForConnection() }
             if let reply = route.refusal(of: asked.method) { return exchange.respond(reply) }
             exchange.http.readBody { self.run(route, exchange, visit, $0) }
         }

@@ -84,6 +84,8 @@ public struct ChannelOptions: Sendable {
     public var isReadFirst = false
     /// Connects again by itself when a connection is lost, rather than at the next call.
     public var staysConnected = false
+    /// A Unix socket to connect to, instead of the host and port.
+    public var socketPath: String?
     /// What new connections are made with; nil: without TLS.
     public var credentials: (@Sendable () -> Credentials)?
     /// Whose certificate the server must show, beside one for its host.
@@ -118,6 +120,8 @@ public struct ConnectionEvent: Sendable, CustomStringConvertible {
 
     public let peer: String
     public let kind: Kind
+    /// Set when an accepted connection ended before its handshakes were done.
+    public var unfinishedAt: ListenerRole?
 
     public init(peer: String, kind: Kind) {
         self.peer = peer

@@ -32,6 +32,7 @@ final class HTTP1Connection {
     private let tcp: TCPConnection
     private let seat: Seat
     private let server: HTTPServer
+    private let role: ListenerRole
     /// Nil once the connection is closing.
     private var parser: RequestParser? = RequestParser()
     private var parserBytes = 0
@@ -46,7 +47,8 @@ final class HTTP1Connection {
     private var isAdvancing = false
     private(set) var hasInputEnded = false
 
-    init(_ tcp: TCPConnection, _ seat: Seat, of server: HTTPServer) {
+    init(_ tcp: TCPConnection, _ seat: Seat, as role: ListenerRole, of server: HTTPServer) {
+        self.role = role
         (self.tcp, self.seat, self.server, since) = (tcp, seat, server, server.loop.turnTime)
         seat.occupant = self
         tcp.limitSendBuffer(to: HTTPLimits.sendBufferBytes)
@@ -67,16 +69,18 @@ final class HTTP1Connection {
         if client == nil {
             // Under a flood, most clients are gone before their turn comes.
             guard !tcp.isReset else { return tcp.close() }
-            seat.isStranger = Access(tcp) == .stranger
+            let party = RemoteParty(tcp, at: role)
+            seat.isStranger = party.access == .stranger
             client = HTTPClient(
-                flow: seat.flow, address: address, certificate: (tcp.filter as? TLSFilter)?.peer, isStranger: seat.isStranger)
+                flow: seat.flow, address: address, certificate: party.certificate, isStranger: seat.isStranger, isSecure: party.isSecure,
+                role: role)
         }
         seat.heardAt = now
         parser?.append(bytes)
         if isAdvancing { throttle() } else { advance() }
     }
 
-    private var address: String { tcp.peerAddress?.description ?? "unknown" }
+    private var address: String { tcp.peerAddress?.description ?? "local" }
     private var isBetweenRequests: Bool { call == nil && blockage == nil && !request.isArriving }
 
     /// Reads on to the end of one request.

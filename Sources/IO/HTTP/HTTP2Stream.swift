@@ -16,7 +16,8 @@ final class HTTP2Stream: HTTPTransport {
         let call = HTTPCall(
             HTTPHead(method: request.method.utf8String ?? "", target: text(request.path), fields: fields),
             from: HTTPClient(
-                flow: stream.flow, address: stream.peerAddress, certificate: stream.certificate, isStranger: stream.isStranger),
+                flow: stream.flow, address: stream.peerAddress, certificate: stream.certificate, isStranger: stream.isStranger,
+                isSecure: stream.isSecure, role: stream.role),
             over: HTTP2Stream(stream), of: server)
         // Anybody can open a stream and send no body.
         stream.countAsIdle()

@@ -42,7 +42,7 @@ public final class HTTPServer {
         )
         room = OutputRoom(loop, limit: ledger.limit(.outbound) / 4)
         ticker = Timer(loop, tick)
-        grpc.onOtherProtocol = { tcp, said in said.withSpan { self.adopt(tcp).receive($0) } }
+        grpc.onOtherProtocol = { tcp, said, role in said.withSpan { self.adopt(tcp, as: role).receive($0) } }
         grpc.onWebRequest = { HTTP2Stream.serve($0, $1, on: self) }
     }
 
@@ -61,7 +61,7 @@ public final class HTTPServer {
                 filter.speaksHTTP2 = false
                 tcp.use(filter)
             }
-            adopt(tcp)
+            adopt(tcp, as: .shared)
         }
         listener.onError = { self.note(.refused("\($0)"), of: $0.address) }
         self.listener = listener
@@ -89,10 +89,10 @@ public final class HTTPServer {
     }
 
     @discardableResult
-    private func adopt(_ tcp: TCPConnection) -> HTTP1Connection {
+    private func adopt(_ tcp: TCPConnection, as role: ListenerRole) -> HTTP1Connection {
         let seat = tcp.seat ?? table.admit(tcp.flow, at: loop.now)
         tcp.seat = seat
-        let connection = HTTP1Connection(tcp, seat, of: self)
+        let connection = HTTP1Connection(tcp, seat, as: role, of: self)
         connections[ObjectIdentifier(connection)] = connection
         startTicking()
         return connection

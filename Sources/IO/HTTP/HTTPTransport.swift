@@ -1,5 +1,6 @@
 public import Admission
 import Base
+public import GRPC
 public import TLS
 
 /// The other end of a connection.
@@ -8,10 +9,10 @@ public struct HTTPClient {
     /// HOST:PORT.
     public let address: String
     public let certificate: Certificate?
-    /// It speaks TLS and shows no certificate.
+    /// It speaks TLS and shows no certificate, although it was asked for one.
     public let isStranger: Bool
-
-    public var isSecure: Bool { isStranger || certificate != nil }
+    public let isSecure: Bool
+    public let role: ListenerRole
 }
 
 /// Carries one `HTTPCall` at a time: an HTTP/1.1 connection or an HTTP/2 stream.

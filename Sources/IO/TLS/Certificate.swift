@@ -10,7 +10,7 @@ public struct Certificate: Hashable, Sendable {
     public let mayServe: Bool
     /// The cluster that it is for, by a URI `swiftwater://NAME` among its alternative names. Nil: any cluster of its authority.
     public let cluster: String?
-    /// The user that it names: its SPIFFE ID, else its common name.
+    /// The user that it names: see `TLSPolicy.User`. May be empty.
     public let user: Bytes
     /// Its issuer and its serial number, by which it is revoked.
     public let id: String
@@ -22,10 +22,14 @@ public struct Certificate: Hashable, Sendable {
     public static let warnedSeconds = 30 * 86_400
     static let clusterScheme = "swiftwater://"
 
-    init(_ certificate: OpaquePointer) {
+    init(_ certificate: OpaquePointer, naming rule: TLSPolicy.User = .workloadOrCommonName) {
         name = Self.commonName(X509_get_subject_name(certificate))
         let workload = Self.uri("spiffe://", of: certificate)
-        user = workload ?? Bytes(utf8: name)
+        switch rule {
+        case .workloadOrCommonName: user = workload ?? Bytes(utf8: name)
+        case .commonName: user = Bytes(utf8: Self.lastCommonName(of: certificate))
+        case .nobody: user = Bytes()
+        }
         cluster = Self.uri(Self.clusterScheme, of: certificate).map { "\($0[Self.clusterScheme.utf8.count..<$0.count])" }
         id = Self.id(X509_get_issuer_name(certificate), X509_get0_serialNumber(certificate))
         // Without the extension all uses are said to be allowed: that is not enough to be taken for a member.
@@ -61,8 +65,17 @@ public struct Certificate: Hashable, Sendable {
         return nil
     }
 
-    static func commonName(_ name: OpaquePointer?) -> String {
-        let place = X509_NAME_get_index_by_NID(name, NID_commonName, -1)
+    /// Of several common names, etcd uses the last.
+    static func lastCommonName(of certificate: OpaquePointer) -> String {
+        let subject = X509_get_subject_name(certificate)
+        var last: Int32 = -1
+        while case let next = X509_NAME_get_index_by_NID(subject, NID_commonName, last), next >= 0 { last = next }
+        return text(of: subject, at: last)
+    }
+
+    static func commonName(_ name: OpaquePointer?) -> String { text(of: name, at: X509_NAME_get_index_by_NID(name, NID_commonName, -1)) }
+
+    private static func text(of name: OpaquePointer?, at place: Int32) -> String {
         guard place >= 0 else { return "" }
         var text: UnsafeMutablePointer<UInt8>?
         let length = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, place)))

@@ -48,6 +48,17 @@ public struct CertificateMaker: ~Copyable {
             ], issuer: nil)
     }
 
+    /// A server's certificate that no authority has signed.
+    public static func selfSigned(for hosts: [String], days: Int) throws(TLSFailure) -> Pair {
+        let extensions = [
+            (NID_subject_key_identifier, "hash"), (NID_ext_key_usage, "serverAuth,clientAuth"),
+            (NID_subject_alt_name, hosts.map(alternativeName).joined(separator: ",")),
+        ]
+        return try make("swiftwater", days: days, extensions: extensions, issuer: nil)
+    }
+
+    private static func alternativeName(_ host: String) -> String { "\(isAddress(host) ? "IP" : "DNS"):\(host)" }
+
     public func sign(_ name: String, for purpose: Purpose, days: Int) throws(TLSFailure) -> Pair {
         var extensions = [
             (NID_basic_constraints, "critical,CA:FALSE"), (NID_key_usage, "critical,digitalSignature"),
@@ -56,7 +67,7 @@ public struct CertificateMaker: ~Copyable {
         switch purpose {
         case .client: extensions.append((NID_ext_key_usage, "clientAuth"))
         case .member(let hosts, let cluster):
-            let names = hosts.map { "\(Self.isAddress($0) ? "IP" : "DNS"):\($0)" }
+            let names = hosts.map(Self.alternativeName)
             let binding = cluster.map { ["URI:\(Certificate.clusterScheme)\($0)"] } ?? []
             extensions.append((NID_ext_key_usage, "serverAuth,clientAuth"))
             extensions.append((NID_subject_alt_name, (names + binding).joined(separator: ",")))

@@ -23,10 +23,10 @@ public final class CredentialStore: Sendable {
         }
     }
 
-    public init(_ files: CredentialFiles) throws(TLSFailure) {
+    public init(_ files: CredentialFiles, policy: TLSPolicy = TLSPolicy()) throws(TLSFailure) {
         self.files = files
         let stamps = Self.stamps(of: files)
-        let credentials = try Credentials(files)
+        let credentials = try Credentials(files, policy: policy)
         state = Mutex((credentials, credentials.revoked, stamps, false))
     }
 
@@ -48,7 +48,8 @@ public final class CredentialStore: Sendable {
         let (areChanged, hasFailed) = state.withLock { ($0.stamps != stamps, $0.hasFailed) }
         guard areChanged || hasFailed else { return nil }
         let new = Result { () throws(TLSFailure) in
-            let new = try Credentials(files)
+            let new = try Credentials(files, policy: current.policy)
+            guard new.policy.identifiesMembers else { return new }
             guard let old = current.own, old.mayServe, new.own?.name != old.name || new.own?.mayServe != true else { return new }
             throw TLSFailure("\(files.certificate ?? "the certificate") is not for the member \(old.name)")
         }

@@ -6,9 +6,9 @@ public struct CredentialFiles: Sendable, Hashable {
     /// Our own, and behind it those between it and the authority's.
     public var certificate: String?
     public var key: String?
-    /// Whom we trust to say who somebody is: one authority or several.
+    /// Whom we trust to say who somebody is: one authority or several. Read only under `TLSPolicy.Trust.file`.
     public var authorities: String
-    /// Lists of revoked certificates (RFC 5280, 5).
+    /// Lists of revoked certificates (RFC 5280, 5), also in DER.
     public var revocations: String?
 
     public init(certificate: String?, key: String?, authorities: String, revocations: String? = nil) {
@@ -24,14 +24,20 @@ public final class Credentials: @unchecked Sendable {
     public let own: Certificate?
     /// By `Certificate.id`.
     public let revoked: Set<String>
+    public let policy: TLSPolicy
+    let files: CredentialFiles
 
-    public init(_ files: CredentialFiles) throws(TLSFailure) {
+    public init(_ files: CredentialFiles, policy: TLSPolicy = TLSPolicy()) throws(TLSFailure) {
+        (self.files, self.policy) = (files, policy)
         ERR_clear_error()
         revoked = try files.revocations.map(Self.revoked) ?? []
         guard let context = SSL_CTX_new(TLS_method()) else { throw .ofOpenSSL("cannot initialize TLS") }
         do throws(TLSFailure) {
             try Self.setUp(context)
-            try Self.trust(files.authorities, context)
+            try policy.protocols.apply(to: context)
+            if policy.trust == .file { try Self.trust(files.authorities, context) }
+            if policy.trust == .system { SSL_CTX_set_default_verify_paths(context) }
+            if !policy.identifiesMembers { TLSPolicy.relax(SSL_CTX_get_cert_store(context)) }
             own = try Self.identify(files, context)
         } catch {
             SSL_CTX_free(context)
@@ -45,9 +51,9 @@ public final class Credentials: @unchecked Sendable {
     private static func setUp(_ context: OpaquePointer) throws(TLSFailure) {
         guard swiftwater_tls_set_up(context) != 0 else { throw .ofOpenSSL("cannot initialize TLS") }
         SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256")
-        // A server asks for a certificate and takes connections without one: what they may do is for others to say. A client insists.
+        // For clients. A server sets its own mode.
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil)
-        SSL_CTX_set_cert_verify_callback(context, { check, _ in HandshakeLimits.verify(check) }, nil)
+        SSL_CTX_set_cert_verify_callback(context, { check, _ in TLSPolicy.verify(check) }, nil)
         // Sessions with certificates are resumed only where they were made.
         let name: [UInt8] = Array("swiftwater".utf8)
         SSL_CTX_set_session_id_context(context, name, UInt32(name.count))
@@ -67,7 +73,8 @@ public final class Credentials: @unchecked Sendable {
         let pem = try PEMFile(file)
         defer { withExtendedLifetime(pem) {} }
         var (revoked, lists) = (Set<String>(), 0)
-        while let list = PEM_read_bio_X509_CRL(pem.bio, nil, nil, nil) {
+        var isAtEnd = false
+        while let list = pem.isDER ? d2i_X509_CRL_bio(pem.bio, nil) : PEM_read_bio_X509_CRL(pem.bio, nil, nil, nil) {
             let entries = X509_CRL_get_REVOKED(list)
             for place in 0..<max(OPENSSL_sk_num(entries), 0) {
                 let serial = X509_REVOKED_get0_serialNumber(OpaquePointer(OPENSSL_sk_value(entries, place)))
@@ -75,9 +82,10 @@ public final class Credentials: @unchecked Sendable {
             }
             X509_CRL_free(list)
             lists += 1
+            isAtEnd = BIO_ctrl_pending(pem.bio) == 0
         }
         // Any other end is that of a file that is half written.
-        guard lists > 0, ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE else {
+        guard lists > 0, isAtEnd || ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE else {
             throw .ofOpenSSL("cannot read a certificate revocation list from \(file)")
         }
         ERR_clear_error()

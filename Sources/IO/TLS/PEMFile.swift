@@ -8,6 +8,8 @@ final class PEMFile {
 
     let bio: OpaquePointer?
     private let path: String
+    /// The file begins with a long ASN.1 sequence, and is kept as it is.
+    private(set) var isDER = false
 
     init(_ path: String) throws(TLSFailure) {
         (self.path, bio) = (path, BIO_new(BIO_s_mem()))
@@ -17,9 +19,10 @@ final class PEMFile {
         while feof(file) == 0 {
             let count = Int(fread(&chunk, 1, numericCast(chunk.count), file))
             guard ferror(file) == 0 else { throw Self.unreadable(path) }
+            if total == 0 { isDER = count > 1 && chunk[0] == 0x30 && chunk[1] > 0x80 }
             total += count
             guard total <= Self.maxBytes else { throw TLSFailure("\(path) exceeds the limit of \(Self.maxBytes >> 20) MiB") }
-            let text = chunk[..<count].filter { $0 > 0 && $0 < 0x80 }
+            let text = chunk[..<count].filter { isDER || $0 > 0 && $0 < 0x80 }
             guard text.isEmpty || BIO_write(bio, text, Int32(text.count)) > 0 else { throw .ofOpenSSL("\(path) cannot be read") }
         }
     }

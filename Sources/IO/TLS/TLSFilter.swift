@@ -29,7 +29,7 @@ public final class TLSFilter: ByteFilter {
     public var isResumed: Bool { SSL_session_reused(connection) == 1 }
 
     let connection: OpaquePointer
-    private let credentials: Credentials
+    public let credentials: Credentials
     private let buffers: TLSBuffers
     private let ledger: TLSLedger
     /// The ids of the peer's certificate, and of the authorities above it.
@@ -58,7 +58,7 @@ public final class TLSFilter: ByteFilter {
     /// What came over the wire and nobody wanted yet.
     private var rest = Bytes()
     /// What OpenSSL may read now.
-    fileprivate var lent = UnsafeRawBufferPointer(start: nil, count: 0)
+    var lent = UnsafeRawBufferPointer(start: nil, count: 0)
 
     /// The server's end. `takesPlain`: clients may do without TLS.
     public static func server(_ credentials: Credentials, takesPlain: Bool = false, on loop: Loop) -> TLSFilter {
@@ -84,7 +84,7 @@ public final class TLSFilter: ByteFilter {
     }
 
     private init(_ credentials: Credentials, isServer: Bool, takesPlain: Bool, _ loop: Loop) {
-        guard let connection = SSL_new(credentials.context), let bio = BIO_new(Wire.method) else { preconditionFailure("out of memory") }
+        guard let connection = SSL_new(credentials.context), let bio = BIO_new(WireBIO.method) else { preconditionFailure("out of memory") }
         self.connection = connection
         self.credentials = credentials
         self.isServer = isServer
@@ -96,6 +96,7 @@ public final class TLSFilter: ByteFilter {
         BIO_set_init(bio, 1)
         SSL_set_bio(connection, bio, bio)
         SSL_set_msg_callback(connection, screenMessage)
+        if isServer { SSL_set_verify(connection, credentials.policy.serverVerifyMode, nil) }
         if isServer { swiftwater_tls_limit_chain(connection, HandshakeLimits.messageBytes) }
         if isServer { SSL_set_accept_state(connection) } else { SSL_set_connect_state(connection) }
     }
@@ -112,7 +113,7 @@ public final class TLSFilter: ByteFilter {
         hasFailed = true
     }
 
-    private var isRevoked: Bool { !ledger.revoked.isEmpty && chain.contains(where: ledger.revoked.contains) }
+    private var isRevoked: Bool { ledger.revoked[credentials.files]?.isDisjoint(with: chain) == false }
 
     /// Why the connection must end now; nil while its peer's certificate is good.
     func revocation() -> FilterFailure? { isRevoked ? refuse("is revoked") : nil }
@@ -253,10 +254,14 @@ public final class TLSFilter: ByteFilter {
 
     /// What is wrong with the peer's certificate that OpenSSL has not looked at.
     private func meetPeer() -> String? {
-        guard let shown = SSL_get0_peer_certificate(connection) else { return nil }
-        let (certificate, issuer) = (Certificate(shown), X509_issuer_name_hash(shown))
+        guard credentials.policy.trust != .nobody, let shown = SSL_get0_peer_certificate(connection) else { return nil }
+        let (certificate, issuer) = (Certificate(shown, naming: credentials.policy.user), X509_issuer_name_hash(shown))
         var authorities = Array(Certificate.all(in: SSL_get0_verified_chain(connection)).dropFirst())
-        if isResumed { authorities = ledger.authorities[issuer] ?? [] } else { ledger.authorities[issuer] = authorities }
+        if isResumed {
+            authorities = ledger.authorities[credentials.files]?[issuer] ?? []
+        } else {
+            ledger.authorities[credentials.files, default: [:]][issuer] = authorities
+        }
         (peer, chain) = (certificate, [certificate.id] + authorities.map(\.id))
         if isServer, certificate.cluster != nil, certificate.cluster != credentials.own?.cluster { return "is for another cluster" }
         if case .member(let name) = server {
@@ -291,6 +296,10 @@ public final class TLSFilter: ByteFilter {
         return count
     }
 
+    // Both include the phrase that etcd's operators search their logs for.
+    private static let notAllowed = "its certificate has none of the allowed names (client certificate authentication failed)"
+    private static let rejected = "it rejected our certificate (remote error: tls: bad certificate)"
+
     /// Nil: it only waits for more.
     private func complaint(about result: Int32, _ first: UInt8?) -> String? {
         if let objection {
@@ -305,11 +314,14 @@ public final class TLSFilter: ByteFilter {
             ERR_clear_error()
             let reason = String(cString: X509_verify_cert_error_string(verdict))
             count(reason)
+            if verdict == Int(X509_V_ERR_CERT_REJECTED) { return Self.notAllowed }
             return "its certificate is not accepted: \(reason)"
         }
+        let isRejected = ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE
         let complaint = TLSFailure.lastComplaint
         let speaksTLS = first.map { (20...23).contains($0) } ?? true
         count(speaksTLS ? "protocol" : "plain text")
+        if isRejected { return Self.rejected }
         return speaksTLS ? "TLS fails: \(complaint)" : "it does not speak TLS"
     }
 
@@ -348,39 +360,7 @@ public final class TLSFilter: ByteFilter {
         toWire?(UnsafeRawBufferPointer(start: buffers.wire, count: count).bytes)
     }
 
-    fileprivate func write(_ bytes: UnsafeRawBufferPointer) { buffers.add(bytes) }
-}
-
-/// OpenSSL's side of the wire: a BIO that reads what a filter lends, and writes into the loop's buffer.
-private enum Wire {
-    nonisolated(unsafe) static let method: OpaquePointer = {
-        guard let method = BIO_meth_new(BIO_get_new_index() | Int32(BIO_TYPE_SOURCE_SINK), "swiftwater") else {
-            preconditionFailure("out of memory")
-        }
-        BIO_meth_set_read(method, readWire)
-        BIO_meth_set_write(method, writeWire)
-        BIO_meth_set_ctrl(method) { _, command, _, _ in command == BIO_CTRL_FLUSH ? 1 : 0 }
-        return method
-    }()
-}
-
-private func readWire(_ bio: OpaquePointer?, _ room: UnsafeMutablePointer<CChar>?, _ count: Int32) -> Int32 {
-    let filter = TLSFilter.of(bio)
-    swiftwater_bio_clear_retry(bio)
-    let taken = min(Int(count), filter.lent.count)
-    guard taken > 0, let room else {
-        swiftwater_bio_retry_read(bio)
-        return -1
-    }
-    UnsafeMutableRawPointer(room).copyMemory(from: filter.lent.baseAddress!, byteCount: taken)
-    filter.lent = UnsafeRawBufferPointer(rebasing: filter.lent[taken...])
-    return Int32(taken)
-}
-
-private func writeWire(_ bio: OpaquePointer?, _ bytes: UnsafePointer<CChar>?, _ count: Int32) -> Int32 {
-    let filter = TLSFilter.of(bio)
-    if count > 0 { filter.write(UnsafeRawBufferPointer(start: bytes, count: Int(count))) }
-    return count
+    func write(_ bytes: UnsafeRawBufferPointer) { buffers.add(bytes) }
 }
 
 private func screenMessage(

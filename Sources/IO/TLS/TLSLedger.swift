@@ -2,19 +2,19 @@ public import EventLoop
 
 /// What all connections of one loop share about their peers. Confined to the loop.
 public final class TLSLedger {
-    /// Certificates that open nothing any more, by `Certificate.id`.
-    private(set) var revoked: Set<String> = []
+    /// Certificates that open nothing any more, by `Certificate.id`. Clients and peers may have different lists.
+    private(set) var revoked: [CredentialFiles: Set<String>] = [:]
     /// Connections that TLS has refused or ended, by one of a few reasons.
     public internal(set) var failures: [String: UInt64] = [:]
 
     /// The authorities above each issuer that has been seen, by the hash of its name: a resumed session shows no chain.
-    var authorities: [UInt: [Certificate]] = [:]
+    var authorities: [CredentialFiles: [UInt: [Certificate]]] = [:]
 
     /// Replaces the list of revoked certificates, and closes the connections that were made with one of them.
-    public static func revoke(_ ids: Set<String>, on loop: Loop) {
-        let ledger = shared(on: loop)
-        guard ids != ledger.revoked else { return }
-        ledger.revoked = ids
+    public static func revoke(by store: CredentialStore, on loop: Loop) {
+        let (ledger, ids) = (shared(on: loop), store.revoked)
+        guard ids != ledger.revoked[store.files] ?? [] else { return }
+        ledger.revoked[store.files] = ids
         loop.closeConnections { ($0 as? TLSFilter)?.revocation() }
     }
 

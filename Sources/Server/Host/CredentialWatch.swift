@@ -31,7 +31,7 @@ final class CredentialWatch {
     }
 
     private func saw(_ found: Result<Credentials, TLSFailure>?) {
-        TLSLedger.revoke(store.revoked, on: loop)
+        TLSLedger.revoke(by: store, on: loop)
         switch found {
         case .success?:
             log.notice("loaded new certificates for new connections")

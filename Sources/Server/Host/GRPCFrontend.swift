@@ -2,6 +2,7 @@ import Base
 import Consensus
 import EventLoop
 import GRPC
+import Keyspace
 import Logging
 import Node
 import Replica
@@ -27,6 +28,7 @@ final class GRPCFrontend {
 
     func serve(_ methods: Methods) {
         server.gate = { [unowned self] in admits($0, to: methods) }
+        server.peerGate = MemberCalls(store: store).refusal
         server.onCallEnd = { [gate = store.gate] call, status in
             if let visit = call.visit { gate.end(visit, outcome: status.countedCode.name, bytes: call.movedBytes) }
         }
@@ -58,10 +60,19 @@ final class GRPCFrontend {
 
     /// False: the call was refused, or waits.
     private func admits(_ call: ServerCall, to methods: Methods) -> Bool {
-        if call.isMember, let name = call.certificate?.name,
-            store.cluster.configuration[name: name] != nil || call.method == MethodPath(Wire.Path.clusterAddServer)
-        {
-            call.caller = .member
+        guard MemberCalls(store: store).mayBeJoining(call) else { return judge(call, methods) }
+        store.gate.catchUp.wait { [self] isCurrent in
+            guard !call.isClosed else { return }
+            guard isCurrent else { return call.fail(Status(Failure.unjudged), trailers: .notApplied) }
+            if judge(call, methods) { call.admit() }
+        }
+        return false
+    }
+
+    private func judge(_ call: ServerCall, _ methods: Methods) -> Bool {
+        guard MemberCalls(store: store).identify(call) else {
+            call.fail(Status.peersOnly)
+            return false
         }
         if store.gate.isOpen(to: call.caller, call.clearance) { return true }
         let visit = Visit(call)

@@ -25,7 +25,7 @@ public actor Member {
     private let threads: Threads
     private let grpc: GRPCFrontend
     private let http: (any HTTPFrontend)?
-    private let credentialWatch: CredentialWatch?
+    private let credentialWatches: [CredentialWatch]
 
     private var effects = NodeEffects()
     private var turns: TurnEnd?
@@ -46,7 +46,7 @@ public actor Member {
         peers = Peers(store, on: server, faults: faults, tracer: tracer, log: log)
         telemetry = Telemetry(store, peers, server, threads.disk, tracer, wasDamaged: wasDamaged, log: log)
         grpc = GRPCFrontend(server, health, store, tracer, log: log)
-        credentialWatch = options.credentials.map { CredentialWatch(loop, $0, log: log) }
+        credentialWatches = options.credentialStores.map { CredentialWatch(loop, $0, log: log) }
     }
 
     /// HOST:PORT as others reach this member.
@@ -133,7 +133,7 @@ public actor Member {
         log.info("shutting down")
         telemetry.tap.close()
         for chore in chores { chore.close() }
-        credentialWatch?.close()
+        for watch in credentialWatches { watch.close() }
         grpc.updateHealth()
         // First, because a follower's requests over HTTP need the leader's connection to the gRPC server.
         var isHTTPOpen = http != nil

@@ -43,6 +43,7 @@ public struct MemberOptions: Sendable {
     /// Without TLS: serves whoever reaches it, also from other machines. With it: serves those without TLS as well, and speaks so to members
     /// that have none yet, while a cluster changes over.
     public var isInsecure = false
+    public var listeners = ListenerOptions()
     /// A file, or "syslog". Nil: changes of users and members go to the ordinary log.
     public var auditLog: String?
     /// Every read and write gets a line there.

@@ -10,7 +10,7 @@ extension MemberOptions {
 
     /// The others would refuse everything that a member says by a certificate that is not its own.
     func checkCertificate(of name: String) throws(StartFailure) {
-        guard let own = credentials?.current.own else { return }
+        guard !listeners.hasPeerListener, let own = credentials?.current.own else { return }
         guard own.name == name else {
             throw .usage("this member is called '\(name)', and --cert is '\(own.name)'s (its common name)")
         }
@@ -22,10 +22,12 @@ extension MemberOptions {
     /// Why no cluster would form with this certificate. `--check-config` fails on these. A start only warns: a lone member may work
     /// all the same, and the files can be replaced while it runs.
     public var certificateProblems: [String] {
-        guard let current = credentials?.current else { return [] }
+        let store = listeners.hasPeerListener ? listeners.peerCredentials : credentials
+        guard let current = store?.current, listeners.dialCredentials == nil else { return [] }
         let listed = initialCluster.first { $0.name == name ?? current.own?.name }?.address
         let address = advertise ?? listed ?? (join == nil ? nil : listen)
-        return current.problemsAsMember(at: address?.host).map { "other members would refuse --cert: \($0)" }
+        let flag = listeners.hasPeerListener ? "--peer-cert" : "--cert"
+        return current.problemsAsMember(at: address?.host).map { "other members would refuse \(flag): \($0)" }
     }
 }
 
@@ -40,20 +42,10 @@ extension Status {
     static let noMember = Status(.permissionDenied, "this certificate does not belong to a member")
 }
 
-extension ChannelOptions {
-    /// To another member, whose name may be known.
-    mutating func secure(by options: MemberOptions, to name: String? = nil) {
-        guard let store = options.credentials else { return }
-        server = .member(named: name)
-        credentials = { store.current }
-        allowsPlain = options.isInsecure
-    }
-}
-
 extension MemberOptions {
     /// An address that other hosts could reach without TLS, unless `--insecure` allows that.
     private var exposedAddress: HostPort? {
-        guard credentials == nil, !isInsecure else { return nil }
+        guard credentials == nil, !isInsecure, !listeners.hasPeerListener else { return nil }
         return ([listen] + alsoListen + (http.map { [$0] } ?? [])).first { !$0.isLoopback }
     }
 

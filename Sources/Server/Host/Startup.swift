@@ -67,7 +67,6 @@ public actor Startup {
         let health = HealthService(on: server)
         registerReflection(on: server)
         let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
-        TLSLedger.revoke(options.credentials?.revoked ?? [], on: loop)
         let address = try listen(server, identity)
         try attachHTTP(to: server)
         if let blank = recovered, blank.bootstrap == nil {
@@ -151,8 +150,10 @@ public actor Startup {
 
     /// While it waits for other members. A wrong certificate may be why, and the operator may replace it meanwhile.
     func pause() async {
-        if case .failure(let failure) = options.credentials?.refresh() { log.error("\(CredentialWatch.complaint): \(failure)") }
-        TLSLedger.revoke(options.credentials?.revoked ?? [], on: loop)
+        for store in options.credentialStores {
+            if case .failure(let failure) = store.refresh() { log.error("\(CredentialWatch.complaint): \(failure)") }
+            TLSLedger.revoke(by: store, on: loop)
+        }
         await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(10)) { continuation.resume() } }
     }
 
@@ -166,12 +167,7 @@ public actor Startup {
     // MARK: The others
 
     private func listen(_ server: GRPCServer, _ identity: Identity) throws(StartFailure) -> HostPort {
-        do {
-            options.listen.port = try server.listen(host: options.listen.host, port: options.listen.port)
-            for address in options.alsoListen { try server.listen(host: address.host, port: address.port) }
-        } catch {
-            throw .cannotListen(error)
-        }
+        try Listeners(server, log: log).open(&options)
         let listed = options.initialCluster.first { $0.name == identity.name }?.address
         return options.advertise ?? (identity.configuration.isEmpty ? listed : nil) ?? options.listen
     }
@@ -196,6 +192,7 @@ public actor Startup {
     /// Where others find the gateway: where HTTP alone is spoken, if there is such a place. One that listens on every interface goes by the
     /// member's own host name.
     private func httpAddress(advertised: HostPort, _ reached: String) -> String? {
+        if options.listeners.hasPeerListener { return options.dashboardAddress(at: advertised.host)?.description }
         guard self.http != nil, let http = options.http else { return self.http == nil ? nil : reached }
         return (http.isUnspecified ? HostPort(host: advertised.host, port: http.port) : http).description
     }
@@ -206,7 +203,7 @@ public actor Startup {
         server.ledger = Ledger(memory: options.memory.bytes, descriptors: openFileLimit(), maxMessageBytes: options.maxMessageBytes)
         server.refusalTrailers = .notApplied
         server.security = options.security
-        server.policy = { Clearance(method: $0.description).policy }
+        server.policy = { Clearance.policy(of: $0.description) }
         server.onEvent = { [log] in log.note($0) }
         return server
     }

@@ -9,19 +9,16 @@ import Wire
 enum OneCall {
     static func make(
         on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil, _ path: MethodPath,
-        _ message: Bytes, timeout: Interval, completion: @escaping (UnaryResult) -> Void
+        _ message: Bytes, metadata: Metadata = Metadata(), timeout: Interval, completion: @escaping (UnaryResult) -> Void
     ) {
-        var options = ChannelOptions()
-        options.connectTimeout = min(.seconds(1), timeout)
-        options.maxMessageBytes = Peers.maxMessageBytes
-        options.userAgent = "swiftwaterd"
-        options.token = token
-        options.secure(by: member, to: name)
+        var route = member.route(toPeerAt: address, named: name)
+        route.options.connectTimeout = min(.seconds(1), timeout)
+        route.options.maxMessageBytes = Peers.maxMessageBytes
+        route.options.token = token
         // Else a member that speaks no TLS yet fails the call before it is tried without.
-        options.waitForReady = options.allowsPlain
-        let target = HostPort(address) ?? HostPort(host: address, port: 0)
-        let channel = Channel(loop: loop, host: target.host, port: target.port, options: options)
-        channel.unary(path, message: message, timeout: timeout) { result in
+        route.options.waitForReady = route.options.allowsPlain
+        let channel = route.channel(on: loop)
+        channel.unary(path, message: message, timeout: timeout, metadata: metadata) { result in
             channel.close()
             completion(result)
         }

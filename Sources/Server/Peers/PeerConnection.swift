@@ -178,7 +178,8 @@ final class TransferConnection {
 extension Channel {
     /// To another member.
     fileprivate convenience init(to id: MemberID, at address: String, staysConnected: Bool, of peers: Peers) {
-        var options = ChannelOptions()
+        let route = peers.options.route(toPeerAt: address, named: peers.engine.node.peer(id)?.name)
+        var options = route.options
         options.staysConnected = staysConnected
         options.isReadFirst = staysConnected
         options.maxBackoff = .milliseconds(500)
@@ -189,11 +190,8 @@ extension Channel {
         // Sixteen values of 4 MiB may come back together, or what one transaction has read.
         options.maxMessageBytes = 80 << 20
         options.maxInboundBytes = 512 << 20
-        options.userAgent = "swiftwaterd"
-        options.secure(by: peers.options, to: peers.engine.node.peer(id)?.name)
         options.seed = peers.engine.node.identity.member.rawValue
-        let target = HostPort(address) ?? HostPort(host: address, port: 0)
-        self.init(loop: peers.loop, host: target.host, port: target.port, options: options)
+        self.init(loop: peers.loop, host: route.target.host, port: route.target.port, options: options)
         meter = peers.traffic[id]?.bytes
     }
 }

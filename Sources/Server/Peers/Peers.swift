@@ -136,7 +136,7 @@ final class Peers {
         ) { [self] result in
             var response = result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeChangeResponse(span) }
             // The answer says "sign in", which a member cannot do.
-            if result.status.code == .unauthenticated, options.credentials == nil {
+            if result.status.code == .unauthenticated, options.credentials == nil || options.listeners.hasPeerListener {
                 let advice = "the cluster has users, so an administrator must run: swiftwater add-server \(change.name) \(change.address)"
                 response = .failure(CallFailure(advice, isUndone: true))
             }

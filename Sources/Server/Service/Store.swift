@@ -39,7 +39,8 @@ public final class Store {
         codec = Wire.Codec(etcdLimits: options.etcdLimits)
         requests = Requests(engine)
         workers = Workers(loop, engine, requests)
-        gate = Gate(loop, engine, requests, audit: audit, hasTLS: options.credentials != nil)
+        gate = Gate(
+            loop, engine, requests, audit: audit, keepsClientsFromRaft: options.credentials != nil || options.listeners.hasPeerListener)
         accounts = Accounts(engine, gate, Passwords(loop, workers))
         cluster = Cluster(loop, engine, options: options)
         watches = Watches(engine, ledger)

@@ -59,11 +59,11 @@ extension Permission: JSONWritable {
 
 extension Visit {
     /// A token in a header counts first, then a certificate, then the cookie. The laboratory has a token of its own in that header.
-    convenience init(_ asked: Asked, by client: HTTPClient, _ clearance: Clearance) {
+    convenience init(_ asked: Asked, by client: HTTPClient, _ clearance: Clearance, isFromForeignPage: Bool) {
         let isLaboratory = asked.path.hasPrefix("/v1/fault/") || asked.path.hasPrefix("/v1/process/")
-        let cookie = client.certificate == nil ? asked.cookie(AuthAPI.cookie(isSecure: client.isSecure)) : nil
+        let cookie = client.certificate == nil && !isFromForeignPage ? asked.cookie(AuthAPI.cookie(isSecure: client.isSecure)) : nil
         let token = (isLaboratory ? nil : asked.head["authorization"]) ?? cookie
-        let name = client.certificate?.user
+        let name = isFromForeignPage ? nil : client.certificate?.user
         let caller = token.map { Caller(authorization: Bytes(utf8: $0)) } ?? name.map { Caller(name: $0) } ?? .anonymous
         let method = Bytes(utf8: asked.method + " " + asked.path)
         self.init(

@@ -29,6 +29,8 @@ final class Resolver {
         if !isUnderWay { lookUp { self.answer(name, $0) } }
     }
 
+    func names(of host: String) -> [String] { known.filter { $0.value.contains { $0.host == host } }.map { String($0.key.withoutPort) } }
+
     private func answer(_ name: String, _ result: Result<[SocketAddress], NetworkError>) {
         switch result {
         case .success(let addresses):

@@ -22,9 +22,11 @@ public final class TCPListener {
 
     /// Where it listens; the port is the real one, also when zero was asked for.
     public let addresses: [SocketAddress]
-    public var port: UInt16 { addresses[0].port }
+    /// Zero for a Unix socket.
+    public var port: UInt16 { addresses.first?.port ?? 0 }
 
     private var sockets: [ListeningSocket] = []
+    private var socketPath: String?
 
     /// Listens on every address of `host`. Port zero lets the system choose one, the same for all of them. A
     /// name is looked up before this returns.
@@ -34,8 +36,16 @@ public final class TCPListener {
         let bound = try Self.bind(to: found, host: host, port: port)
         addresses = bound.map(\.address)
         for socket in bound {
-            sockets.append(ListeningSocket(loop, socket.descriptor, socket.address, listener: self))
+            sockets.append(ListeningSocket(loop, socket.descriptor, socket.address.description, listener: self))
         }
+    }
+
+    /// Listens on a Unix socket, whose file `close` removes.
+    public init(_ loop: Loop, socketPath path: String) throws(NetworkError) {
+        loop.mustBeCurrent()
+        let descriptor = try UnixSocket.listen(at: path)
+        (addresses, socketPath) = ([], path)
+        sockets = [ListeningSocket(loop, descriptor, path, listener: self)]
     }
 
     private typealias BoundSocket = (descriptor: Int32, address: SocketAddress)
@@ -68,7 +78,7 @@ public final class TCPListener {
                 bound.append(try openListener(address, as: joined(host: host, port: port)))
             } catch {
                 // A name may have an address that this machine has not ("localhost" without IPv6).
-                if error.kind == .addressNotAvailable, host != address.host { continue }
+                if error.kind == .addressNotAvailable || error.code == -EAFNOSUPPORT, host != address.host { continue }
                 bound.forEach { Glibc.close($0.descriptor) }
                 throw error
             }
@@ -81,6 +91,7 @@ public final class TCPListener {
 
     /// Accepts nothing more; connections that were accepted go on.
     public func close() {
+        if let path = socketPath.take() { unlink(path) }
         sockets.forEach { $0.close() }
         sockets = []
         onAccept = nil
@@ -120,11 +131,11 @@ private func openListener(
 /// One address of a listener.
 final class ListeningSocket: Handle {
     private let descriptor: Int32
-    private let address: SocketAddress
+    private let address: String
     private weak var listener: TCPListener?
     private var pause: Timer?
 
-    init(_ loop: Loop, _ descriptor: Int32, _ address: SocketAddress, listener: TCPListener) {
+    init(_ loop: Loop, _ descriptor: Int32, _ address: String, listener: TCPListener) {
         self.descriptor = descriptor
         self.address = address
         self.listener = listener
@@ -170,7 +181,7 @@ final class ListeningSocket: Handle {
             var peer: SocketAddress?
             let accepted = acceptOne(&peer)
             if accepted >= 0 {
-                guard let connection = TCPConnection(loop: loop, accepted: accepted, peer: peer) else { continue }
+                guard let connection = TCPConnection(loop: loop, accepted: accepted, peer: peer?.unmapped) else { continue }
                 if let onAccept = listener.onAccept { onAccept(connection) } else { connection.close() }
                 continue
             }
@@ -184,7 +195,7 @@ final class ListeningSocket: Handle {
             // asking again at once would keep the loop busy with nothing else.
             default:
                 rest()
-                listener.onError?(NetworkError(.accept, address.description, accepted))
+                listener.onError?(NetworkError(.accept, address, accepted))
                 return
             }
         }

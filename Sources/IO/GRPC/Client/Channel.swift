@@ -179,6 +179,10 @@ extension Channel {
     public func connect() {
         guard state == .idle else { return }
         state = .connecting
+        if let path = options.socketPath {
+            loop.perform { [self] in connected(TCPConnection.connect(toSocketAt: path, on: loop)) }
+            return
+        }
         attempt = TCPConnection.connect(to: host, port: port, on: loop, timeout: options.connectTimeout, avoiding: silentAddress) {
             [weak self] result in self?.connected(result)
         }

@@ -27,6 +27,8 @@ final class SessionLink: SessionCarrier {
     private var opening: Bytes?
     /// Takes over a connection that does not speak HTTP/2, with what its client has said. Nil: such a connection is dropped.
     var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
+    /// Must pass before the first bytes are looked at.
+    var sourceCheck: SourceCheck?
 
     /// Bytes that are fed between two looks at the clock.
     private var pieceBytes: Int { LongRequests.pieceBytes(isCompressed: session.compresses) }
@@ -57,6 +59,7 @@ final class SessionLink: SessionCarrier {
 
     private func received(_ bytes: RawSpan) {
         guard let said = opening else { return take(bytes) }
+        if let check = sourceCheck.take() { return hold(Bytes(copying: bytes), for: check) }
         (session as? ServerSession)?.meet(tcp)
         let all = said.appending(bytes.byteCount) { room in bytes.withUnsafeBytes { room.copyMemory(from: $0) } }
         switch Self.speaksHTTP2(all) {
@@ -67,6 +70,16 @@ final class SessionLink: SessionCarrier {
         default:
             opening = nil
             all.withSpan(take)
+        }
+    }
+
+    private func hold(_ first: Bytes, for check: SourceCheck) {
+        tcp.pauseReading()
+        check.check(tcp) { [weak self] objection in
+            guard let self, tcp.isOpen else { return }
+            if let objection { return close(.dropped(objection)) }
+            tcp.resumeReading()
+            first.withSpan(received)
         }
     }
 

@@ -1,3 +1,4 @@
+import Base
 public import EventLoop
 public import TLS
 
@@ -10,14 +11,28 @@ public enum Access: UInt8, Comparable, Sendable {
     case member
 
     public static func < (a: Access, b: Access) -> Bool { a.rawValue < b.rawValue }
+}
 
-    /// Of who is at the other end of a connection. Where there is no TLS everybody is trusted: the network has to do it.
-    public init(_ connection: TCPConnection) {
-        guard let filter = connection.filter as? TLSFilter, !filter.isPlain else {
-            self = .member
-            return
+/// The other end of an accepted connection, after its TLS handshake.
+public struct RemoteParty: Sendable {
+    public let access: Access
+    /// Nil where it names nobody: on a peer listener, or if it names no user on a client listener.
+    public let certificate: Certificate?
+    public let isSecure: Bool
+    let caller: Caller
+
+    /// Where there is no TLS everybody is trusted: the network has to do it.
+    public init(_ connection: TCPConnection, at role: ListenerRole) {
+        let filter = (connection.filter as? TLSFilter).flatMap { $0.isPlain ? nil : $0 }
+        let (shown, takesPeers) = (filter?.peer, role == .shared || role == .peer)
+        let named = takesPeers || shown?.user.isEmpty == false ? shown : nil
+        (certificate, isSecure) = (role == .peer ? nil : named, filter != nil)
+        caller = named.map { Caller(name: $0.user) } ?? .anonymous
+        if shown == nil, filter?.credentials.policy.clientCertificates == .optional {
+            access = .stranger
+        } else {
+            access = role == .peer || role == .shared && filter?.isPeerMember != false ? .member : .client
         }
-        self = filter.peer == nil ? .stranger : filter.isPeerMember ? .member : .client
     }
 }
 
@@ -26,6 +41,8 @@ public struct MethodPolicy: Sendable {
     public var access: Access
     /// For `GRPCServer.gate`, which decides about the methods for clients.
     public var label: UInt8
+    /// A method for clients that peer listeners serve too.
+    public var isAlsoForPeers = false
 
     public init(_ access: Access, label: UInt8 = 0) { (self.access, self.label) = (access, label) }
 }
@@ -35,6 +52,8 @@ public struct ServerSecurity: Sendable {
     public var credentials: CredentialStore
     /// Clients may do without: for the time in which a cluster changes over.
     public var takesPlain: Bool
+    /// See `SourceCheck`.
+    public var checksSource = false
 
     public init(_ credentials: CredentialStore, takesPlain: Bool) { (self.credentials, self.takesPlain) = (credentials, takesPlain) }
 

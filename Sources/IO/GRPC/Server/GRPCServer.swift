@@ -10,6 +10,7 @@ public final class GRPCServer: @unchecked Sendable {
     public let loop: Loop
     let core: ServerCore
     private let buffer = OutputBuffer()
+    private let sources = SourceCheck()
     private var listeners: [TCPListener] = []
     private var links: [ObjectIdentifier: SessionLink] = [:]
     private var turnEnd: TurnEnd?
@@ -19,7 +20,7 @@ public final class GRPCServer: @unchecked Sendable {
     private var onStopped: (() -> Void)?
     private var isStopping = false
     /// Takes over connections whose clients speak something else than HTTP/2, with what each has said so far. Nil: they are dropped.
-    public var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
+    public var onOtherProtocol: ((TCPConnection, Bytes, ListenerRole) -> Void)?
     /// Answers requests over HTTP/2 that are no gRPC. Nil: they are refused.
     public var onWebRequest: ((ServerCall, WebRequest) -> Void)? {
         get { core.onWebRequest }
@@ -30,6 +31,11 @@ public final class GRPCServer: @unchecked Sendable {
     public var gate: ((ServerCall) -> Bool)? {
         get { core.gate }
         set { core.gate = newValue }
+    }
+    /// May refuse a method for members to a certificate that looks like a member's.
+    public var peerGate: ((ServerCall) -> Status?)? {
+        get { core.peerGate }
+        set { core.peerGate = newValue }
     }
     /// The stream of a call with a `context` is gone.
     public var onCallEnd: ((ServerCall, Status) -> Void)? {
@@ -99,12 +105,17 @@ public final class GRPCServer: @unchecked Sendable {
     @discardableResult
     public func listen(host: String, port: UInt16) throws(NetworkError) -> UInt16 {
         let listener = try TCPListener(loop, host: host, port: port)
-        listener.onAccept = { [unowned self] tcp in accept(tcp) }
+        serve(listener, as: .shared, core.options.security)
+        return listener.port
+    }
+
+    /// Takes over a listener that has its own role and TLS.
+    public func serve(_ listener: TCPListener, as role: ListenerRole, _ security: ServerSecurity?) {
+        listener.onAccept = { [unowned self] tcp in accept(tcp, as: role, security) }
         listener.onError = { [unowned self] error in
             core.options.onEvent?(ConnectionEvent(peer: error.address, kind: .refused("\(error)")))
         }
         listeners.append(listener)
-        return listener.port
     }
 
     public var options: ServerOptions { core.options }
@@ -167,12 +178,13 @@ public final class GRPCServer: @unchecked Sendable {
 
     // MARK: Connections
 
-    private func accept(_ tcp: TCPConnection) {
-        let peer = tcp.peerAddress?.description ?? "unknown"
+    private func accept(_ tcp: TCPConnection, as role: ListenerRole, _ security: ServerSecurity?) {
+        let peer = tcp.peerAddress?.description ?? "local"
         core.now = loop.now
         let seat = core.connections.admit(tcp.flow, at: core.now)
         tcp.seat = seat
         let session = ServerSession(core: core, seat: seat, peer: peer)
+        (session.role, session.isSecure) = (role, security != nil)
         let link = SessionLink(tcp: tcp, session: session, buffer: buffer, isAccepted: true)
         let id = ObjectIdentifier(link)
         links[id] = link
@@ -181,11 +193,14 @@ public final class GRPCServer: @unchecked Sendable {
             seat.heardAt = core.now
         }
         link.didReceive = { [unowned(unsafe) self] in startDeadlineTimer() }
-        link.onOtherProtocol = onOtherProtocol
-        if let security = core.options.security { tcp.use(security.filter(on: loop)) }
+        if let onOtherProtocol { link.onOtherProtocol = { onOtherProtocol($0, $1, role) } }
+        if security?.checksSource == true { link.sourceCheck = sources }
+        if let security { tcp.use(security.filter(on: loop)) }
         link.onClosed = { [unowned self] kind in
             links[id] = nil
-            core.options.onEvent?(ConnectionEvent(peer: peer, kind: kind))
+            var event = ConnectionEvent(peer: peer, kind: kind)
+            if !session.hasSettings { event.unfinishedAt = role }
+            core.options.onEvent?(event)
             stopIfDone()
         }
         core.options.onEvent?(ConnectionEvent(peer: peer, kind: .opened))

@@ -7,6 +7,11 @@ extension ServerCall {
     /// Whether the call names its caller by a token, which counts before a certificate.
     public var hasToken: Bool { request.token != nil }
 
+    public var role: ListenerRole { session?.role ?? .shared }
+    public var isSecure: Bool { session?.isSecure == true }
+    /// The caller by its certificate alone.
+    public var certifiedCaller: Caller { session?.certifiedCaller ?? .anonymous }
+
     /// A user calls by this connection: it is not among the first to go when memory is short.
     public func vouchForConnection() { session?.seat.isStranger = false }
 
@@ -15,6 +20,10 @@ extension ServerCall {
 
     /// False: the gate has refused the call, or keeps it waiting.
     func passesGate(_ session: ServerSession) -> Bool {
+        if policy.access == .member, session.certificate != nil, let refusal = session.core.peerGate?(self) {
+            end(refusal)
+            return false
+        }
         guard policy.access == .client, let gate = session.core.gate else { return true }
         caller = request.token.map { session.caller(by: $0.contents) } ?? session.certifiedCaller
         if session.access == .stranger { caller = caller.asStranger }

@@ -182,6 +182,7 @@ extension ServerCall {
             let status = session.access == .stranger ? Status(.unavailable, "this server is not ready") : session.core.unknownMethod
             return end(session.core.notReady?(request.text(":path") ?? "") ?? status)
         }
+        if serverMethod != nil, let refusal = session.role.refusal(of: policy) { return end(refusal) }
         // Strangers do not even learn which methods there are.
         let isForGate = serverMethod?.policy.access == .client && session.core.gate != nil
         guard isForGate || session.access >= policy.access else { return end(.refused(session.access)) }

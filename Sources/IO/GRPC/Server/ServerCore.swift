@@ -40,6 +40,7 @@ final class ServerCore {
     var onWebRequest: ((ServerCall, WebRequest) -> Void)?
     /// See `GRPCServer.gate`, `onCallEnd` and `onCallMeasured`.
     var gate: ((ServerCall) -> Bool)?
+    var peerGate: ((ServerCall) -> Status?)?
     var onCallEnd: ((ServerCall, Status) -> Void)?
     var onCallMeasured: ((ServerCall, StatusCode, Range<Instant>) -> Void)?
     /// Of the calls that such requests become.

@@ -20,6 +20,8 @@ final class ServerSession: HTTP2Session {
     /// The last SETTINGS_MAX_CONCURRENT_STREAMS that was sent.
     private var streamLimit: Int
     private var recentMethods = RecentMethods()
+    var role = ListenerRole.shared
+    var isSecure = false
     /// Known before the first call, as TLS is.
     var access = Access.member
     /// Who is at the other end, by a certificate.
@@ -79,10 +81,9 @@ final class ServerSession: HTTP2Session {
 
     /// TLS knows by now who the client is.
     func meet(_ connection: TCPConnection) {
-        access = Access(connection)
+        let party = RemoteParty(connection, at: role)
+        (access, certificate, certifiedCaller, isSecure) = (party.access, party.certificate, party.caller, party.isSecure)
         seat.isStranger = access == .stranger
-        certificate = (connection.filter as? TLSFilter)?.peer
-        certifiedCaller = certificate.map { Caller(name: $0.user) } ?? .anonymous
     }
 
     /// A client sends the same token again and again: it is hashed once.
@@ -287,7 +288,7 @@ extension ServerSession: TimeoutTarget {
             // The delay was ours.
             core.lifeSigns.schedule(lifeSign, at: waited + options.handshakeTimeout)
         } else if !hasSettings {
-            let awaited = options.security == nil ? "HTTP/2 settings" : "TLS handshake and HTTP/2 settings"
+            let awaited = !isSecure ? "HTTP/2 settings" : "TLS handshake and HTTP/2 settings"
             fail("no \(awaited) within \(options.handshakeTimeout.milliseconds) ms")
         } else if bytesReceived != bytesAtLastSign {
             bytesAtLastSign = bytesReceived

@@ -25,6 +25,7 @@ extension Cluster {
         if let own = call.visit?.memberName, own != request.name, configuration[name: own] == nil {
             return call.fail(Status(.permissionDenied, "\(own) is not a member yet and may only add itself"))
         }
+        if let refusal = MemberCalls(store: call.store).refusal(ofNewMember: request.name) { return call.fail(refusal) }
         // The gate judged the call's headers, which may have come long before its message.
         if let refusal = call.store.gate.refusal(of: .administer, to: call) { return call.fail(refusal.failure) }
         engine.input.newcomers.append(
@@ -90,7 +91,9 @@ extension Cluster {
         then: @escaping (UnaryResult) -> Void
     ) {
         guard call.store.ledger.take(.callsOut, for: call.flow) else { return call.fail(.tooManyWaiting) }
-        OneCall.make(on: loop, to: address, by: call.store.options, token: token, path, request, timeout: patience) { result in
+        let caller = path == .hello ? Metadata() : MemberCalls.metadata(forwarding: call.caller)
+        OneCall.make(on: loop, to: address, by: call.store.options, token: token, path, request, metadata: caller, timeout: patience) {
+            result in
             call.store.ledger.release(.callsOut, for: call.flow)
             then(result)
         }

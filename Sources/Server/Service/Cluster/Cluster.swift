@@ -107,7 +107,7 @@ public final class Cluster {
         status.memberID = engine.node.identity.member
         status.clusterID = engine.node.identity.cluster
         status.address = engine.node.address
-        status.certificateSecondsLeft = options.credentials?.current.own?.secondsLeft
+        status.certificateSecondsLeft = options.credentialStores.compactMap { $0.current.own?.secondsLeft }.min()
         status.isRemoved = engine.node.replica.isRemoved
         if engine.node.replica.hasLostEntries {
             status.lostEntries.append(Wire.LostEntries(name: status.name, through: engine.node.replica.lostThrough, isRestored: false))

@@ -53,6 +53,13 @@ extension Clearance {
         self = rule.key
     }
 
+    static func policy(of method: String) -> MethodPolicy {
+        var policy = Clearance(method: method).policy
+        // For `--join`, and for changes that a follower passes on: see `MemberCalls`.
+        policy.isAlsoForPeers = [Wire.Path.clusterAddServer, Wire.Path.clusterRemoveServer].contains(method)
+        return policy
+    }
+
     /// By service.
     private static let rules: [String: [Clearance: [String]]] = [
         "grpc.health.v1.Health": [.probe: ["Check", "List", "Watch"]],

@@ -25,10 +25,10 @@ public final class Gate {
     /// The callers of long-lived calls.
     private var streams = Slots<Caller>()
 
-    init(_ loop: Loop, _ engine: Engine, _ requests: Requests, audit: AuditTrail, hasTLS: Bool) {
+    init(_ loop: Loop, _ engine: Engine, _ requests: Requests, audit: AuditTrail, keepsClientsFromRaft: Bool) {
         (self.loop, self.engine, self.requests, self.audit) = (loop, engine, requests, audit)
-        // Without TLS, roles keep no attacker out anyway.
-        catchUp = CatchUp(engine, requests, isSettled: !hasTLS)
+        // On a shared port without TLS, roles keep no attacker out anyway.
+        catchUp = CatchUp(engine, requests, isSettled: !keepsClientsFromRaft)
     }
 
     /// Whether there is nothing to judge or audit, so that a call needs no `Visit`.

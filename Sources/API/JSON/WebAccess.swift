@@ -1,0 +1,46 @@
+import GRPC
+import HTTP
+
+/// The operator's rules for HTTP: which hosts and foreign pages are allowed, and which listener serves which paths.
+public struct WebAccess: Sendable {
+    /// Replaces the check of the member's own names. `*` allows all.
+    public var allowedHosts: [String]?
+    /// Foreign pages that may use etcd's routes. `*` allows all.
+    public var allowedOrigins: [String] = []
+    /// False leaves only probes and metrics.
+    public var servesJSON = true
+    public var hasPublicMetrics = false
+
+    public init() {}
+
+    func serves(_ path: String, isProbe: Bool, on role: ListenerRole) -> Bool {
+        switch role {
+        case .shared, .client, .clientHTTP: servesJSON || isProbe || Self.isMetrics(path)
+        case .metrics: isProbe || path == "/metrics"
+        case .clientGRPC: isProbe
+        case .peer: path == "/version"
+        }
+    }
+
+    static func isMetrics(_ path: String) -> Bool { path == "/metrics" || path == "/debug/vars" }
+
+    /// Over TLS the certificate already defeats DNS rebinding.
+    func refusal(ofHostIn asked: Asked, from client: HTTPClient) -> Reply? {
+        guard let allowedHosts, !allowedHosts.contains("*"), !client.isSecure, client.role != .metrics, client.role != .peer else {
+            return nil
+        }
+        if let host = asked.head["host"].flatMap(Authority.init)?.host, allowedHosts.contains(host) { return nil }
+        return .text(421, "the Host header is not among this member's allowed hosts\n")
+    }
+
+    /// The response fields that let a foreign page read the response; nil if it may not ask.
+    func permission(for origin: Origin?, toAsk path: String, isProbe: Bool) -> HTTPFields? {
+        guard let allowed = allowedOrigins.first(where: { $0 == "*" || $0 == origin?.text }),
+            isProbe || path == "/metrics" || EtcdRoute.prefixes.contains(where: path.hasPrefix)
+        else { return nil }
+        return [
+            ("Access-Control-Allow-Origin", allowed), ("Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE"),
+            ("Access-Control-Allow-Headers", "accept, content-type, authorization"), ("Vary", "Origin"),
+        ]
+    }
+}

@@ -1,0 +1,39 @@
+import ArgumentParser
+import Base
+import Server
+
+extension ListenURL: ExpressibleByArgument {
+    public init?(argument: String) { self.init(argument) }
+}
+
+struct ListenerFlags: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Listeners for clients only: http://host:port, https://host:port, unix://path or unixs://path.", valueName: "url,…"))
+    var listenClient: CommaList<ListenURL>?
+
+    @Option(help: ArgumentHelp("Listeners for clients' HTTP. --listen-client then serves only gRPC and probes.", valueName: "url,…"))
+    var listenClientHttp: CommaList<ListenURL>?
+
+    @Option(help: ArgumentHelp("Listeners for peers only. Replaces --listen, and requires --listen-client.", valueName: "url,…"))
+    var listenPeer: CommaList<ListenURL>?
+
+    @Option(help: ArgumentHelp("Listeners for metrics and probes only, which need no user.", valueName: "url,…"))
+    var listenMetrics: CommaList<ListenURL>?
+
+    func apply(to options: inout MemberOptions) throws(StartFailure) {
+        options.listeners.clients = listenClient?.values ?? []
+        options.listeners.clientHTTP = listenClientHttp?.values ?? []
+        options.listeners.peers = listenPeer?.values ?? []
+        options.listeners.metrics = listenMetrics?.values ?? []
+        guard let first = options.listeners.peers.first else { return }
+        guard listenClient != nil else { throw .usage("--listen-peer requires --listen-client") }
+        guard options.listen == MemberOptions().listen, options.alsoListen.isEmpty, options.http == nil, !options.isInsecure else {
+            throw .usage("--listen-peer excludes --listen, --http and --insecure: give each listener as a URL")
+        }
+        guard let address = first.address ?? options.advertise else {
+            throw .usage("--listen-peer \(first): name a peer's socket like an address, such as unix://n1:7402")
+        }
+        options.listen = address
+    }
+}

@@ -1,0 +1,26 @@
+import ArgumentParser
+import Gateway
+
+struct WebFlags: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "The only Host values accepted in plaintext HTTP, or * for all. Replaces the check of --http-names.", valueName: "host,…"))
+    var httpAllowedHosts: CommaList<String>?
+
+    @Option(help: ArgumentHelp("Web sites that may use etcd's JSON API, metrics and probes, or * for all.", valueName: "origin,…"))
+    var cors: CommaList<String>?
+
+    @Flag(help: "Turn off the JSON APIs and the dashboard. Metrics and probes remain.")
+    var disableJson = false
+
+    @Flag(help: "Serve /metrics without a user.")
+    var publicMetrics = false
+
+    var access: WebAccess {
+        var access = WebAccess()
+        access.allowedHosts = httpAllowedHosts?.values.map { $0.lowercased() }
+        access.allowedOrigins = cors?.values ?? []
+        (access.servesJSON, access.hasPublicMetrics) = (!disableJson, publicMetrics)
+        return access
+    }
+}
