@@ -158,7 +158,7 @@ let package = Package(
             name: "swiftwaterd",
             dependencies: [
                 "CArguments", "CJemalloc", "CMemory", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base", "EventLoop",
-                "TLS", logging, argumentParser, configuration,
+                "TLS", "Wire", logging, argumentParser, configuration,
             ],
             swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(

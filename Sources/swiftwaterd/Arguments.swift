@@ -64,14 +64,14 @@ struct Duration: ExpressibleByArgument, CustomStringConvertible {
     init?(argument: String) {
         let digits = argument.prefix(while: \.isNumber)
         guard let unit = Self.units.first(where: { $0.name == argument.dropFirst(digits.count) }), let count = UInt64(digits),
-            1...unit.most ~= count
+            1...Self.longest.milliseconds / unit.ms ~= count
         else { return nil }
         interval = .milliseconds(count * unit.ms)
     }
 
-    private static let units: [(name: String, ms: UInt64, most: UInt64)] = [
-        ("ms", 1, 3_600_000), ("s", 1_000, 3_600), ("m", 60_000, 1_440), ("h", 3_600_000, 8_784), ("d", 86_400_000, 366),
-    ]
+    static let longest = Interval.seconds(100 * 365 * 86_400)
+
+    private static let units: [(name: String, ms: UInt64)] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)]
 
     var description: String {
         let ms = interval.milliseconds

@@ -2,14 +2,11 @@ import ArgumentParser
 import Base
 import FoundationEssentials
 import Gateway
-import Glibc
-import Logging
 import Replica
 import Server
 import TLS
 
 /// `swiftwaterd`: one Raft member.
-@main
 struct Command: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwaterd",
@@ -31,6 +28,8 @@ struct Command: ParsableCommand {
 
             Every flag is also an environment variable and a key in the --config file: --data-dir is \
             SWIFTWATER_DATA_DIR and `data-dir`. Flags override the environment, which overrides the file.
+
+            `swiftwaterd etcd`, or a link named etcd, takes etcd's flags instead: see `swiftwaterd etcd --help`.
 
             Exit codes: 0 clean shutdown; 64 usage error; 65 the data directory is damaged, of a newer format, or \
             another member's; 69 the address or the directory is in use; 74 the disk failed.
@@ -158,11 +157,7 @@ struct Command: ParsableCommand {
             valueName: "dir"))
     var control: String?
 
-    @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error or critical.", valueName: "level"))
-    var logLevel = Logger.Level.info
-
-    @Option(help: ArgumentHelp("Format of the log on standard error: text, or one JSON object per line.", valueName: "format"))
-    var logFormat = LogStyle.text
+    @OptionGroup var log: LogFlags
 
     @Option(
         help: ArgumentHelp(
@@ -175,36 +170,41 @@ struct Command: ParsableCommand {
 
     @OptionGroup(title: "Probes") var probes: ProbeFlags
 
-    /// This value holds the flags alone. `merged` holds the environment and the file, too.
+    /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {
         do {
             let arguments = Array(CommandLine.arguments.dropFirst())
             let settings = try Settings(arguments: arguments, environment: ProcessInfo.processInfo.environment)
-            if printConfig { print(settings.yaml) }
-            let merged = try Self.parse(settings.arguments)
-            if merged.tls.cert == nil, merged.listeners.listenPeer == nil, let name = settings.settingThatNeedsTLS {
-                throw settings.failure("--\(name) has an https:// URL, but TLS is off: add --cert, --key and --ca, or use http://")
-            }
-            let options: MemberOptions
-            do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
-            let warnings =
-                settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" }
-                + [options.memoryWarning, options.exposureWarning].compactMap { $0 }
-            guard checkConfig || printConfig else {
-                let lines = MemberLog(member: merged.name ?? "swiftwaterd", style: merged.logFormat, level: merged.logLevel)
-                return try Process.run(options, gateway: merged.gatewayOptions, lines: lines, warnings: warnings)
-            }
-            if checkConfig, let problem = options.certificateProblems.first { throw settings.failure(problem) }
-            complain(warnings)
-            if !printConfig { print("The configuration is valid.") }
+            try Self.launch(settings, Invocation(checksConfig: checkConfig, printsConfig: printConfig))
         } catch let failure as SettingsFailure {
             complain(failure.lines)
             throw ExitCode.validationFailure
         }
     }
 
-    private func complain(_ lines: [String]) {
-        for line in lines { write(STDERR_FILENO, line + "\n", line.utf8.count + 1) }
+    /// Runs the member. Returns only after checking or printing the settings.
+    static func launch(_ settings: Settings, _ invocation: Invocation) throws {
+        if invocation.printsConfig { print(settings.yaml) }
+        let merged: Command
+        do { merged = try parse(settings.arguments) } catch { throw settings.failure(message(for: error)) }
+        if merged.tls.cert == nil, merged.listeners.listenPeer == nil, let name = settings.settingThatNeedsTLS {
+            throw settings.failure("--\(name) has an https:// URL, but TLS is off: add --cert, --key and --ca, or use http://")
+        }
+        var invocation = invocation
+        invocation.warnings += settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" }
+        do throws(StartFailure) {
+            let options = try merged.memberOptions()
+            invocation.warnings += [options.memoryWarning, options.exposureWarning].compactMap { $0 }
+            guard invocation.checksConfig || invocation.printsConfig else {
+                let lines = try merged.log.openLog(of: merged.name ?? "swiftwaterd", for: &invocation)
+                return Process.run(options, gateway: merged.gatewayOptions, lines: lines, invocation: invocation)
+            }
+            if invocation.checksConfig, let problem = options.certificateProblems.first { throw .usage(problem) }
+        } catch {
+            throw settings.failure(error.description)
+        }
+        complain(invocation.notices + invocation.warnings.map(invocation.flagNames.applied))
+        if !invocation.printsConfig { print("The configuration is valid.") }
     }
 
     private func memberOptions() throws(StartFailure) -> MemberOptions {
@@ -225,6 +225,9 @@ struct Command: ParsableCommand {
         if let memory {
             guard memory.bytes >= MemoryBudget.baseBytes / 2 else { throw .usage("--memory must be at least 64 MiB") }
             options.memory = MemoryBudget(bytes: memory.bytes)
+        }
+        for (flag, time) in [("scrub-period", scrubPeriod), ("heartbeat", heartbeat), ("election-timeout", electionTimeout)] {
+            guard time.interval <= .seconds(366 * 86_400) else { throw .usage("--\(flag) must be at most 366d") }
         }
         options.replicaLimits.scrubPeriod = scrubPeriod.interval
         if let snapshotAfter {

@@ -10,15 +10,18 @@ import Server
 
 /// The life of the process: one loop on a thread of its own, signals, and the exit code that says how it ended.
 enum Process {
-    static func run(_ options: MemberOptions, gateway: GatewayOptions, lines: MemberLog, warnings: [String]) throws {
+    static func run(_ options: MemberOptions, gateway: GatewayOptions, lines: MemberLog, invocation: Invocation) {
         LoggingSystem.bootstrap { _ in lines.handler }
         let log = Logger(label: "swiftwaterd")
-        for warning in warnings { log.warning("\(warning)") }
+        for notice in invocation.notices { log.notice("\(notice)") }
+        for warning in invocation.warnings { log.warning("\(warning)") }
         raiseOpenFileLimit()
         returnFreedMemory()
         let thread = LoopThread(name: "member")
         thread.start()
-        let life = Life(thread: thread, options: options, gateway: Gateway(gateway, log: log), log: log, lines: lines)
+        let life = Life(
+            thread: thread, options: options, gateway: Gateway(gateway, log: log), log: log, lines: lines,
+            failureCode: invocation.failureCode)
         Task { await life.begin() }
         // The main thread has nothing else to do: whoever ends the process calls exit.
         withExtendedLifetime((thread, life)) { while true { pause() } }
@@ -27,7 +30,20 @@ enum Process {
     /// Replaces this process by a new start of the same program, under the same process id. Returns only when that fails.
     static func startAgain() {
         guard let program = realpath("/proc/self/exe", nil) else { return }
+        setenv(restartVariable, "1", 1)
         execv(program, CommandLine.unsafeArgv)
+    }
+
+    private static let restartVariable = "SWIFTWATERD_RESTARTED"
+
+    /// Whether this program was started by `startAgain`.
+    static var isRestart: Bool { getenv(restartVariable) != nil }
+
+    /// A restart bypasses the link, so the kernel names the process after the link's target, and `pgrep etcd` would miss it.
+    static func restoreName(_ name: String) {
+        guard isRestart, let file = fopen("/proc/self/comm", "we") else { return }
+        fputs(name, file)
+        fclose(file)
     }
 }
 
@@ -40,6 +56,7 @@ actor Life {
     private let gateway: Gateway
     private let log: Logger
     private let lines: MemberLog
+    private let failureCode: Int32?
     private var signals: [SignalWatcher] = []
     private var member: Member?
     private var isStopping = false
@@ -49,19 +66,20 @@ actor Life {
     /// How long the end of the process waits for who reads its log.
     static let lastWords = Interval.milliseconds(300)
 
-    init(thread: LoopThread, options: MemberOptions, gateway: Gateway, log: Logger, lines: MemberLog) {
+    init(thread: LoopThread, options: MemberOptions, gateway: Gateway, log: Logger, lines: MemberLog, failureCode: Int32?) {
         loop = thread.loop
         self.options = options
         self.gateway = gateway
         self.log = log
         self.lines = lines
+        self.failureCode = failureCode
     }
 
     func begin() async {
         signals = [SIGTERM, SIGINT].map { signal in
             SignalWatcher(loop, signal: signal) { [unowned self] in stopRequested() }
         }
-        let (log, lines) = (log, lines)
+        let (log, lines, failureCode) = (log, lines, failureCode)
         EventLoop.Timer(loop) { lines.tellRepeats(at: Loop.now) }.start(after: .zero, repeating: .milliseconds(250))
         do throws(StartFailure) {
             let startup = Startup(loop: loop, options: options, log: log, http: gateway) { methods, store in
@@ -74,16 +92,24 @@ actor Life {
                 if failure.isRepairable { log.notice("restarting to repair the damage from the other members") }
                 lines.flush(within: Self.lastWords)
                 if failure.isRepairable { Process.startAgain() }
-                _exit(failure.exitCode)
+                _exit(failureCode ?? failure.exitCode)
             }
             self.member = member
             let (listens, advertised) = await (member.listenAddress, member.servedAddress)
             log.notice("serving", metadata: ["address": "\(listens)", "advertised": "\(advertised)"])
+            Task { await announceReadiness(of: member) }
             if isStopping { await stop(member) }
         } catch {
             log.critical("\(error)")
-            end(error.exitCode)
+            end(failureCode ?? error.exitCode)
         }
+    }
+
+    private func announceReadiness(of member: Member) async {
+        guard !isStopping else { return }
+        // Tools that start etcd wait for this phrase.
+        log.notice("ready to serve client requests")
+        do { try Systemd.notifyReady() } catch { log.warning("cannot report readiness to NOTIFY_SOCKET \(error)") }
     }
 
     private func stopRequested() {

@@ -14,8 +14,10 @@ struct Setting {
     static let variablePrefix = "SWIFTWATER_"
 
     var key: AbsoluteConfigKey { [name] }
-    var variable: String { Self.variablePrefix + name.uppercased().map { $0 == "-" ? "_" : $0 } }
+    var variable: String { Self.variable(for: name) }
     var takesList: Bool { type == .stringArray || valueName.hasSuffix(",…") }
+
+    static func variable(for name: String) -> String { variablePrefix + name.uppercased().map { $0 == "-" ? "_" : $0 } }
 
     /// Read from ArgumentParser's description of `Command`: a new flag is a setting without further work.
     static func all() throws -> [Setting] {

@@ -11,6 +11,12 @@ struct SettingsFailure: Error {
 ///
 /// The values are turned back into flags, so ArgumentParser judges all three sources by the same rules.
 struct Settings {
+    /// A value that was derived from etcd's settings.
+    struct Translated {
+        let text: String
+        let origin: String
+    }
+
     private struct Source {
         let provider: any ConfigProvider
         /// Where a person finds the setting in this source.
@@ -23,6 +29,8 @@ struct Settings {
     private var mistakes: [String] = []
     /// Variables with our prefix that mean nothing here, and resemble no setting.
     private(set) var ignoredVariables: [String] = []
+    /// Variables of settings that only a translation may set.
+    private(set) var displacedVariables: [String] = []
 
     private static let commandLine = "the command line"
 
@@ -32,6 +40,19 @@ struct Settings {
         add(source(arguments: arguments))
         add(source(environment: environment))
         if case .string(let path) = given["config"]?.first?.content { add(try source(file: path)) }
+        guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
+    }
+
+    /// The environment supplies only the settings in `names`. The others may be set for a client, or by an image for native use.
+    init(translated: [String: Translated], environment: [String: String], supplying names: [String]) throws {
+        all = try Setting.all()
+        for (name, value) in translated {
+            guard let setting = all.first(where: { $0.name == name }) else { continue }
+            given[name] = [(setting.value([value.text]).content, value.origin)]
+        }
+        let displaced = all.filter { !names.contains($0.name) }.map(\.variable).filter { environment[$0]?.isEmpty == false }
+        displacedVariables = displaced
+        add(source(environment: environment.filter { !displaced.contains($0.key) }))
         guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
     }
 
@@ -105,7 +126,7 @@ struct Settings {
     private mutating func source(file path: String) throws(SettingsFailure) -> Source {
         var values: [AbsoluteConfigKey: ConfigValue] = [:]
         var lines: [String: Int] = [:]
-        for entry in try SettingsFile.entries(at: path) {
+        for entry in try SettingsFile.documents(at: path).joined() {
             func refuse(_ reason: String) { mistakes.append("\(path):\(entry.line): '\(entry.key)' \(reason)") }
             guard let setting = all.first(where: { $0.name == entry.key }) else {
                 let meant = nearest(to: entry.key, among: all.map(\.name)).map { " Did you mean '\($0.candidate)'?" }
@@ -122,7 +143,8 @@ struct Settings {
             case .nothing, .list([]): refuse("has no value: set one, or remove the key")
             case .text(let text): values[setting.key] = setting.value([text])
             case .list(let texts) where setting.takesList: values[setting.key] = setting.value(texts)
-            case .list, .nested: refuse(setting.takesList ? "takes a string or a list of strings: \(setting.valueName)" : "takes one value")
+            case .list, .mapping, .nested:
+                refuse(setting.takesList ? "takes a string or a list of strings: \(setting.valueName)" : "takes one value")
             }
         }
         return Source(provider: InMemoryProvider(values: values)) { "\(path):\(lines[$0.name, default: 0])" }
@@ -134,7 +156,9 @@ struct Settings {
     func failure(_ complaint: String) -> SettingsFailure {
         let words = complaint.split { !$0.isLetter && $0 != "-" }
         let origins = all.filter { words.contains("--\($0.name)") }.compactMap { setting in
-            given[setting.name]?.first.flatMap { $0.origin == Self.commandLine ? nil : "  --\(setting.name) comes from \($0.origin)" }
+            given[setting.name]?.first.flatMap {
+                $0.origin == Self.commandLine || $0.origin.hasPrefix("--") ? nil : "  --\(setting.name) comes from \($0.origin)"
+            }
         }
         return SettingsFailure(lines: [complaint] + origins)
     }

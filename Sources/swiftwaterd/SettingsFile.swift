@@ -3,7 +3,7 @@ import Glibc
 
 /// Reads the keys of a YAML file with libyaml. JSON is YAML, too.
 enum SettingsFile {
-    struct Entry {
+    struct Entry: Equatable {
         var key: String
         var line: Int
         var value: Value
@@ -14,10 +14,11 @@ enum SettingsFile {
         case nothing
         case text(String)
         case list([String])
+        case mapping([Entry])
         case nested
     }
 
-    static func entries(at path: String) throws(SettingsFailure) -> [Entry] {
+    static func documents(at path: String) throws(SettingsFailure) -> [[Entry]] {
         guard let file = fopen(path, "re") else { throw SettingsFailure(lines: ["\(path): \(String(cString: strerror(errno)))"]) }
         defer { fclose(file) }
         // A parser holds its own address, so it must not move.
@@ -26,9 +27,9 @@ enum SettingsFile {
         yaml_parser_initialize(parser)
         defer { yaml_parser_delete(parser) }
         yaml_parser_set_input_file(parser, file)
-        var entries: [Entry] = []
-        while let more = try nextDocument(parser, path) { entries += more }
-        return entries
+        var documents: [[Entry]] = []
+        while let entries = try nextDocument(parser, path) { documents += entries.isEmpty ? [] : [entries] }
+        return documents
     }
 
     /// Nil at the end of the file.
@@ -46,9 +47,16 @@ enum SettingsFile {
             throw SettingsFailure(lines: ["\(path):\(root.start_mark.line + 1): expected keys with values, such as `name: n1`"])
         }
         func node(_ number: Int32) -> yaml_node_t { yaml_document_get_node(&document, number).pointee }
-        return (root.data.mapping.pairs.start..<root.data.mapping.pairs.top).map { pair in
-            let key = node(pair.pointee.key)
-            return Entry(key: key.text ?? "", line: key.start_mark.line + 1, value: value(of: node(pair.pointee.value), node))
+        return entries(of: root, depth: 3, node)
+    }
+
+    /// Mappings below `depth` further levels are not read: an alias can make a mapping contain itself.
+    private static func entries(of mapping: yaml_node_t, depth: Int, _ node: (Int32) -> yaml_node_t) -> [Entry] {
+        (mapping.data.mapping.pairs.start..<mapping.data.mapping.pairs.top).map { pair in
+            let (key, child) = (node(pair.pointee.key), node(pair.pointee.value))
+            let isRead = child.type == YAML_MAPPING_NODE && depth > 0
+            let value = isRead ? .mapping(entries(of: child, depth: depth - 1, node)) : value(of: child, node)
+            return Entry(key: key.text ?? "", line: key.start_mark.line + 1, value: value)
         }
     }
 

@@ -41,4 +41,17 @@ import Testing
         let json = #"{"time":"T","level":"info","member":"n1","message":"a\nb","at":"x y","id":"1234567890123456","term":7}"#
         #expect(line.text(in: .json, of: "n1") == json + "\n")
     }
+
+    @Test("The zap layouts keep a message on one line, and never say fatal")
+    func zapStyles() {
+        let line = LogLine(time: "T", level: .critical, message: "a\nb", fields: ["term": "7"], caller: "F:1")
+        #expect(line.text(in: .zap, of: "n1") == #"{"level":"error","ts":"T","caller":"F:1","msg":"a\nb","term":7}"# + "\n")
+        #expect(line.text(in: .zapConsole, of: "n1") == #"T\#terror\#tF:1\#t"a\nb"\#t{"term":7}\#n"#)
+    }
+
+    @Test("Only whole flags are renamed")
+    func flagNames() {
+        let names = FlagNames(["cert": "cert-file"])
+        #expect(names.applied(to: "--cert, (--cert)  --cert-x /a--cert --") == "--cert-file, (--cert-file)  --cert-x /a--cert --")
+    }
 }

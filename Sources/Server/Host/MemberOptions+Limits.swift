@@ -6,7 +6,8 @@ import Wire
 // The limits that follow from --memory, --quota and the size flags (docs/operate/sizing.md).
 extension MemberOptions {
     /// A request must fit into one log segment.
-    private static let largestRequest = 15 << 20
+    public static let largestRequest = 15 << 20
+    public static let mostTransactionOperations = 30_000
     /// What etcd lets a gRPC message have beyond its request limit.
     public static let messageOverhead = 512 << 10
 
@@ -46,7 +47,9 @@ extension MemberOptions {
                 throw .usage("--max-request-size must be between 1 KiB and 15 MiB")
             }
         }
-        guard 1...30_000 ~= maxTransactionOperations ?? 1 else { throw .usage("--max-txn-ops must be between 1 and 30000") }
+        guard 1...Self.mostTransactionOperations ~= maxTransactionOperations ?? 1 else {
+            throw .usage("--max-txn-ops must be between 1 and 30000")
+        }
         if let quota {
             guard 1...StoreSettings.mostQuota ~= quota else { throw .usage("--quota must be between 1 byte and 1024 TiB") }
         }

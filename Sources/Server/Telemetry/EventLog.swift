@@ -140,7 +140,11 @@ final class EventLog {
 
     func note(_ note: PeerNote) {
         switch note {
-        case .connected(let peer): log.info("connected to \(name(of: peer))", metadata: ["address": "\(address(of: peer))"])
+        case .connected(let peer):
+            // Bitnami's image waits for etcd's phrase before it trusts a restarted member.
+            log.info(
+                "connected to \(name(of: peer))",
+                metadata: ["address": "\(address(of: peer))", "event": "established TCP streaming connection with remote peer"])
         case .disconnected(let peer):
             if !store.isStopping { log.info("lost the connection to \(name(of: peer))", metadata: ["address": "\(address(of: peer))"]) }
         case .refused(let peer, let reason): log.warning("\(name(of: peer)) at \(address(of: peer)) \(reason)")

@@ -19,7 +19,7 @@ struct LogRepeats {
 
         func summary(_ name: String, _ count: Int) -> [LogLine] {
             let fields = latest.fields.merging([name: "\(count)", "last": latest.time]) { $1 }
-            return count > 0 ? [LogLine(level: latest.level, message: latest.message, fields: fields)] : []
+            return count > 0 ? [LogLine(level: latest.level, message: latest.message, fields: fields, caller: latest.caller)] : []
         }
     }
 

@@ -15,3 +15,7 @@ struct CommaList<Element: ExpressibleByArgument>: ExpressibleByArgument {
         if values.isEmpty { return nil }
     }
 }
+
+extension String {
+    var listItems: [String] { CommaList<String>(argument: self)?.values ?? [] }
+}
