@@ -170,6 +170,8 @@ struct Command: ParsableCommand {
 
     @OptionGroup(title: "Probes") var probes: ProbeFlags
 
+    @OptionGroup(title: "Passwords") var passwords: PasswordFlags
+
     /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {
         do {
@@ -211,6 +213,7 @@ struct Command: ParsableCommand {
         var options = MemberOptions()
         options.name = name
         options.dataDirectory = dataDir
+        passwords.apply(to: &options)
         options.listen = listen[0]
         options.alsoListen = Array(listen.dropFirst())
         options.advertise = advertise

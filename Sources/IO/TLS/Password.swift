@@ -5,18 +5,26 @@ import COpenSSL
 /// Passwords are kept as scrypt (RFC 7914) makes them: one byte of version, the salt, the key. Each takes 32 MiB and some 100 ms, so never
 /// on a loop. Hashes that come from etcd are bcrypt's, in the text form of crypt(5).
 public enum Password {
+    /// How new passwords are hashed.
+    public enum Scheme: String, CaseIterable, Sendable { case scrypt, bcrypt }
+
     /// N = 2^15, r = 8, p = 1.
     private static let version: Bytes = [1]
     private static let saltBytes = 16
 
-    public static func hash(_ password: Bytes) -> Bytes { hash(password, salt: secretBytes(saltBytes)) }
+    /// bcrypt cannot tell long passwords apart, and libcrypt stops at a zero byte. Such passwords always get scrypt.
+    public static func hash(_ password: Bytes, as scheme: Scheme = .scrypt) -> Bytes {
+        let made = scheme == .bcrypt && password.count <= 72 ? bcrypt(password, like: bcryptSetting()) : Bytes()
+        return made.isEmpty ? hash(password, salt: secretBytes(saltBytes)) : made
+    }
 
-    /// Takes as long without a hash, so the time does not tell which users exist.
-    public static func matches(_ password: Bytes, _ known: Bytes) -> Bool {
-        let made =
-            bcryptCost(of: known) != nil
-            ? bcrypt(password, like: known)
-            : hash(password, salt: known.count > saltBytes ? known[1..<1 + saltBytes] : secretBytes(saltBytes))
+    /// Without a hash it takes as long as the `usual` scheme, so the time does not tell which users exist.
+    public static func matches(_ password: Bytes, _ known: Bytes, usual: Scheme = .scrypt) -> Bool {
+        guard known.count > saltBytes else {
+            _ = usual == .bcrypt ? bcrypt(password, like: bcryptSetting()) : hash(password)
+            return false
+        }
+        let made = bcryptCost(of: known) != nil ? bcrypt(password, like: known) : hash(password, salt: known[1..<1 + saltBytes])
         return made.count == known.count && CRYPTO_memcmp(made.array, known.array, made.count) == 0
     }
 
@@ -24,6 +32,14 @@ public enum Password {
     public static func bcryptCost(of hash: Bytes) -> Int? {
         guard hash.count == 60, hash.hasPrefix("$2a$") || hash.hasPrefix("$2b$") || hash.hasPrefix("$2y$") else { return nil }
         return Int(String(decoding: hash[4..<6].array, as: UTF8.self))
+    }
+
+    /// etcd's default cost, and a new salt.
+    private static func bcryptSetting() -> Bytes {
+        let salt = secretBytes(saltBytes).array.map { CChar(truncatingIfNeeded: $0) }
+        var setting = [CChar](repeating: 0, count: 64)
+        _ = crypt_gensalt_rn("$2a$", 10, salt, Int32(salt.count), &setting, Int32(setting.count))
+        return Bytes(setting.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) })
     }
 
     /// Hashes with the salt and cost of `known`. Empty on failure.

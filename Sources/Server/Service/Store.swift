@@ -41,7 +41,7 @@ public final class Store {
         workers = Workers(loop, engine, requests)
         gate = Gate(
             loop, engine, requests, audit: audit, keepsClientsFromRaft: options.credentials != nil || options.listeners.hasPeerListener)
-        accounts = Accounts(engine, gate, Passwords(loop, workers))
+        accounts = Accounts(engine, gate, Passwords(loop, workers, scheme: options.passwordHash))
         cluster = Cluster(loop, engine, options: options)
         watches = Watches(engine, ledger)
         spaceAlarm = SpaceAlarm(engine, requests)

@@ -1,4 +1,5 @@
 import Disk
+import EtcdFiles
 import Node
 import ArgumentParser
 import Base
@@ -17,7 +18,8 @@ struct InspectArguments: ParsableCommand {
         abstract: "Inspect and verify a stopped member's data directory, or a backup.",
         discussion: """
             Shows the member's identity, term, vote, log segments and snapshots, and verifies every checksum. Nothing is modified. A \
-            running member locks its directory, so stop it first or inspect a copy. Given a file, verifies that it is a complete backup.
+            running member locks its directory, so stop it first or inspect a copy. Given a file, verifies that it is a complete backup \
+            or etcd snapshot.
 
             Exits with 0 if everything is intact; 65 if data is missing, damaged or in a newer format (reported by file and offset); 69 \
             if the member is running; 74 on a disk error. With --output json, prints one object per line for each entry of --records, \
@@ -72,12 +74,23 @@ extension InspectArguments: Tool {
 
     private static func inspected(backup path: String, _ format: OutputFormat) -> Printed {
         do throws(Failure) {
-            let summary = try BackupFile.check(path)
+            let file = try BackupFile(path)
+            guard let summary = try file.isEtcdSnapshot ? BackupSummary.checking(BoltFile.at(path)) : file.check() else {
+                return try inspected(etcd: path, format)
+            }
             guard format == .text else { return Printed(line: summary.json.text) }
             return Printed(lines: summary.lines(path) + ["", "everything checks out"])
         } catch {
             return error.printed
         }
+    }
+
+    private static func inspected(etcd path: String, _ format: OutputFormat) throws(Failure) -> Printed {
+        var keyspace = Keyspace()
+        let source = try RestoreSource(etcd: BoltFile.at(path), into: &keyspace)
+        guard format == .text else { return Printed(line: source.json.1.text) }
+        let summary = "\(path): \(BenchReport.grouped(UInt64(source.keyCount))) keys at revision \(source.revision), from etcd"
+        return Printed(lines: [summary, ""] + (source.remarks.isEmpty ? ["everything checks out"] : source.remarks))
     }
 
     private static func refusal(_ failure: RealDirectory.Failure) -> Failure {

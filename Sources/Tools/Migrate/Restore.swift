@@ -2,7 +2,6 @@ import ArgumentParser
 import Base
 import Client
 import EtcdFiles
-import Glibc
 import Keyspace
 import Replica
 import Server
@@ -45,7 +44,7 @@ extension RestoreArguments: Tool {
         let target = try FirstMember(directory: dataDir, name: name, address: advertise)
         do throws(Failure) {
             var keyspace = Keyspace()
-            let source = try RestoreSource(self.source, into: &keyspace)
+            let source = try RestoreSource(self.source, bufferedNear: dataDir, into: &keyspace)
             return try target.make(of: keyspace, from: source, format)
         } catch {
             return error.printed
@@ -72,9 +71,7 @@ struct FirstMember {
         of keyspace: consuming Keyspace, from source: RestoreSource, followed: String? = nil, _ format: OutputFormat
     ) throws(Failure) -> Printed {
         let restoring = Restoring(name: name, address: address, behind: source.index)
-        // An etcd's file does not record its time.
-        let timeMs = source.index == 0 ? 0 : keyspace.logTimeMs
-        let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: timeMs, nowMs: wallMilliseconds()) : nil
+        let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: source.timeMs, nowMs: wallMilliseconds()) : nil
         let (auth, space) = (keyspace.auth, keyspace.space)
         var remarks = source.remarks
         if let revision, revision >= RevisionClock.exactLimit {
@@ -119,105 +116,50 @@ struct RestoreSource {
     let index: Index
     let revision: UInt64
     let keyCount: Int
+    /// The log's time at that revision; 0 for an etcd, which does not record it.
+    let timeMs: UInt64
     /// What may be missing.
     let remarks: [String]
     let json: (String, JSONText)
 
     /// Puts what a backup, a snapshot of etcd's or a stopped member's directory holds into `keyspace`.
-    init(_ path: String, into keyspace: inout Keyspace) throws(Failure) {
+    init(_ path: String, bufferedNear directory: String, into keyspace: inout Keyspace) throws(Failure) {
         let path = EtcdFile.path(in: path)
         if StoppedMember.isDirectory(path) {
             var member = try StoppedMember(path)
             (index, remarks, json) = (member.salvage.index, member.remarks, ("member", member.json))
             origin = "cluster \(member.cluster) as of entry \(index)"
             swap(&keyspace, &member.salvage.keyspace)
-        } else if BoltFile.begins(path) {
-            self = try RestoreSource(etcd: try BoltFile.at(path), into: &keyspace)
-            return
         } else {
-            let summary = try BackupFile.read(path, into: &keyspace)
+            let file = try BackupFile(path)
+            if file.isEtcdSnapshot {
+                self = try RestoreSource(etcd: try file.etcdSnapshot(bufferedNear: directory), into: &keyspace)
+                return
+            }
+            let summary = try file.read(into: &keyspace)
             (index, remarks, json) = (summary.head.index, [], ("backup", summary.json))
             origin = "cluster \(summary.head.cluster) as of entry \(index)"
         }
-        (revision, keyCount) = (keyspace.revision, keyspace.count)
+        (revision, keyCount, timeMs) = (keyspace.revision, keyspace.count, keyspace.logTimeMs)
     }
 
     init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(Failure) {
         var found = try EtcdFile.load(file)
-        (origin, index) = ("etcd", 0)
+        swap(&keyspace, &found.keyspace)
+        (revision, keyCount) = (keyspace.revision, keyspace.count)
+        if let saved = found.origin {
+            (index, timeMs) = (saved.head.index, saved.content.timeMs)
+            origin = "cluster \(saved.head.cluster) as of entry \(index)"
+            (remarks, json) = (found.warnings, ("backup", try BackupSummary(saved, file, isVerified: found.isVerified).json))
+            return
+        }
+        (origin, index, timeMs) = ("etcd", 0, 0)
         let warnings = [
             "WARNING: \(file.name) is not from etcdctl snapshot save. If its etcd was killed or is still running, the last acknowledged "
                 + "writes are only in etcd's WAL and are missing here. To include them, start that etcd and save a snapshot",
             "\(file.name) has no checksum, so damaged values cannot be detected",
         ]
-        remarks = found.isVerified ? [] : warnings
-        swap(&keyspace, &found.keyspace)
-        (revision, keyCount) = (keyspace.revision, keyspace.count)
+        remarks = (found.isVerified ? [] : warnings) + found.warnings
         json = ("etcd", .of([("revision", revision), ("keys", keyCount), ("verified", found.isVerified)]))
-    }
-}
-
-/// A backup in a file, or on standard input.
-enum BackupFile {
-    private static let pieceBytes = 1 << 20
-
-    /// Whether that is a file, and no directory.
-    static func isFile(_ path: String) -> Bool {
-        var status = stat()
-        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
-    }
-
-    /// Puts what it holds into `keyspace`.
-    static func read(_ path: String, into keyspace: inout Keyspace) throws(Failure) -> BackupSummary {
-        var decoder = BackupDecoder()
-        let content = try feed(&decoder, path)
-        do throws(BackupFault) {
-            keyspace = try decoder.finish()
-            return try BackupSummary(decoder, content)
-        } catch {
-            throw damaged(path, error)
-        }
-    }
-
-    /// The same without a keyspace.
-    static func check(_ path: String) throws(Failure) -> BackupSummary {
-        var decoder = BackupDecoder(checking: ())
-        let content = try feed(&decoder, path)
-        do { return try BackupSummary(decoder, content) } catch { throw damaged(path, error) }
-    }
-
-    private static func damaged(_ path: String, _ fault: BackupFault) -> Failure { Failure("\(path): \(fault)", code: .damaged) }
-
-    private static func unreadable(_ path: String) -> Failure {
-        Failure("\(path): \(String(cString: strerror(errno)))", code: .diskError)
-    }
-
-    /// All of the file, and then its own verdict.
-    private static func feed(_ decoder: inout BackupDecoder, _ path: String) throws(Failure) -> SnapshotHead {
-        let isPiped = path == "-"
-        let name = isPiped ? "standard input" : path
-        let descriptor = isPiped ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw unreadable(name) }
-        defer { if !isPiped { close(descriptor) } }
-        var status = stat()
-        let size = fstat(descriptor, &status) == 0 && status.st_size > 0 ? UInt64(status.st_size) : 0
-        if isPiped || BackupDecoder.mayHaveSum(size) { decoder.sum = SHA256() }
-        let bar = ProgressBar()
-        defer { bar.clear() }
-        var buffer = [UInt8](repeating: 0, count: pieceBytes)
-        while true {
-            let count = Glibc.read(descriptor, &buffer, buffer.count)
-            if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw unreadable(name) }
-            do throws(BackupFault) {
-                guard count > 0 else { return try decoder.finishChecking() }
-                try decoder.feed(Bytes(buffer[..<count]))
-            } catch {
-                throw damaged(name, error)
-            }
-            bar.show(
-                decoder.byteCount, of: size,
-                "\(ProgressBar.size(decoder.byteCount)), \(BenchReport.grouped(UInt64(decoder.keyCount))) keys")
-        }
     }
 }

@@ -19,14 +19,8 @@ public struct BoltFile: ~Copyable {
         var transaction: UInt64
     }
 
-    /// What a page begins with: its number, what it is, how many elements it has, and how many pages more belong to it.
-    private static let pageHeadBytes = 16
-    private static let elementBytes = 16
-    private static let branch: UInt16 = 1
-    private static let leaf: UInt16 = 2
-    private static let magic: UInt32 = 0xed0c_daed
     /// The largest value with its page that is read, in bytes.
-    private static let mostBytes = 256 << 20
+    private static let mostBytes = Int(Int32.max)
     /// 4 KiB pages have some 100 branches each: no tree is half as high.
     private static let mostLevels = 32
 
@@ -45,18 +39,17 @@ public struct BoltFile: ~Copyable {
         guard let newest = findMeta() else {
             throw EtcdFileError("\(name) is not an etcd snapshot, or its header is damaged", code: .damaged)
         }
+        guard newest.pages <= size / UInt64(newest.pageBytes) else {
+            throw EtcdFileError("\(name) is truncated at byte \(size)", code: .damaged)
+        }
         meta = newest
     }
 
     deinit { close(descriptor) }
 
     /// Whether a file begins as bbolt's do.
-    public static func begins(_ path: String) -> Bool {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        var magic: UInt32 = 0
-        return pread(descriptor, &magic, 4, off_t(pageHeadBytes)) == 4 && UInt32(littleEndian: magic) == Self.magic
+    public static func begins(_ start: Bytes) -> Bool {
+        start.count >= BoltFormat.pageHeadBytes + 4 && start.number(BoltFormat.pageHeadBytes, as: UInt32.self) == BoltFormat.magic
     }
 
     public func bytes(at offset: UInt64, count: Int) throws(EtcdFileError) -> Bytes {
@@ -89,11 +82,11 @@ public struct BoltFile: ~Copyable {
     }
 
     private func meta(at offset: UInt64) -> Meta? {
-        guard let bytes = try? bytes(at: offset + UInt64(Self.pageHeadBytes), count: 64) else { return nil }
-        // FNV-1a of all before it.
-        let sum = bytes[0..<56].array.reduce(0xcbf2_9ce4_8422_2325 as UInt64) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
+        guard let bytes = try? bytes(at: offset + UInt64(BoltFormat.pageHeadBytes), count: 64) else { return nil }
+        let sum = bytes[0..<56].withUnsafeBytes(BoltFormat.checksum)
         let pageBytes = bytes.number(8, as: UInt32.self)
-        guard bytes.number(0, as: UInt32.self) == Self.magic, bytes.number(4, as: UInt32.self) == 2, bytes.number(56) == sum,
+        guard bytes.number(0, as: UInt32.self) == BoltFormat.magic, bytes.number(4, as: UInt32.self) == BoltFormat.version,
+            bytes.number(56) == sum,
             (512...1 << 20).contains(pageBytes)
         else { return nil }
         return Meta(pageBytes: Int(pageBytes), root: bytes.number(16), pages: bytes.number(40), transaction: bytes.number(48))
@@ -103,23 +96,31 @@ public struct BoltFile: ~Copyable {
 extension BoltFile {
     private typealias Visit = (_ key: Bytes, _ value: Bytes, _ isBucket: Bool) throws(EtcdFileError) -> Void
 
+    /// Whether the file has that bucket.
+    func has(_ bucket: Bytes) throws(EtcdFileError) -> Bool { try header(of: bucket) != nil }
+
+    private func header(of bucket: Bytes) throws(EtcdFileError) -> Bytes? {
+        var (found, pagesLeft) = (Bytes?.none, meta.pages)
+        try walk(meta.root, level: 0, &pagesLeft) { (name, value, isBucket) throws(EtcdFileError) in
+            guard isBucket, value.count >= 16 else { throw damaged(meta.root, "invalid bucket header") }
+            if name == bucket { found = value }
+        }
+        return found
+    }
+
     /// Visits what a bucket holds, in the order of the keys; nothing when there is no such bucket.
     public func forEach(in bucket: Bytes, _ visit: (_ key: Bytes, _ value: Bytes) throws(EtcdFileError) -> Void) throws(EtcdFileError) {
-        var found: Bytes?
-        var pagesLeft = meta.pages
-        try walk(meta.root, level: 0, &pagesLeft) { name, value, isBucket in
-            if isBucket, name == bucket { found = value }
-        }
-        guard let found else { return }
-        guard found.count >= 16 else { throw damaged(meta.root, "a bucket of \(found.count) bytes") }
+        guard let found = try header(of: bucket) else { return }
         let root = found.number(0)
-        // A small bucket has its only page in the place of a number.
-        guard root == 0 else {
-            return try walk(root, level: 0, &pagesLeft) { (key, value, _) throws(EtcdFileError) in try visit(key, value) }
-        }
-        try read(found[16..<found.count], number: meta.root, level: 0, &pagesLeft) { (key, value, _) throws(EtcdFileError) in
+        var (last, pagesLeft) = (Bytes(), meta.pages)
+        func inOrder(_ key: Bytes, _ value: Bytes, _: Bool) throws(EtcdFileError) {
+            guard last < key else { throw damaged(root == 0 ? meta.root : root, "the keys of bucket \(bucket) are out of order") }
+            last = key
             try visit(key, value)
         }
+        // A small bucket has its only page in the place of a number.
+        guard root == 0 else { return try walk(root, level: 0, &pagesLeft, inOrder) }
+        try read(found[16..<found.count], number: meta.root, level: 0, &pagesLeft, inOrder)
     }
 
     private func damaged(_ page: UInt64, _ what: String) -> EtcdFileError {
@@ -134,29 +135,35 @@ extension BoltFile {
         let offset = number * UInt64(meta.pageBytes)
         let first = try bytes(at: offset, count: meta.pageBytes)
         let more = UInt64(first.number(12, as: UInt32.self))
-        guard first.number(0) == number, more < meta.pages - number, Int(more + 1) * meta.pageBytes <= Self.mostBytes else {
+        guard first.number(0) == number, more < meta.pages - number, more <= pagesLeft, Int(more + 1) * meta.pageBytes <= Self.mostBytes
+        else {
             throw damaged(number, "wrong page ID or size")
         }
+        pagesLeft -= more
         let page = more == 0 ? first : try bytes(at: offset, count: Int(more + 1) * meta.pageBytes)
         try read(page, number: number, level: level, &pagesLeft, visit)
     }
 
     private func read(_ page: Bytes, number: UInt64, level: Int, _ pagesLeft: inout UInt64, _ visit: Visit) throws(EtcdFileError) {
-        guard page.count >= Self.pageHeadBytes else { throw damaged(number, "it is too short") }
+        guard page.count >= BoltFormat.pageHeadBytes else { throw damaged(number, "it is too short") }
         let (kind, count) = (page.number(8, as: UInt16.self), Int(page.number(10, as: UInt16.self)))
-        guard kind == Self.branch || kind == Self.leaf, page.count >= Self.pageHeadBytes + count * Self.elementBytes else {
+        guard kind == BoltFormat.branch || kind == BoltFormat.leaf, page.count >= BoltFormat.pageHeadBytes + count * BoltFormat.elementBytes
+        else {
             throw damaged(number, "neither a branch nor a leaf")
         }
+        guard count > 0 || kind == BoltFormat.leaf else { throw damaged(number, "a branch without children") }
+        var used = BoltFormat.pageHeadBytes + count * BoltFormat.elementBytes
         for place in 0..<count {
-            let at = Self.pageHeadBytes + place * Self.elementBytes
-            guard kind == Self.leaf else {
+            let at = BoltFormat.pageHeadBytes + place * BoltFormat.elementBytes
+            guard kind == BoltFormat.leaf else {
                 try walk(page.number(at + 8), level: level + 1, &pagesLeft, visit)
                 continue
             }
             let start = at + Int(page.number(at + 4, as: UInt32.self))
             let middle = start + Int(page.number(at + 8, as: UInt32.self))
             let end = middle + Int(page.number(at + 12, as: UInt32.self))
-            guard end <= page.count else { throw damaged(number, "element \(place) is out of bounds") }
+            guard start == used, end <= page.count else { throw damaged(number, "element \(place) has a wrong position or size") }
+            used = end
             try visit(page[start..<middle], page[middle..<end], page.number(at, as: UInt32.self) & 1 == 1)
         }
     }

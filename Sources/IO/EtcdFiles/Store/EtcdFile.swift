@@ -9,6 +9,10 @@ public struct EtcdFile: ~Copyable {
     public var keyspace = Keyspace()
     /// Whether a checksum vouches for all of it. A member's own file has none.
     public private(set) var isVerified = false
+    /// See `origin(of:)`.
+    public private(set) var origin: BackupOrigin?
+    /// Native settings that were dropped, because etcd has changed what they belonged to.
+    public private(set) var warnings: [String] = []
 
     public struct Progress {
         public var bytes: UInt64
@@ -27,8 +31,13 @@ public struct EtcdFile: ~Copyable {
     }
 
     /// History beyond `quota` bytes is dropped (0: no quota).
-    public init(_ file: borrowing BoltFile, quota: Int, nowMs: UInt64, progress: (Progress) -> Void = { _ in }) throws(EtcdFileError) {
+    public init(_ file: borrowing BoltFile, quota: Int, nowMs: UInt64, progress: (Progress) throws(EtcdFileError) -> Void = { _ in })
+        throws(EtcdFileError)
+    {
         isVerified = try Self.verify(file, progress)
+        guard try file.has("key"), try file.has("meta") else {
+            throw EtcdFileError("\(file.name) is damaged, or not etcd's: it lacks the 'key' or 'meta' bucket", code: .damaged)
+        }
         var compacted: UInt64 = 0
         try file.forEach(in: "meta") { name, value in
             // One that was begun may have taken some already.
@@ -47,20 +56,39 @@ public struct EtcdFile: ~Copyable {
         var (last, bytes) = (StoredRevision(main: 0, sub: 0, isDeletion: false), UInt64(0))
         try file.forEach(in: "key") { (name, value) throws(EtcdFileError) in
             // `etcdutl snapshot restore --bump-revision` leaves an empty record at the revision that it marks as compacted.
-            if value.isEmpty, let marker = StoredRevision(name), marker.main <= compacted, marker.sub == 0, !marker.isDeletion { return }
+            // `EtcdSnapshotEncoder` may leave an empty tombstone there.
+            if value.isEmpty, let marker = StoredRevision(name), marker.main <= compacted, marker.sub == 0 { return }
             guard let revision = StoredRevision(name), revision > last, let change = revision.change(value, codec) else {
                 throw EtcdFileError("\(file.name) is damaged: the data after revision \(last.main) cannot be read", code: .damaged)
             }
             last = revision
             loader.add(change)
             bytes += UInt64(value.count)
-            progress(Progress(bytes: bytes, total: file.size, revision: last.main))
+            try progress(Progress(bytes: bytes, total: file.size, revision: last.main))
         }
         keyspace = loader.finish()
+        warnings = try NativeBucket.apply(file, to: &keyspace)
+        origin = try Self.origin(of: file)
+        guard let origin else { return }
+        guard origin.content.keyCount == keyspace.count, max(origin.content.revision, 1) == keyspace.revision else {
+            // Another tool has edited the file.
+            self.origin = nil
+            return
+        }
+        if keyspace.leaseCount > leases.count { keyspace.removeLeases(notIn: Set(leases.map(\.id))) }
+    }
+
+    /// Where Swiftwater saved this snapshot. Nil if it did not, or if etcd has used the file since: etcd records its log index there.
+    public static func origin(of file: borrowing BoltFile) throws(EtcdFileError) -> BackupOrigin? {
+        var isUsed = false
+        try file.forEach(in: "meta") { name, _ in isUsed = isUsed || name == "consistent_index" }
+        return isUsed ? nil : try NativeBucket.origin(in: file)
     }
 
     /// What a client saved has a SHA-256 behind it, which makes its size odd.
-    public static func verify(_ file: borrowing BoltFile, _ progress: (Progress) -> Void) throws(EtcdFileError) -> Bool {
+    public static func verify(_ file: borrowing BoltFile, _ progress: (Progress) throws(EtcdFileError) -> Void) throws(EtcdFileError)
+        -> Bool
+    {
         guard BackupDecoder.mayHaveSum(file.size) else { return false }
         let end = file.size - UInt64(SHA256.size)
         var (sum, offset) = (SHA256(), UInt64(0))
@@ -68,7 +96,7 @@ public struct EtcdFile: ~Copyable {
             let piece = try file.bytes(at: offset, count: Int(min(end - offset, UInt64(pieceBytes))))
             sum.add(piece)
             offset += UInt64(piece.count)
-            progress(Progress(bytes: offset, total: end))
+            try progress(Progress(bytes: offset, total: end))
         }
         guard sum.finish() == (try file.bytes(at: end, count: SHA256.size)) else {
             throw EtcdFileError("\(file.name) is damaged: its checksum does not match", code: .damaged)

@@ -21,13 +21,22 @@ public struct StoredRevision: Comparable, Sendable {
         self.init(main: numbers[0], sub: numbers[1], isDeletion: bytes.count == 18)
     }
 
+    var bytes: Bytes {
+        var writer = ByteWriter(capacity: 18)
+        writer.write(main.byteSwapped)
+        writer.write(UInt8(ascii: "_"))
+        writer.write(sub.byteSwapped)
+        if isDeletion { writer.write(UInt8(ascii: "t")) }
+        return writer.finish()
+    }
+
     public static func < (a: Self, b: Self) -> Bool { (a.main, a.sub) < (b.main, b.sub) }
 
     /// What stands under that name; nil when it is not what it should be.
     func change(_ value: Bytes, _ codec: Wire.Codec) -> KeyChange? {
         guard let entry = try? codec.decodeEtcdRecord(value), !entry.key.isEmpty else { return nil }
         if isDeletion { return KeyChange(key: entry.key, revision: main, now: nil) }
-        guard entry.modified == main, entry.created <= main, entry.created > 0, entry.version > 0 else { return nil }
+        guard entry.modified == main, entry.created <= main, entry.created > 0, (1..<1 << 62).contains(entry.version) else { return nil }
         return KeyChange(key: entry.key, revision: main, now: entry)
     }
 }

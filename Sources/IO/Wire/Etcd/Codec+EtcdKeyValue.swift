@@ -25,7 +25,7 @@ extension Wire.Codec {
 
 extension Value {
     /// Data as it is, a list as a JSON array of strings.
-    var forEtcd: Bytes {
+    public var forEtcd: Bytes {
         switch self {
         case .data(let data): data
         case .list(let items): items.json

@@ -209,5 +209,5 @@ extension Permission {
 
 extension KeyRange {
     /// The `range_end` from which `init(etcd:end:)` makes this range.
-    var etcdEnd: Bytes { only == nil ? bounds.end ?? [0] : Bytes() }
+    public var etcdEnd: Bytes { only == nil ? bounds.end ?? [0] : Bytes() }
 }

@@ -17,6 +17,7 @@ final class Passwords {
 
     private let loop: Loop
     private let workers: Workers
+    private let scheme: Password.Scheme
     /// By a digest of the attempt: a hundred clients that start with the same password cost one check.
     private var waiting: [Bytes: [(Verdict) -> Void]] = [:]
     private var waiterCount = 0
@@ -36,12 +37,12 @@ final class Passwords {
     /// A guesser has ten attempts at once, then one a second.
     private static let burst = Interval.seconds(10)
 
-    init(_ loop: Loop, _ workers: Workers) { (self.loop, self.workers) = (loop, workers) }
+    init(_ loop: Loop, _ workers: Workers, scheme: Password.Scheme) { (self.loop, self.workers, self.scheme) = (loop, workers, scheme) }
 
     /// `completion` gets nil when too many are being hashed.
     func hash(_ password: Bytes, in flow: Flow, _ completion: @escaping (Bytes?) -> Void) {
-        workers.take(.password, for: flow) {
-            if case .success(let slot) = $0 { slot.run({ Password.hash(password) }, then: completion) } else { completion(nil) }
+        workers.take(.password, for: flow) { [scheme] in
+            if case .success(let slot) = $0 { slot.run({ Password.hash(password, as: scheme) }, then: completion) } else { completion(nil) }
         }
     }
 
@@ -62,9 +63,10 @@ final class Passwords {
             guesses[guesser, default: RateLimiter()].use(1, of: 1, at: loop.now)
             guard waiting.count < Self.mostChecks, checks[host, default: 0] < Self.mostChecksOfHost else { return completion(.tooMany) }
             checks[host, default: 0] += 1
-            workers.take(.password, for: flow) { [self] in
+            workers.take(.password, for: flow) { [self, scheme] in
                 guard case .success(let slot) = $0 else { return finish(attempt, of: host, .tooMany) }
-                slot.run({ Password.matches(password, hash) }, then: { self.finish(attempt, of: host, $0 ? .right : .wrong) })
+                slot.run(
+                    { Password.matches(password, hash, usual: scheme) }, then: { self.finish(attempt, of: host, $0 ? .right : .wrong) })
             }
         } else if waiterCount >= Self.mostWaiters {
             return completion(.tooMany)

@@ -1,7 +1,6 @@
 import Base
 import EventLoop
 import GRPC
-import Keyspace
 import Wire
 
 /// The answer to Backup: one moment of the store, encoded on libuv's pool a piece at a time and sent as fast as the client
@@ -17,50 +16,45 @@ final class BackupStream {
     private let loop: Loop
     private let encode: Backups.Encode
     private let impatience: EventLoop.Timer
-    /// Nil while a piece is being encoded, and at the end.
-    private var encoder: BackupPieces?
+    private let shuttle = Shuttle()
+    /// The pool is using the shuttle.
+    private var isEncoding = false
     /// When the last piece was sent, unless the next one is being encoded.
     private var waitsSince = Instant.never
 
-    init(_ call: Call, _ encoder: consuming BackupEncoder, hasSum: Bool, _ encode: @escaping Backups.Encode) {
+    init(_ call: Call, _ source: any BackupSource, _ encode: @escaping Backups.Encode) {
         (self.call, self.encode, loop) = (call, encode, call.store.loop)
-        self.encoder = BackupPieces(encoder, hasSum: hasSum)
+        shuttle.source = source
         impatience = EventLoop.Timer(loop) { call.fail(Status(.resourceExhausted, "nothing was read for \(Self.patience) seconds")) }
         call.whenEnded { [self] in
             impatience.close()
-            if let rest = self.encoder.take() { loop.letGo(of: rest) }
+            release()
         }
         call.exchange.onWritable = advance
         advance()
     }
 
-    /// The encoder goes on to the pool and comes back with a piece; nil at its end, and then the frozen version has gone.
-    private struct Encoded: Sendable {
-        var piece: Bytes?
-        var rest: BackupPieces?
-
-        init(_ encoder: consuming BackupPieces) {
-            piece = encoder.next()
-            rest = piece == nil ? nil : encoder
-        }
-    }
-
     /// Has the next piece encoded, when there is room for it.
     private func advance() {
-        guard call.exchange.isWritable, let encoder = encoder.take() else { return }
+        guard call.exchange.isWritable, !isEncoding, !call.isClosed else { return }
+        isEncoding = true
         impatience.stop()
         waitsSince = .never
-        if !loop.work({ Encoded(encoder) }, then: send) { send(Encoded(encoder)) }
+        if !loop.work({ [shuttle] in shuttle.next() }, then: send) { send(shuttle.next()) }
     }
 
-    private func send(_ encoded: Encoded) {
-        guard let piece = encoded.piece, let rest = encoded.rest else { return call.finish() }
-        guard !call.isClosed else { return loop.letGo(of: rest) }
-        encoder = rest
-        call.send(encode(rest.labelled(piece), rest.bytesLeft))
+    private func send(_ next: (piece: Wire.BackupPiece, bytesLeft: Int)?) {
+        isEncoding = false
+        guard !call.isClosed else { return release() }
+        guard let next else { return call.finish() }
         impatience.start(after: .seconds(Self.patience))
         waitsSince = loop.now
+        if !next.piece.data.isEmpty { call.send(encode(next.piece, next.bytesLeft)) }
         advance()
+    }
+
+    private func release() {
+        if !isEncoding, shuttle.source != nil { loop.letGo(of: shuttle.source.take()) }
     }
 
     /// Ends this backup in favour of another one, if its client has stopped reading.
@@ -70,34 +64,13 @@ final class BackupStream {
     }
 }
 
-/// A backup in pieces; for etcd's clients whole sectors, and a SHA-256 behind them.
-private struct BackupPieces: Sendable {
-    private var encoder: BackupEncoder
-    private var sum: SHA256?
-    private var bytes = 0
+/// Carries the source to the pool and back. Closures hold only this box, so the loop never frees a frozen version.
+private final class Shuttle: @unchecked Sendable {
+    var source: (any BackupSource)?
 
-    init(_ encoder: consuming BackupEncoder, hasSum: Bool) {
-        self.encoder = encoder
-        sum = hasSum ? SHA256() : nil
-    }
-
-    mutating func next() -> Bytes? {
-        if let piece = encoder.next() {
-            bytes += piece.count
-            sum?.add(piece)
-            return piece
-        }
-        guard var sum = sum.take() else { return nil }
-        let zeros = Bytes([UInt8](repeating: 0, count: -bytes & (BackupFormat.sectorBytes - 1)))
-        sum.add(zeros)
-        return zeros.appending(sum.finish())
-    }
-
-    /// About: nobody knows before it is encoded. 0 at the end.
-    var bytesLeft: Int { sum == nil ? 0 : 1 + bytes / max(1, encoder.keysGiven) * (encoder.keyCount - encoder.keysGiven) }
-
-    func labelled(_ piece: Bytes) -> Wire.BackupPiece {
-        Wire.BackupPiece(
-            data: piece, keys: UInt64(encoder.keysGiven), totalKeys: UInt64(encoder.keyCount), index: encoder.head.index)
+    func next() -> (piece: Wire.BackupPiece, bytesLeft: Int)? {
+        let next = source?.next()
+        if next == nil { source = nil }
+        return next
     }
 }

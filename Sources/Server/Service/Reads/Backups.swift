@@ -7,12 +7,15 @@ import LogFormat
 import Logging
 import Node
 import Replica
+import TLS
 import Wire
 
 /// The backups that this member is sending. They are few: what changes meanwhile is kept twice, for as long as the slowest takes.
 public final class Backups {
-    /// `bytesLeft`: an estimate for etcd's clients; 0 with the last piece.
+    /// `bytesLeft`: etcd's `remaining_bytes`.
     public typealias Encode = (Wire.BackupPiece, _ bytesLeft: Int) -> Bytes
+
+    private enum Format { case native, nativeWithSum, etcd }
 
     /// Bytes of one piece, but for its head.
     private static let pieceBytes = 128 << 10
@@ -25,10 +28,10 @@ public final class Backups {
     init(log: Logger) { self.log = log }
 
     public func send(_ call: Call, encode: @escaping Encode) {
-        if makeRoom(for: call) { begin(call, .linearizable, hasSum: false, encode) }
+        if makeRoom(for: call) { begin(call, .linearizable, as: .native, encode) }
     }
 
-    /// Sends whole sectors and a SHA-256, as etcd's clients expect. etcd's recovery from a lost quorum starts with a snapshot of a
+    /// Sends a bbolt file and a SHA-256, as etcd's clients expect. etcd's recovery from a lost quorum starts with a snapshot of a
     /// survivor, so this does not fail without a leader.
     public func sendSnapshot(_ call: Call, encode: @escaping Encode) {
         guard makeRoom(for: call) else { return }
@@ -41,8 +44,16 @@ public final class Backups {
                     "sending a snapshot that no quorum has confirmed: it may lack acknowledged writes",
                     metadata: ["revision": "\(call.store.revision)"])
             }
-            begin(call, .local, hasSum: true, encode)
+            // `swiftwater backup --allow-stale` makes this call too, and its released versions read only the native format.
+            let isOwnClient = call.exchange.metadata("user-agent") == "swiftwater"
+            begin(call, .local, as: isOwnClient ? .nativeWithSum : .etcd, encode)
         }
+    }
+
+    private func warnIfEtcdWouldLockOutRoot(_ auth: AuthTable) {
+        guard auth.isOn, let hash = auth[user: User.root]?.passwordHash, !hash.isEmpty, Password.bcryptCost(of: hash) == nil else { return }
+        log.warning(
+            "etcd cannot verify root's password in this snapshot: to restore into etcd, set passwords again under --password-hash bcrypt")
     }
 
     private func makeRoom(for call: Call) -> Bool {
@@ -53,7 +64,7 @@ public final class Backups {
     }
 
     /// A call that still waits for its version of the store costs nothing, and holds no place.
-    private func begin(_ call: Call, _ freshness: Freshness, hasSum: Bool, _ encode: @escaping Encode) {
+    private func begin(_ call: Call, _ freshness: Freshness, as format: Format, _ encode: @escaping Encode) {
         let store = call.store
         store.freeze(call, freshness, for: .inspect) { [self] keyspace, _ in
             guard call.hold(.backups) else { return call.fail(store.ledger.refusal(.backups)) }
@@ -63,7 +74,14 @@ public final class Backups {
                 return store.loop.letGo(of: keyspace)
             }
             let encoder = BackupEncoder(content, cluster: store.cluster.id, member: store.cluster.memberID, takenMs: wallMilliseconds())
-            let stream = BackupStream(call, encoder, hasSum: hasSum, encode)
+            let source: any BackupSource
+            if format == .etcd {
+                warnIfEtcdWouldLockOutRoot(keyspace.auth)
+                source = EtcdBackup(keyspace, origin: BackupOrigin(head: encoder.head, content: content.head), pieceBytes: Self.pieceBytes)
+            } else {
+                source = NativeBackup(encoder, hasSum: format == .nativeWithSum)
+            }
+            let stream = BackupStream(call, source, encode)
             streams.append(stream)
             call.whenEnded { [self] in streams.removeAll { $0 === stream } }
         }

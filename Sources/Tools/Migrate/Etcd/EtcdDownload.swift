@@ -35,9 +35,14 @@ final class EtcdDownload: Sendable {
     }
 
     /// The result of `fetch`.
-    func file() throws(Failure) -> BoltFile {
+    func file(named name: String = "etcd's snapshot") throws(Failure) -> BoltFile {
         if let failure = state.withLock({ $0.failure }) { throw failure }
-        do { return try BoltFile(fcntl(descriptor, F_DUPFD_CLOEXEC, 0), name: "etcd's snapshot") } catch { throw Failure(error) }
+        do { return try BoltFile(fcntl(descriptor, F_DUPFD_CLOEXEC, 0), name: name) } catch { throw Failure(error) }
+    }
+
+    /// For a snapshot that comes from a pipe.
+    func append(_ piece: Bytes) throws(Failure) {
+        guard write(piece.array, to: descriptor) else { throw Failure("write", on: path) }
     }
 
     func users() throws(Failure) -> AuthTable {

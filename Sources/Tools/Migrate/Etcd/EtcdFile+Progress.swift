@@ -7,7 +7,7 @@ extension EtcdFile {
         let bar = ProgressBar()
         defer { bar.clear() }
         do {
-            return try EtcdFile(file, quota: MemoryBudget.detected().quota, nowMs: wallMilliseconds(), progress: bar.show)
+            return try EtcdFile(file, quota: MemoryBudget.detected().quota, nowMs: wallMilliseconds()) { bar.show($0) }
         } catch {
             throw Failure(error)
         }

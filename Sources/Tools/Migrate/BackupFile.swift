@@ -1,0 +1,99 @@
+import Base
+import EtcdFiles
+import Glibc
+import Keyspace
+
+/// A backup or an etcd snapshot, in a file or a pipe. It can be read once.
+final class BackupFile {
+    private static let pieceBytes = 1 << 20
+
+    private let name: String
+    private let descriptor: Int32
+    /// Nil for a pipe or standard input.
+    private let size: UInt64?
+    /// The bytes that were read to tell the format.
+    private var start = Bytes()
+
+    /// Whether that is a file, and no directory.
+    static func isFile(_ path: String) -> Bool {
+        var status = stat()
+        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+    }
+
+    /// `-` is standard input.
+    init(_ path: String) throws(Failure) {
+        let isPiped = path == "-"
+        name = isPiped ? "standard input" : path
+        descriptor = isPiped ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw Self.unreadable(name) }
+        var status = stat()
+        size = !isPiped && fstat(descriptor, &status) == 0 && status.st_mode & S_IFMT == S_IFREG ? UInt64(status.st_size) : nil
+        while start.count < BackupFormat.headBytes, let piece = try nextPiece() { start = start.appending(piece) }
+    }
+
+    deinit { close(descriptor) }
+
+    var isEtcdSnapshot: Bool { BoltFile.begins(start) }
+
+    /// A bbolt file needs random access, so a pipe is first copied to a temporary file near `directory`.
+    func etcdSnapshot(bufferedNear directory: String) throws(Failure) -> BoltFile {
+        guard size == nil else { return try BoltFile.at(name) }
+        let copy = try EtcdDownload(near: directory)
+        try forEachPiece { (piece) throws(Failure) in try copy.append(piece) }
+        return try copy.file(named: name)
+    }
+
+    /// Puts what a backup holds into `keyspace`.
+    func read(into keyspace: inout Keyspace) throws(Failure) -> BackupSummary {
+        var decoder = BackupDecoder()
+        let summary = try feed(&decoder)
+        do { keyspace = try decoder.finish() } catch { throw damaged(error) }
+        return summary
+    }
+
+    /// The same without a keyspace.
+    func check() throws(Failure) -> BackupSummary {
+        var decoder = BackupDecoder(checking: ())
+        return try feed(&decoder)
+    }
+
+    private func damaged(_ fault: BackupFault) -> Failure { Failure("\(name): \(fault)", code: .damaged) }
+
+    private static func unreadable(_ path: String) -> Failure {
+        Failure("\(path): \(String(cString: strerror(errno)))", code: .diskError)
+    }
+
+    private func feed(_ decoder: inout BackupDecoder) throws(Failure) -> BackupSummary {
+        if size.map(BackupDecoder.mayHaveSum) ?? true { decoder.sum = SHA256() }
+        let bar = ProgressBar()
+        defer { bar.clear() }
+        try forEachPiece { (piece) throws(Failure) in
+            do throws(BackupFault) { try decoder.feed(piece) } catch { throw damaged(error) }
+            bar.show(
+                decoder.byteCount, of: size ?? 0,
+                "\(ProgressBar.size(decoder.byteCount)), \(BenchReport.grouped(UInt64(decoder.keyCount))) keys")
+        }
+        do throws(BackupFault) {
+            let content = try decoder.finishChecking()
+            return try BackupSummary(decoder, content)
+        } catch {
+            throw damaged(error)
+        }
+    }
+
+    private func forEachPiece(_ take: (Bytes) throws(Failure) -> Void) throws(Failure) {
+        try take(start)
+        while let piece = try nextPiece() { try take(piece) }
+    }
+
+    private func nextPiece() throws(Failure) -> Bytes? {
+        let piece = try Bytes(capacity: Self.pieceBytes) { (buffer) throws(Failure) -> Int in
+            while true {
+                let count = Glibc.read(descriptor, buffer.baseAddress, buffer.count)
+                if count >= 0 { return count }
+                guard errno == EINTR else { throw Self.unreadable(name) }
+            }
+        }
+        return piece.isEmpty ? nil : piece.compacted()
+    }
+}
