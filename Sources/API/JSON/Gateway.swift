@@ -47,23 +47,23 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
         let exchange = JSONExchange(call, on: http.loop)
         let asked = exchange.asked
         let isProbe = Probes.paths.contains(asked.path)
+        let isPublic = (access.hasPublicMetrics || call.client.role == .metrics) && WebAccess.isMetrics(asked.path)
         if let refusal = screen(exchange, isProbe: isProbe) {
             exchange.respond(refusal)
         } else if asked.method == "OPTIONS", exchange.permission != nil {
             // A browser asks, without certificate or cookie, before it lets a page of another member's speak to us (Fetch, 3.2.5).
             exchange.respond(Reply(access.allowedOrigins.isEmpty ? 204 : 200))
         } else if isProbe {
-            exchange.respond(asked.method == "GET" ? Probes.answer(asked, condition) : .allowing(["GET"]))
+            exchange.respond(asked.method == "GET" ? Probes.answer(asked, on: call.client.role, condition) : .allowing(["GET"]))
         } else if asked.path != "/metrics", !call.servesClients {
             exchange.refuse(Failure(.unavailable, http.ledger.explainRefusal(.connections)))
         } else if let services {
             // Made for the first request, so that a member with gRPC clients alone never loads the schema and the page.
             if responder == nil { responder = Responder(services, Routes(services, http, laboratory)) }
-            let isPublic = (access.hasPublicMetrics || call.client.role == .metrics) && WebAccess.isMetrics(asked.path)
             responder?.respond(to: exchange, needsUser: !isPublic)
-        } else if isRepairing, asked.path == "/metrics" {
-            // The users are not known yet, and this one metric tells no more than `/readyz` does.
-            exchange.respond(Metrics.reply(Metrics.whileRepairing))
+        } else if isRepairing || isPublic, asked.path == "/metrics" {
+            // The users are not known yet, and this page tells no more than `/readyz` does.
+            exchange.respond(Metrics.reply(Metrics.whileStarting(isRepairing: isRepairing)))
         } else {
             exchange.refuse(Failure(.unavailable, whyNotStarted))
         }

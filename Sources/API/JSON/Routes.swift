@@ -23,6 +23,9 @@ struct Routes {
         }
         let scrapes = Scrapes(services.telemetry, http)
         table["/metrics"] = Route(methods: ["GET"], clearance: .user, patience: nil) { call, _ in scrapes.answer(call.web) }
+        table["/debug/vars"] = Route(methods: ["GET"], clearance: .user) { call, _ in
+            call.respond(services.telemetry.report().debugVariables)
+        }
         for file in PageFile.all {
             let isPage = file.path != "/openapi.json"
             table[file.path] = Route(methods: ["GET"], name: isPage ? nil : file.path, clearance: isPage ? .page : .client) { call, _ in

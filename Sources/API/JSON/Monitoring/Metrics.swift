@@ -40,12 +40,14 @@ struct Metrics {
         return page.text + EtcdMetrics(report, measured).text() + ProcessMetrics.text()
     }
 
+    private static let quorumHelp = "1 while a leader is known."
     private static let repairingHelp = "1 until damaged or lost data is replaced."
 
-    /// The whole page while a start repairs the data directory.
-    static var whileRepairing: String {
+    /// The whole page until the member has started.
+    static func whileStarting(isRepairing: Bool) -> String {
         var page = MetricsPage(prefix: "swiftwater_")
-        page.add("disk_repairing", .gauge, repairingHelp, 1)
+        page.add("disk_repairing", .gauge, repairingHelp, isRepairing ? 1 : 0)
+        page.add("has_quorum", .gauge, quorumHelp, 0)
         return page.text + EtcdMetrics.whileStarting
     }
 
@@ -56,7 +58,7 @@ struct Metrics {
         page.add("feature_level", .gauge, "The cluster's feature level.", status.featureLevel)
         page.add("supported_feature_level", .gauge, "The highest feature level that this member supports.", status.supportedFeatureLevel)
         page.add("leader", .gauge, "1 on the leader.", status.role == .leader ? 1 : 0)
-        page.add("has_quorum", .gauge, "1 while a leader is known.", report.hasQuorum ? 1 : 0)
+        page.add("has_quorum", .gauge, Self.quorumHelp, report.hasQuorum ? 1 : 0)
         page.add("term", .gauge, "The current term.", status.term.rawValue)
         page.add("leader_changes_total", .counter, "Leader changes seen by this member.", report.counters.leaderChanges)
         page.add("first_log_index", .gauge, "Index of the first entry in the log.", status.firstLogIndex.rawValue)

@@ -1,4 +1,5 @@
 import Base
+import GRPC
 import Server
 import Wire
 
@@ -48,11 +49,11 @@ enum Probes {
     static let paths: [String] = ["/version", "/health", "/readyz"] + liveness + Check.allCases.map { "/readyz/\($0.rawValue)" }
 
     /// `asked.path` is one of `paths`. Liveness and version do not depend on `condition`: a restart helps no busy or starting member.
-    static func answer(_ asked: Asked, _ condition: () -> Condition) -> Reply {
+    static func answer(_ asked: Asked, on listener: ListenerRole, _ condition: () -> Condition) -> Reply {
         if asked.path == "/version" { return version }
         if liveness.contains(asked.path) { return report([(.serializableRead, nil)], to: asked) }
         let condition = condition()
-        if asked.path == "/health" { return health(condition, to: asked) }
+        if asked.path == "/health" { return health(condition, to: asked, on: listener) }
         // Unlike etcd's learners, ours serve every request, so by default they are ready.
         let exempt: Check? = condition.isLearner && !condition.requiresVoter ? .nonLearner : nil
         let checks = Check.allCases.filter { asked.path == "/readyz" ? $0 != exempt : asked.path.hasSuffix($0.rawValue) }
@@ -65,14 +66,16 @@ enum Probes {
         return Reply(200, contentType: "application/json", body: Bytes(utf8: text))
     }
 
-    private static func health(_ condition: Condition, to asked: Asked) -> Reply {
+    private static func health(_ condition: Condition, to asked: Asked, on listener: ListenerRole) -> Reply {
         func unhealthy(_ reason: String) -> Reply {
             .text(503, JSONText.object([("health", .string("false")), ("reason", .string(reason))]).text + "\n")
         }
         let isSerializable = asked.values(of: "serializable").first == "true"
         if condition.hasSpaceAlarm, !asked.values(of: "exclude").contains("NOSPACE") { return unhealthy("ALARM NOSPACE") }
         if !isSerializable, !condition.hasLeader { return unhealthy("RAFT NO LEADER") }
-        if let reason = isSerializable ? condition.whyNotStarted : condition.whyNotReady { return unhealthy("RANGE ERROR:\(reason)") }
+        // On a metrics listener this is older kubeadm's liveness probe, which must not restart a starting member.
+        let whyNotLive = listener == .metrics ? nil : condition.whyNotStarted
+        if let reason = isSerializable ? whyNotLive : condition.whyNotReady { return unhealthy("RANGE ERROR:\(reason)") }
         return .text(200, #"{"health":"true","reason":""}"#)
     }
 
