@@ -139,6 +139,8 @@ struct Translation {
         set(etcd.isOn("client-cert-auth") ? "require-client-cert" : "ignore-cert-user", true)
         set("auto-tls-days", min(max(etcd.integer("self-signed-cert-validity"), 1), 5_000) * 365)
         set("disable-json", !etcd.isOn("enable-grpc-gateway"))
+        // etcd can verify only bcrypt hashes, should it ever restore a snapshot of this store.
+        set("password-hash", "bcrypt")
     }
 
     private mutating func convertTokens() throws(EtcdFailure) {
