@@ -81,6 +81,8 @@ struct Command: ParsableCommand {
     @Flag(help: "With --join: replicate data and serve reads, but never vote.")
     var learner = false
 
+    @OptionGroup(title: "Membership") var membership: MembershipFlags
+
     @Option(
         help: ArgumentHelp(
             "Memory budget, such as 4GiB. The quota and all buffers derive from it. Default: the smallest of the cgroup limit, the "
@@ -220,6 +222,7 @@ struct Command: ParsableCommand {
         options.initialCluster = initialCluster?.members ?? []
         options.join = join
         options.isLearner = learner
+        try membership.apply(to: &options)
         options.maxValueSize = maxValueSize?.bytes
         options.maxRequestSize = maxRequestSize?.bytes
         options.maxTransactionOperations = maxTxnOps

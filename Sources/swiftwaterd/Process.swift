@@ -95,6 +95,7 @@ actor Life {
                 _exit(failureCode ?? failure.exitCode)
             }
             self.member = member
+            if options.membership.exitsWhenRemoved { Task { await stopWhenRemoved(member) } }
             let (listens, advertised) = await (member.listenAddress, member.servedAddress)
             log.notice("serving", metadata: ["address": "\(listens)", "advertised": "\(advertised)"])
             Task { await announceReadiness(of: member) }
@@ -106,10 +107,16 @@ actor Life {
     }
 
     private func announceReadiness(of member: Member) async {
+        await member.waitUntilReady()
         guard !isStopping else { return }
         // Tools that start etcd wait for this phrase.
         log.notice("ready to serve client requests")
         do { try Systemd.notifyReady() } catch { log.warning("cannot report readiness to NOTIFY_SOCKET \(error)") }
+    }
+
+    private func stopWhenRemoved(_ member: Member) async {
+        await member.waitUntilRemoved()
+        stopRequested()
     }
 
     private func stopRequested() {

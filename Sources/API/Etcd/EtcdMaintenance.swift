@@ -53,14 +53,14 @@ extension EtcdServices {
         let (cluster, own, size) = (store.cluster, store.cluster.status(), store.reportedSize)
         var errors: [String] = []
         if cluster.leader == nil { errors.append(EtcdStatus.noLeader.message) }
-        if store.spaceAlarm.isRaised { errors.append("memberID:\(cluster.memberID.rawValue) alarm:NOSPACE ") }
+        if store.spaceAlarm.isRaised { errors.append("memberID:\(cluster.listedID.rawValue) alarm:NOSPACE ") }
         return Wire.Etcd.Status(
-            bytes: size.bytes, quotaBytes: size.quota, leader: cluster.leader ?? 0, commitIndex: own.commitIndex,
-            appliedIndex: own.appliedIndex, isLearner: cluster.configuration[cluster.memberID]?.isVoter == false, errors: errors)
+            bytes: size.bytes, quotaBytes: size.quota, leader: cluster.leader.map(cluster.listedID(of:)) ?? 0, commitIndex: own.commitIndex,
+            appliedIndex: own.appliedIndex, isLearner: cluster.configuration[cluster.memberID]?.isListedAsLearner == true, errors: errors)
     }
 
     private func answer(_ request: Wire.Etcd.AlarmRequest, _ call: Call) {
-        let (action, type, alarm, own) = (request.action, request.type, call.store.spaceAlarm, call.store.cluster.memberID)
+        let (action, type, alarm, own) = (request.action, request.type, call.store.spaceAlarm, call.store.cluster.listedID)
         if action != .get, let refusal = call.store.gate.refusal(of: .administer, to: call) {
             return call.fail(Status(etcd: refusal.failure))
         }
@@ -94,7 +94,7 @@ extension EtcdServices {
     private func moveLeader(_ call: Call, to target: MemberID) {
         let cluster = call.store.cluster
         guard cluster.isLeader else { return call.fail(EtcdStatus.notLeader) }
-        guard let member = cluster.configuration[target], member.isVoter else { return call.fail(EtcdStatus.badTransferee) }
+        guard let member = cluster.configuration[listed: target], member.isVoter else { return call.fail(EtcdStatus.badTransferee) }
         cluster.transferLeadership(call, Wire.ChangeRequest(name: member.name, address: "")) { response in
             guard response.status == .ok else {
                 return call.fail(response.status == .timeout ? EtcdStatus.transferTooLong : EtcdStatus.noLeader)

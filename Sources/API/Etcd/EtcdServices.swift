@@ -45,7 +45,7 @@ extension Call {
 
     func header(_ revision: UInt64) -> Wire.Etcd.Header {
         let cluster = store.cluster
-        return Wire.Etcd.Header(cluster: cluster.id, member: cluster.memberID, revision: revision, term: cluster.term)
+        return Wire.Etcd.Header(cluster: cluster.id, member: cluster.listedID, revision: revision, term: cluster.term)
     }
 
     /// Replies with what `encode` makes of one version of the store, off the loop.

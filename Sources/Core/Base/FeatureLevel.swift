@@ -44,7 +44,7 @@ public struct FeatureLevel: Number {
     public static let allowances: FeatureLevel = 17
     /// The store has a quota, and keeps history until it is compacted or out of room. A deletion of any size is one revision.
     public static let quotas: FeatureLevel = 18
-    /// A token may have its own lifetime.
+    /// Configurations hold URLs, and reservations for members that have not started. A token may have its own lifetime.
     public static let reservations: FeatureLevel = 19
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances

@@ -23,7 +23,10 @@ extension Sabotage {
         case .olderSnapshotInstalled: 20
         case .snapshotDropsLog, .gapAfterRestart: 21
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept: 22
-        case .wipedDiskRejoins: 23
+        case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
+        case .pledgeIgnored: 33
+        case .minorityFounds: 35
+        case .learnerPromotesItself, .promotedBehind: 43
         case .fullDiskIgnored, .fullDiskLeads: 24
         case .hungDiskLeads: 25
         case .answersNotInSnapshot, .historyNotInSnapshot, .givenUpApplied: 26
@@ -93,6 +96,12 @@ extension Sabotage {
         case .answersNotInSnapshot: "snapshots hold sessions without their answers: a repeated request applies again"
         case .historyNotInSnapshot: "snapshots omit history, so a restored member misreads earlier revisions"
         case .staleConfigurationInSnapshot: "a snapshot holds the configuration of the one before it"
+        case .minorityFounds: "a minority of the founders may found the cluster"
+        case .pledgeIgnored: "a founder that has pledged itself to another may still found a cluster"
+        case .foundsBesideCluster: "wiped founders found a second cluster although a member of the first answers"
+        case .reservationKept: "a reservation stays open after it was claimed"
+        case .learnerPromotesItself: "a member that was added as a learner becomes a voter unasked"
+        case .promotedBehind: "a learner is promoted before it has caught up"
         case .wipedDiskRejoins: "a member that lost its disk comes back under its old identity"
         case .commitEarlierTerms: "entries of earlier terms are committed by counting their copies"
         case .commitMinusOne: "entries are committed by one copy fewer than a quorum"
@@ -182,7 +191,9 @@ extension Sabotage {
         case .answersNotInSnapshot, .givenUpApplied: "dissertation 6.3"
         case .historyNotInSnapshot: "dissertation 5.1"
         case .staleConfigurationInSnapshot: "PySyncObj, issue 133; dissertation 5.1"
-        case .wipedDiskRejoins: "etcd, issue 3504; dissertation 3.8"
+        case .minorityFounds, .pledgeIgnored: "dissertation 4.4"
+        case .learnerPromotesItself, .promotedBehind: "dissertation 4.2.1"
+        case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: "etcd, issue 3504; dissertation 3.8"
         case .commitEarlierTerms: "dissertation 3.6.2, figure 3.7"
         case .termNotDurable, .voteNotDurable, .campaignNotDurable: "PySyncObj, issues 84 and 202; dissertation 3.8"
         case .stateNotSynced, .olderStateSlot: "PySyncObj, issue 84; dissertation 3.8"

@@ -119,6 +119,14 @@
     case comparesOnArrival = "compares-on-arrival"
     case unknownEntryTaken = "unknown-entry-taken"
 
+    // Founding and reservations
+    case minorityFounds = "minority-founds"
+    case pledgeIgnored = "pledge-ignored"
+    case foundsBesideCluster = "founds-beside-cluster"
+    case reservationKept = "reservation-kept"
+    case learnerPromotesItself = "learner-promotes-itself"
+    case promotedBehind = "promoted-behind"
+
     // The scheduler
     case noReservedShare = "no-reserved-share"
     case firstComeFirstServed = "first-come-first-served"

@@ -78,7 +78,7 @@ public struct Bootstrap: Sendable {
     /// What it says of itself meanwhile. `peer` is 0 where it is not known who answers.
     public func hello(to peer: MemberID) -> Hello {
         Hello(
-            cluster: identity.cluster, from: identity.member, to: peer, name: identity.name, address: address.description,
+            cluster: 0, from: identity.member, to: peer, name: identity.name, address: address.description,
             configuration: nil, version: version, founders: founders.texts)
     }
 
@@ -116,6 +116,7 @@ public struct Bootstrap: Sendable {
         }
         contacts[place].id = nil
         guard hello.name == name else { return "is '\(hello.name)', not '\(name)': check --initial-cluster on both" }
+        guard hello.feature(Rendezvous.pledgeFeature) == nil else { return "was started with a different --bootstrap" }
         if let known = hello.configuration?.configuration {
             guard let bound = known[name: identity.name] else { return Self.complaint(about: known, without: identity.name) }
             guard bound.id == identity.member else {
@@ -186,7 +187,7 @@ public struct Bootstrap: Sendable {
             return
         }
         let configuration = Configuration(members: members)
-        find(configuration.clusterID, configuration)
+        join(configuration.clusterID, PlacedConfiguration(index: 0, configuration: configuration))
     }
 
     // MARK: Joining one
@@ -215,19 +216,8 @@ public struct Bootstrap: Sendable {
         return nil
     }
 
-    /// The first configuration stands in no log: a founder that comes late takes it from here. All others are in the log.
     private mutating func join(_ cluster: ClusterID, _ known: PlacedConfiguration?) {
-        guard let known, known.index == 0, known.configuration[identity.member] != nil else {
-            return find(cluster, Configuration(members: []))
-        }
-        find(cluster, known.configuration)
-    }
-
-    private mutating func find(_ cluster: ClusterID, _ configuration: Configuration) {
-        var identity = identity
-        identity.cluster = cluster
-        identity.configuration = configuration.encode()
-        result = .success(Found(cluster: cluster, configuration: configuration, identity: identity))
+        result = .success(Found(identity, joining: cluster, known))
     }
 
     private mutating func refuse(_ refusal: Refusal) -> String? {

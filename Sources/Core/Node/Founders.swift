@@ -36,3 +36,17 @@ public struct Founders: Equatable, Sendable {
 
     private subscript(name: String) -> HostPort? { members.first { $0.name == name }?.address }
 }
+
+/// A member as the operator lists it at another member's first start.
+public struct Founder: Equatable, Sendable, PeerLocation {
+    public var name: String
+    public var hostPort: HostPort
+    public var peerURLs: [String]
+
+    public init(_ member: NamedAddress, peerURLs: [String] = []) {
+        (name, hostPort, self.peerURLs) = (member.name, member.address, peerURLs)
+    }
+
+    public var address: String { hostPort.description }
+    public var named: NamedAddress { NamedAddress(name: name, address: hostPort) }
+}

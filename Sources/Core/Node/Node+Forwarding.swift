@@ -112,6 +112,7 @@ extension Node {
         guard leader != groups[group].lastLeader else { return }
         let last = groups[group].lastLeader
         groups[group].lastLeader = leader
+        reviewAnnouncements()
         guard let last, last != identity.member, forwards.count > 0 else { return }
         let timeout = groups[group].replica.electionTimeout
         // Its successor may have been heard in this very turn: then it was no silence that ended its leadership.

@@ -8,6 +8,10 @@ import Replica
 enum Introduction {
     case newcomer(Newcomer)
     case movedPeer(MemberID, address: String)
+    /// The leader checks who runs at a reservation's address.
+    case claimant(reservation: MemberID)
+    /// This member tells another one that it claims its reservation.
+    case ownClaim(endpoint: String)
 }
 
 // AddServer (dissertation 4.1) names an address. The leader asks there who it is: a name is bound to the id on that server's disk.
@@ -33,7 +37,9 @@ extension Node {
         switch (introductions.take(call), answer) {
         case (.newcomer(let newcomer)?, _): admit(newcomer, answer, &turns, into: &effects)
         case (.movedPeer(let id, let address)?, .success(let hello)): found(hello, at: address, seeking: id, &turns, into: &effects)
-        case (.movedPeer?, .failure), (nil, _): break
+        case (.claimant(let reservation)?, .success(let hello)): grant(reservation, to: hello)
+        case (.ownClaim(let endpoint)?, _): claimAnswered(answer, by: endpoint, &turns)
+        case (.movedPeer?, .failure), (.claimant?, .failure), (nil, _): break
         }
     }
 
@@ -56,14 +62,16 @@ extension Node {
 
     private func change(for newcomer: Newcomer, _ id: MemberID) -> MemberChange {
         let known = replica.configuration[id]
-        if let known, known.standing == .learner, known.address == newcomer.address, !newcomer.isLearner {
+        // A member that was reserved as a learner never promotes itself.
+        let wantsVote = !newcomer.isLearner && !(newcomer.isOwnRequest && known?.claimed != nil)
+        if let known, known.standing == .learner, known.address == newcomer.address, wantsVote {
             return .setVoting(true, name: known.name)
         }
         return .add(Configuration.Member(id: id, name: newcomer.name, address: newcomer.address, isVoter: !newcomer.isLearner))
     }
 
     /// Why whoever answers there cannot be a member under that name.
-    private func objection(to hello: Hello, as name: String) -> String? {
+    func objection(to hello: Hello, as name: String) -> String? {
         if hello.name != name { return "is called '\(hello.name)', not '\(name)'" }
         if hello.cluster == 0 { return "belongs to no cluster yet: start it with --join \(address)" }
         if hello.cluster != identity.cluster {
@@ -127,7 +135,7 @@ extension Node {
             // Until it is committed it can be undone: then no leader speaks to this member any more, and it asks again.
             if let heard = replica.leaderHeard, heard <= replica.electionTimeout.upperBound { return }
         }
-        let others = view.configuration.members.filter { $0.id != identity.member }.map { route(to: $0.address) }
+        let others = view.configuration.members.filter { $0.id != identity.member }.map { route(to: $0.endpoint) }
         // Whoever leads asks itself: the others would name its old address.
         let known = view.role == .leader ? [address] : [current.join, current.lastHint].compactMap(\.self) + others
         guard !current.isAsking, !known.isEmpty else { return }

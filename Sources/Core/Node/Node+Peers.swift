@@ -7,12 +7,14 @@ import Replica
 /// Another member, as this one knows it.
 public struct Peer: Sendable {
     public let id: MemberID
-    public let name: String
-    public let address: String
+    public internal(set) var name: String
+    /// Its `PeerLocation.endpoint`.
+    public internal(set) var address: String
     /// It has answered Hello on the present connection, and is who it should be.
     public internal(set) var isGreeted = false
     /// HOST:PORT of its HTTP gateway, as it said when it was last greeted.
     public internal(set) var httpAddress: String?
+    var greetedAt = Instant.zero
     var isConnected = false
     /// Its committed log contradicts this member's.
     var isForked = false
@@ -26,7 +28,7 @@ public struct Peer: Sendable {
     init(_ member: Configuration.Member) {
         id = member.id
         name = member.name
-        address = member.address
+        address = member.endpoint
     }
 }
 
@@ -52,7 +54,7 @@ extension Node {
         hasDepartingPeers = !departing.isEmpty
         for peer in peers {
             let member = members.first { $0.id == peer.id }
-            if member?.address == peer.address { continue }
+            if let member, keepsConnection(to: peer, as: member) { continue }
             if member == nil {
                 if departing.contains(peer.id) { continue }
                 // A leader that removes itself still answers what was passed on to it, also when another one leads already.
@@ -67,8 +69,10 @@ extension Node {
         }
         for member in members where member.id != identity.member && peer(member.id) == nil {
             peers.insert(Peer(member), at: peers.firstIndex { $0.id > member.id } ?? peers.endIndex)
-            effects.orders.append(.connect(member.id, address: member.address))
+            effects.orders.append(.connect(member.id, address: member.endpoint))
         }
+        if members.contains(where: { $0.peerURLs.count > 1 }) { searchSoon() }
+        reviewAnnouncements()
     }
 
     /// Changes what is known of a peer; nothing for one that it speaks to no more.
@@ -128,13 +132,15 @@ extension Node {
                 turns[group].greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota))
             }
             if hello.isReceiverRemoved { turns[0].removedAt = hello.configuration?.index ?? 0 }
-            update(id) {
+            update(id) { [now] in
                 $0.isGreeted = true
+                $0.greetedAt = now
                 $0.greetAt = .never
                 $0.complaint = ""
                 $0.httpAddress = hello.httpAddress
             }
             effects.notes.append(.connected(id))
+            reviewAnnouncements()
             // It stays connected: its vote still counts.
             if let objection = objection(toLevelOf: hello) { effects.notes.append(.refused(id, objection)) }
         }
@@ -156,8 +162,9 @@ extension Node {
     }
 
     func objection(toLevelOf hello: Hello) -> String? {
-        guard hello.featureLevel < replica.featureLevel else { return nil }
-        return "runs an earlier version, which cannot follow this cluster (feature level \(replica.featureLevel)): upgrade it first"
+        let level = max(replica.featureLevel, replica.configuration.neededLevel)
+        guard hello.featureLevel < level else { return nil }
+        return "runs an earlier version, which cannot follow this cluster (feature level \(level)): upgrade it first"
     }
 
     /// Greets again a little later: the other side may only need time.

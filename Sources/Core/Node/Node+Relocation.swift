@@ -32,21 +32,38 @@ extension Node {
     }
 
     /// Where to call the member whose configured address this is.
-    func route(to configured: String) -> String { relocation.detours.first { $0.configured == configured }?.address ?? configured }
+    public func route(to configured: String) -> String { relocation.detours.first { $0.configured == configured }?.address ?? configured }
 
     mutating func noteAddress(in hello: Hello) {
         guard hello.cluster == identity.cluster, let peer = peer(hello.from), peer.name == hello.name else { return }
         relocation.announced.removeAll { $0.peer == peer.id }
-        guard hello.address != peer.address, HostPort(hello.address) != nil else { return }
+        guard hello.address != peer.address.endpointAddress, HostPort(hello.address) != nil else { return }
         relocation.announced.append((peer.id, hello.address))
-        relocation.searchAt = min(relocation.searchAt, now + limits.searchPause)
+        searchSoon()
+    }
+
+    mutating func searchSoon() { relocation.searchAt = min(relocation.searchAt, now + limits.searchPause) }
+
+    /// An operator may change a member's peer URLs before moving it. The old connection serves until then: the change may need its vote.
+    mutating func keepsConnection(to peer: Peer, as member: Configuration.Member) -> Bool {
+        if member.endpoint != peer.address {
+            guard peer.isGreeted, !member.peerURLs.isEmpty else { return false }
+            let current = route(to: peer.address)
+            relocation.detours.removeAll { $0.peer == peer.id }
+            if current != member.endpoint { relocation.detours.append(.init(peer: peer.id, configured: member.endpoint, address: current)) }
+            searchSoon()
+        }
+        update(peer.id) { ($0.name, $0.address) = (member.name, member.endpoint) }
+        return true
     }
 
     mutating func searchForPeers(into effects: inout NodeEffects) {
         guard relocation.searchAt != .never else { return }
         relocation.detours.removeAll { [peers] detour in !peers.contains { $0.id == detour.peer && $0.address == detour.configured } }
         guard now >= relocation.searchAt else { return }
-        relocation.announced.removeAll { [peers] told in !peers.contains { $0.id == told.peer && $0.address != told.address } }
+        relocation.announced.removeAll { [peers] told in
+            !peers.contains { $0.id == told.peer && $0.address.endpointAddress != told.address }
+        }
         relocation.searchAt = peers.allSatisfy { otherAddresses(of: $0).isEmpty } ? .never : now + limits.searchPause
         for peer in peers where !peer.isGreeted {
             for address in otherAddresses(of: peer) {
@@ -59,7 +76,9 @@ extension Node {
     private func otherAddresses(of peer: Peer) -> [String] {
         let hinted = relocation.hints.first { $0.name == peer.name }?.address.description
         let announced = relocation.announced.first { $0.peer == peer.id }?.address
-        return [peer.address, announced, hinted == announced ? nil : hinted].compactMap(\.self).filter { $0 != route(to: peer.address) }
+        let further = replica.configuration[peer.id]?.peerURLs.dropFirst() ?? []
+        let known: [String?] = [peer.address, announced, hinted == announced ? nil : hinted]
+        return (known.compactMap(\.self) + further).filter { $0 != route(to: peer.address) }
     }
 
     mutating func found(_ hello: Hello, at address: String, seeking id: MemberID, _ turns: inout [Turn], into effects: inout NodeEffects) {

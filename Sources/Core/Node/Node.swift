@@ -45,6 +45,11 @@ public struct Node: ~Copyable {
     var relocation = Relocation()
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
+    var claim: Claim?
+    /// Set before the first step.
+    public var advertisement = Advertisement()
+    /// When a leader next compares the configuration with what the members announce.
+    var publishAt = Instant.never
 
     var comparing = Comparing()
     let startedAt: Instant
@@ -91,6 +96,7 @@ public struct Node: ~Copyable {
         input.released.clear()
         input.cancelled.clear()
         input.closesQueues = false
+        if now >= publishAt { publish() }
         guard stepGroups(&input, into: &effects) else { return }
         for group in groups.indices { noteLeader(of: group) }
         keepPeers(&input.turns, into: &effects)
@@ -101,6 +107,7 @@ public struct Node: ~Copyable {
         if batches.count > 0 { for group in groups.indices { takeAnswers(of: group, into: &effects) } }
         carrySnapshots(&input.turns, into: &effects)
         enrol(into: &effects)
+        pursueClaim(into: &effects)
         compare(into: &effects)
         findDeadline()
     }
@@ -134,6 +141,7 @@ public struct Node: ~Copyable {
         case .greeted(let id, let answer): greeted(id, answer, &turns, into: &effects)
         case .greetedBy(let hello):
             noteAddress(in: hello)
+            verifyClaim(of: hello, into: &effects)
             greeted(by: hello, into: &effects)
         case .forward(let call, let group, let from, let writes): take(writes, for: group, of: call, from: from, &turns, into: &effects)
         case .forwarded(let call, let answer): settle(call, answer, &turns)
@@ -145,23 +153,26 @@ public struct Node: ~Copyable {
     }
 
     private mutating func findDeadline() {
-        var next = min(log.deadline, comparing.at, relocation.searchAt)
+        var next = min(log.deadline, comparing.at, relocation.searchAt, publishAt)
         for place in groups.indices { next = min(next, groups[place].intake.hasMore ? now : groups[place].replica.deadline) }
         for place in peers.indices { next = min(next, peers[place].greetAt) }
         if forwards.count > 0 { next = min(next, forwardsExpiry) }
         for transfer in transfers { next = min(next, transfer.deadline) }
         if let enrolment { next = min(next, enrolment.deadline) }
+        if let claim { next = min(next, claim.deadline) }
         deadline = next
     }
 
     /// What this process says of itself. `peer` is 0 where it is not known who answers.
     public func hello(to peer: MemberID) -> Hello {
-        Hello(
+        var hello = Hello(
             cluster: identity.cluster, from: identity.member, to: peer,
             features: [httpAddress.map { Hello.httpFeature + $0 }, replica.ownQuota.map { "\(Hello.quotaFeature)\($0)" }].compactMap { $0 },
             name: identity.name, address: address,
             configuration: PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration), version: version,
             featureLevel: replica.highestFeatureLevel, isReceiverRemoved: replica.hasRemoved(peer), succession: replica.succession)
+        advertisement.add(to: &hello)
+        return hello
     }
 
     /// The first group's.

@@ -47,8 +47,13 @@ public struct Newcomer: Sendable {
     /// HOST:PORT.
     public var address: String
     public var isLearner: Bool
+    /// The server asks for itself.
+    public var isOwnRequest: Bool
 
-    public init(id: RequestID, deadline: Instant = .never, name: String, address: String, isLearner: Bool = false) {
+    public init(
+        id: RequestID, deadline: Instant = .never, name: String, address: String, isLearner: Bool = false, isOwnRequest: Bool = false
+    ) {
+        self.isOwnRequest = isOwnRequest
         self.id = id
         self.deadline = deadline
         self.name = name

@@ -18,6 +18,8 @@ public struct NodeLimits: Sendable {
     public var transferPatience = Interval.seconds(30)
     /// Before it asks again to be added to its cluster.
     public var enrolmentPause = Interval.milliseconds(300)
+    /// Before a leader tries again to publish a member's URLs.
+    public var publishingPause = Interval.milliseconds(100)
     /// Between two searches for an unreachable peer at its other addresses.
     public var searchPause = Interval.seconds(1)
     /// Between two rounds of a repair.

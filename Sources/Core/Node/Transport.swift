@@ -23,7 +23,7 @@ public enum Order: Sendable {
     /// Close the connection of this transfer.
     case endTransfer(UInt64)
     /// Say Hello to whoever answers at an address. Answered by `Heard.introduced`.
-    case introduce(CallID, name: String, address: String, Hello)
+    case introduce(CallID, name: String?, address: String, Hello)
     /// Ask a member to have this one added to its cluster. Answered by `Heard.enrolled`.
     case enrol(address: String, Enrolment.Request)
     /// Ask a member what it holds (`Fetch.holdings`). Answered by `Heard.surveyed`, or not at all.

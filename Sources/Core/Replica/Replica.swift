@@ -54,7 +54,8 @@ public struct Replica: ~Copyable {
         now: Instant
     ) {
         applier = Applier(replayEnd: raft.lastIndex)
-        features = SharedFeatures(isFounder: raft.lastIndex == 0 && !raft.configuration.members.isEmpty)
+        features = SharedFeatures(
+            isFounder: raft.lastIndex == 0 && !raft.configuration.members.isEmpty, foundingLevel: raft.configuration.neededLevel)
         // The start has read everything.
         scrubber = Scrubber(firstScrub: now + limits.scrubInterval)
         watchers = WatchSet(limits.watch)

@@ -56,6 +56,7 @@ public enum Wire {
         public static let raftPropose = "/swiftwater.v1.Raft/Propose"
         public static let raftReadIndex = "/swiftwater.v1.Raft/ReadIndex"
         public static let raftFetch = "/swiftwater.v1.Raft/Fetch"
+        public static let raftChangeMembers = "/swiftwater.v1.Raft/ChangeMembers"
 
         public static let faultSetLinks = "/swiftwater.v1.Fault/SetLinks"
         public static let faultDropNext = "/swiftwater.v1.Fault/DropNext"
@@ -76,7 +77,7 @@ public enum Wire {
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
-            raftReadIndex, raftFetch,
+            raftReadIndex, raftFetch, raftChangeMembers,
         ]
     }
 }

@@ -85,6 +85,18 @@ public actor Member {
         chores.last?.start(after: .zero, repeating: period)
     }
 
+    /// Returns once this member is listed and can serve, or stops.
+    public func waitUntilReady() async {
+        await wait(until: .never) { !store.isStopping && !store.cluster.isReady }
+    }
+
+    /// Returns once a committed change has taken this member out of its cluster.
+    public func waitUntilRemoved() async {
+        await wait(until: .never, every: .milliseconds(100)) { !store.cluster.isRemoved }
+        // Installers look for this phrase of etcd's.
+        log.warning("the member has been permanently removed from the cluster")
+    }
+
     // MARK: The turn
 
     /// Once in each turn of the loop, before the answers of the turn are written to their sockets.
@@ -168,9 +180,9 @@ public actor Member {
         await wait(until: deadline) { store.requests.count > 0 }
     }
 
-    private func wait(until deadline: Instant, while isWaiting: () -> Bool) async {
+    private func wait(until deadline: Instant, every period: Interval = .milliseconds(5), while isWaiting: () -> Bool) async {
         while isWaiting(), loop.now < deadline {
-            await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(5)) { continuation.resume() } }
+            await withCheckedContinuation { continuation in OneShot(loop).start(after: period) { continuation.resume() } }
         }
     }
 }

@@ -23,6 +23,7 @@ public struct MemberOptions: Sendable {
     public var join: HostPort?
     /// One that joins is to stay a learner.
     public var isLearner = false
+    public var membership = MembershipOptions()
     /// The largest value that this member accepts when it leads, in bytes. Nil: `maxRequestSize`, or 1.5 MiB.
     public var maxValueSize: Int?
     /// These two hold on every API. Nil: each API has its own default.
@@ -73,8 +74,9 @@ public struct MemberOptions: Sendable {
 
     /// Flags that contradict each other or could never work: exit code 64.
     public func validate() throws(StartFailure) {
-        if let name, !Self.isName(name) {
-            throw .usage("--name '\(name)' is not a valid name: use 1 to 64 letters, digits, '-', '_' or '.'")
+        // etcd takes any name, and so do the ways to start that come from it.
+        if let name, !(membership.start == .all ? Self.isName(name) : Configuration.isName(name)) {
+            throw .usage("--name '\(name)' is not a valid name: use 1 to 253 letters, digits, '-', '_' or '.'")
         }
         guard !dataDirectory.isEmpty else { throw .usage("--data-dir is empty") }
         guard parameters.areSensible else {
@@ -91,12 +93,13 @@ public struct MemberOptions: Sendable {
         guard (0...1).contains(traceSample) else { throw .usage("--trace-sample must be between 0 and 1") }
         guard traceEndpoint != nil || traceSample == 0 else { throw .usage("--trace-sample requires --trace-endpoint") }
         try validateCluster()
+        try validateMembership()
         try checkExposure()
         if let name { try checkCertificate(of: name) }
     }
 
     private func validateReachability() throws(StartFailure) {
-        guard join == nil || advertise != nil || !listen.isUnspecified else {
+        guard join == nil || advertise != nil || !membership.peerURLs.isEmpty || !listen.isUnspecified else {
             throw .usage("peers cannot reach a member at --listen \(listen): add --advertise HOST:PORT")
         }
         if let advertise, advertise.isUnspecified { throw .usage("--advertise \(advertise) is not an address that peers can connect to") }
@@ -126,12 +129,13 @@ public struct MemberOptions: Sendable {
 
     /// For a member that has no cluster yet. Later it may move, and keep its old `--initial-cluster`.
     func checkFirstAddress(of own: String) throws(StartFailure) {
+        try checkInitialPeers(of: own)
         guard let advertise, let listed = initialCluster.first(where: { $0.name == own }), advertise != listed.address else { return }
         throw .usage("--advertise says \(advertise), but --initial-cluster has '\(own)' at \(listed.address)")
     }
 
     static func isName(_ name: String) -> Bool {
-        (1...64).contains(name.utf8.count)
+        (1...Configuration.maxNameBytes).contains(name.utf8.count)
             && name.utf8.allSatisfy { byte in
                 (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte)
                     || (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(byte)

@@ -16,7 +16,7 @@ import Wire
 extension Startup {
     /// Leaves an empty cluster when the flags name another.
     func leaveEmptyCluster(_ recovered: Recovered, in directory: RealDirectory) throws(StartFailure) -> Recovered {
-        guard let mistake = mistake(in: recovered) else { return recovered }
+        guard options.membership.start == .all, let mistake = mistake(in: recovered) else { return recovered }
         log.notice("\(mistake). This member holds no data, so it is joining the cluster that the flag names")
         var identity = recovered.identity
         identity.cluster = 0
@@ -69,50 +69,71 @@ extension Startup {
 
 // There is no node yet: `Bootstrap` decides whom to ask, and what follows from the answers.
 extension Startup {
-    /// Gives the member's identity with its cluster and the first configuration: to be written down before anything else is said in
-    /// their name.
+    /// Returns the disk once it holds the cluster and the first configuration. Nothing is said in their name before.
     func findCluster(
-        of identity: Identity, at address: HostPort, _ server: GRPCServer, _ faults: Faults?
-    ) async throws(StartFailure) -> Identity {
-        var bootstrap = Bootstrap(identity, at: address, with: options.initialCluster, version: softwareVersion)
-        if let other = options.join {
-            log.info("asking \(other) which cluster it belongs to")
-            bootstrap = Bootstrap(identity, at: address, joining: other, version: softwareVersion)
-        } else if bootstrap.result == nil {
-            log.info("waiting to meet \(bootstrap.contacts.compactMap(\.name).joined(separator: ", "))")
+        for blank: Recovered, in directory: RealDirectory, at address: HostPort, _ server: GRPCServer, _ faults: Faults?
+    ) async throws(StartFailure) -> Recovered {
+        var recovered = blank
+        bootstrap = makeSearch(blank.identity, at: address)
+        serveHello(on: server, faults)
+        while true {
+            if let pledged = bootstrap?.unsaved {
+                recovered = try change(recovered, in: directory) { $0.write(token: 1, identity: pledged) }
+                bootstrap?.didSave()
+            }
+            switch bootstrap?.result {
+            case nil:
+                for place in bootstrap?.questions(now: loop.now) ?? [] { ask(place, faults) }
+                await pause()
+            case .failure(let refusal): throw StartFailure(refusal)
+            case .success(let found):
+                bootstrap = nil
+                server.withdraw(.hello)
+                let (members, state) = (found.configuration.summary, found.configuration.reservations.isEmpty ? "complete" : "founded")
+                log.info(
+                    "\(members.isEmpty ? "found the cluster" : "the cluster is \(state): \(members)")",
+                    metadata: ["cluster": "\(found.cluster)"])
+                return try change(recovered, in: directory) { $0.write(token: 1, identity: found.identity) }
+            }
         }
-        self.bootstrap = bootstrap
-        serveHello(bootstrap.hello(to: 0), on: server, faults)
-        let found: Bootstrap.Found
-        do {
-            found = try await search(faults).get()
-        } catch {
-            throw StartFailure(error)
-        }
-        self.bootstrap = nil
-        server.withdraw(.hello)
-        let members = found.configuration.summary
-        log.info(
-            "\(members.isEmpty ? "found the cluster" : "the cluster is complete: \(members)")", metadata: ["cluster": "\(found.cluster)"])
-        return found.identity
     }
 
-    private func search(_ faults: Faults?) async -> Result<Bootstrap.Found, Bootstrap.Refusal> {
-        while true {
-            if let result = bootstrap?.result { return result }
-            for place in bootstrap?.questions(now: loop.now) ?? [] { ask(place, faults) }
-            await pause()
+    private func makeSearch(_ identity: Identity, at address: HostPort) -> any ClusterSearch {
+        if let other = options.join {
+            log.info("asking \(other) which cluster it belongs to")
+            return Bootstrap(identity, at: address, joining: other, version: softwareVersion)
+        }
+        let others = options.founders.filter { $0.name != identity.name }
+        if !others.isEmpty { log.info("waiting to meet \(others.map(\.name).joined(separator: ", "))") }
+        guard options.membership.start != .all else {
+            return Bootstrap(identity, at: address, with: options.initialCluster, version: softwareVersion)
+        }
+        let own = options.advertisement(of: identity.name, at: address)
+        return Rendezvous(
+            identity, as: Founder(NamedAddress(name: identity.name, address: address), peerURLs: own.peerURLs), among: others,
+            clientURLs: own.clientURLs, token: own.token, version: softwareVersion)
+    }
+
+    /// Tells a new node what the flags say about itself and its peers.
+    func prepareMembership(of node: inout Node, at address: HostPort) {
+        let name = node.identity.name
+        node.advertisement = options.advertisement(of: name, at: address)
+        node.look(forPeersAt: options.founders.map(\.named))
+        if let other = options.join {
+            node.claimReservation(through: [other.description])
+        } else if options.membership.start != .all {
+            node.claimReservation(through: options.founders.filter { $0.name != name }.flatMap(\.endpoints))
         }
     }
 
     private func ask(_ place: Int, _ faults: Faults?) {
         guard let bootstrap else { return }
-        let contact = bootstrap.contacts[place]
+        let contact = bootstrap.contact(place)
         guard faults?.admits(.hello, to: contact.name ?? "") ?? true else {
             return heard(.failure(CallFailure("no answer", isUndone: true)), from: place)
         }
         let hello = Wire.Codec().encode(bootstrap.hello(to: 0))
-        OneCall.make(on: loop, to: contact.address.description, by: options, .hello, hello, timeout: PeerConnection.helloTimeout) {
+        OneCall.make(on: loop, to: contact.endpoint, by: options, .hello, hello, timeout: PeerConnection.helloTimeout) {
             result in
             self.assumeIsolated { startup in
                 let isHeard = faults?.hears(contact.name ?? "") ?? true
@@ -126,14 +147,13 @@ extension Startup {
     }
 
     /// Until the member knows its cluster it says who it is, and that everything else must wait.
-    private func serveHello(_ own: Hello, on server: GRPCServer, _ faults: Faults?) {
+    private func serveHello(on server: GRPCServer, _ faults: Faults?) {
         let codec = Wire.Codec()
         server.unknownMethod = Status(.unavailable, "this member has not joined a cluster yet: it is waiting for the other members")
-        server.register(reading: Wire.Path.raftHello) { call, span throws(Wire.DecodeFailure) in
-            var answer = own
+        server.register(reading: Wire.Path.raftHello) { [self] call, span throws(Wire.DecodeFailure) in
             let peer = try codec.decodeHello(span)
             guard faults?.answersHello(of: peer.name) ?? true else { return }
-            answer.to = peer.from
+            guard let answer = bootstrap?.hello(to: peer.from) else { return }
             call.reply(codec.encode(answer))
         }
     }
@@ -150,7 +170,7 @@ extension Recovered {
             return false
         }
         let configurations = [bootstrap] + group.configurations.map(\.configuration)
-        return configurations.allSatisfy { $0.members.map(\.id) == [identity.member] }
+        return configurations.allSatisfy { $0.members.map(\.id) == [identity.member] && $0.reservations.isEmpty }
             && !group.tail.contains { [.command, .openSession, .closeSession, .compaction, .historyLimits, .lease].contains($0.kind) }
     }
 }

@@ -25,7 +25,7 @@ public actor Startup {
     let http: (any HTTPFrontend)?
     private let apis: @Sendable (Methods, Store) -> Void
     /// While the member looks for its cluster.
-    var bootstrap: Bootstrap?
+    var bootstrap: (any ClusterSearch)?
     /// While it repairs its directory.
     var repair: Repair?
     private var wasDamaged = false
@@ -70,11 +70,10 @@ public actor Startup {
         let address = try listen(server, identity)
         try attachHTTP(to: server)
         if let blank = recovered, blank.bootstrap == nil {
-            let found = try await findCluster(of: identity, at: address, server, faults)
-            recovered = try change(blank, in: directory) { $0.write(token: 1, identity: found) }
+            recovered = try await findCluster(for: blank, in: directory, at: address, server, faults)
         }
         var node = try await makeNode(recovered, repairingOn: server, directory, at: address)
-        node.look(forPeersAt: options.initialCluster)
+        prepareMembership(of: &node, at: address)
         try await refuseCopy(node.hello(to: 0))
         let started = StartedMember(
             loop: loop, directory: directory, server: server, http: http, health: health, faults: faults, audit: audit,
@@ -169,14 +168,16 @@ public actor Startup {
     private func listen(_ server: GRPCServer, _ identity: Identity) throws(StartFailure) -> HostPort {
         try Listeners(server, log: log).open(&options)
         let listed = options.initialCluster.first { $0.name == identity.name }?.address
-        return options.advertise ?? (identity.configuration.isEmpty ? listed : nil) ?? options.listen
+        let advertised = options.peerURLs(of: identity.name).first.flatMap(HostPort.init(url:))
+        return options.advertise ?? (identity.configuration.isEmpty ? listed : nil) ?? advertised ?? options.listen
     }
 
     /// How others reach a member: as the cluster knows it, unless --advertise says otherwise.
     private func reachedAt(_ address: HostPort, _ known: Configuration.Member?) -> String {
         guard let known, known.address != address.description, options.advertise == nil else { return address.description }
         if HostPort(known.address)?.port != address.port {
-            log.warning("listening at \(address), but peers expect this member at \(known.address): set --advertise")
+            let remedy = known.peerURLs.isEmpty ? "set --advertise" : "run etcdctl member update"
+            log.warning("listening at \(address), but peers expect this member at \(known.address): \(remedy)")
         }
         return known.address
     }
@@ -224,7 +225,7 @@ public actor Startup {
             Never use this flag in production
             """)
         let own = identity.name
-        let names = Set(options.initialCluster.map(\.name) + (first?.members.map(\.name) ?? []))
+        let names = Set(options.founders.map(\.name) + (first?.members.map(\.name) ?? []))
         let faults = Faults(loop: loop, log: log) { $0 != own && names.contains($0) }
         faults.register(on: server)
         return faults

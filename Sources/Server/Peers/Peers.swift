@@ -21,7 +21,7 @@ final class Peers {
     let codec = Wire.Codec()
     /// Only with `--enable-faults`.
     let faults: Faults?
-    private let requests: Requests
+    let requests: Requests
     private let flusher: ChannelFlusher
     private var service: RaftService!
     /// To the members that the node speaks to.
@@ -114,7 +114,7 @@ final class Peers {
         }
     }
 
-    private func introduce(_ call: CallID, named name: String, at address: String, _ hello: Hello) {
+    private func introduce(_ call: CallID, named name: String?, at address: String, _ hello: Hello) {
         OneCall.make(on: loop, to: address, named: name, by: options, .hello, codec.encode(hello), timeout: PeerConnection.helloTimeout) {
             [self] result in
             engine.input.heard.append(.introduced(call, result.hello))
@@ -129,7 +129,8 @@ final class Peers {
     }
 
     private func enrol(at address: String, _ request: Enrolment.Request) {
-        let change = Wire.ChangeRequest(name: request.name, address: request.address, isLearner: request.isLearner)
+        var change = Wire.ChangeRequest(name: request.name, address: request.address, isLearner: request.isLearner)
+        change.isFromNewcomer = true
         // The leader answers when the newcomer votes, which may take long. To ask again does no harm.
         OneCall.make(
             on: loop, to: address, by: options, MethodPath(Wire.Path.clusterAddServer), codec.encode(change), timeout: .seconds(60)

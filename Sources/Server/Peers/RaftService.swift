@@ -41,6 +41,7 @@ final class RaftService {
         (self.peers, self.server, self.tracer, engine, codec) = (peers, server, tracer, peers.engine, peers.codec)
         register()
         registerFetch()
+        registerChangeMembers()
     }
 
     private func register() {
@@ -106,6 +107,19 @@ final class RaftService {
         }
         server.register(stream: .installSnapshot, maxMessageBytes: Peers.maxMessageBytes) { [unowned self] call in
             acceptSnapshot(call)
+        }
+    }
+
+    private func registerChangeMembers() {
+        server.register(reading: Wire.Path.raftChangeMembers) { [unowned self] call, span throws(Wire.DecodeFailure) in
+            let (header, change) = try codec.decodeListedChange(span)
+            guard engine.node.replica.configuration[header.from] != nil else { return call.fail(.noMember) }
+            guard accepts(header, call) else { return peers.answerInVain(call) }
+            peers.requests.submit(change, until: call.deadline ?? .never) { [codec, engine] status, configuration in
+                guard let configuration else { return call.fail(status) }
+                let placed = PlacedConfiguration(index: engine.node.replica.configurationIndex, configuration: configuration)
+                call.reply(codec.encode(Wire.ChangeResponse(status: .ok, configuration: placed)))
+            }
         }
     }
 

@@ -126,7 +126,7 @@ public final class Telemetry {
         report.heartbeatInterval = store.options.parameters.heartbeatInterval
         report.deadlineIn = engine.node.replica.deadline - now
         report.peers = view.configuration.members.filter { $0.id != view.id }.map { member in
-            var peer = MemberReport.Peer(id: member.id, name: member.name, address: member.address)
+            var peer = MemberReport.Peer(id: member.id, name: member.name, address: member.clientAddress)
             if let connection = engine.node.peer(member.id) {
                 peer.isConnected = connection.isGreeted
                 peer.httpAddress = connection.httpAddress

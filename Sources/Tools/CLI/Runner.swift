@@ -72,7 +72,7 @@ struct Runner: Sendable {
                 return ClusterPrinter(style).status(await client.statusOfAll())
             case .members:
                 let status = try await client.status()
-                return ClusterPrinter(style).members(status.members, leader: status.leader)
+                return ClusterPrinter(style).members(status.members, unstarted: status.reservations, leader: status.leader)
             case .requestLog(let from, let limit, let node):
                 return try await log(from: from, limit: limit, node: node)
             case .addServer(let name, let address, let isLearner):

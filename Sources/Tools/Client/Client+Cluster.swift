@@ -139,7 +139,9 @@ extension Client {
         let old = try await member(named: name)
         let newcomer = try await statusOf(address)
         guard newcomer.name != name || newcomer.memberID == old.id else { throw ClientError(.sameName(name)) }
-        let added = try await addServer(name: newcomer.name, address: address, isLearner: old.standing == .learner)
+        let added = try await addServer(
+            name: newcomer.name, address: newcomer.peerAddress.isEmpty ? address : newcomer.peerAddress, isLearner: old.standing == .learner
+        )
         guard added.status == .ok, newcomer.memberID != old.id else { return added }
         return try await removeServer(name: name)
     }

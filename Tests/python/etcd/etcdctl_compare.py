@@ -24,9 +24,6 @@ DIFFERENT = {
     "auth": "compared in `users.py`", "user": "compared in `users.py`", "role": "compared in `users.py`",
     "completion": "asks no server", "downgrade": "refused: no etcd reads our files",
     "check": "loads the cluster for a minute: run by hand",
-    "member add n4 --peer-urls=http://127.0.0.1:1 --learner": "a new member adds itself: `swiftwaterd --join`",
-    "member promote {added}": "members are promoted by themselves", "member update {added} --peer-urls=http://127.0.0.1:2": "not compared",
-    "member remove {added}": "not compared",
 }
 
 # What no two clusters have in common: ids (members are listed by them), addresses, times, sizes, places in the log, and the widths
@@ -147,7 +144,7 @@ class Session:
         done = subprocess.run(command, input=given.encode().decode("unicode_escape"), capture_output=True, text=True)
         if found := re.search(r"lease (\w{16}) granted", done.stdout):
             self.known["lease"] = found[1]
-        if found := re.search(r"Member (\w+) added", done.stdout):
+        if found := re.search(r"Member +(\w+) added", done.stdout):
             self.known["added"] = found[1]
         text = done.stdout + done.stderr + f"exit {done.returncode}"
         for pattern, name in NAMES:

@@ -15,8 +15,8 @@ extension MemberReport {
             case .follower, .learner, .unspecified: "StateFollower"
             }
         let raft: JSONObject = [
-            "id": status.memberID.hexadecimal, "term": status.term, "commit": status.commitIndex, "applied": status.appliedIndex,
-            "lead": (leader ?? 0).hexadecimal, "raftState": state,
+            "id": status.etcdID(status.memberID), "term": status.term, "commit": status.commitIndex, "applied": status.appliedIndex,
+            "lead": status.etcdID(leader ?? 0), "raftState": state,
         ]
         return ["file_descriptor_limit": openFileLimit(), "raft.status": raft]
     }

@@ -42,7 +42,7 @@ struct EtcdMetrics {
     private mutating func addServer() {
         let status = report.status
         let cluster = Wire.Etcd.clusterVersion.split(separator: ".").prefix(2).joined(separator: ".")
-        page.add("server_id", .gauge, "This member's ID.", each: [(["server_id": status.memberID.hexadecimal], 1)])
+        page.add("server_id", .gauge, "This member's ID.", each: [(["server_id": status.etcdID(status.memberID)], 1)])
         page.add("server_version", .gauge, "The etcd release whose API is served.", each: [(["server_version": Wire.Etcd.version], 1)])
         page.add("cluster_version", .gauge, "The minor version of that release.", each: [(["cluster_version": cluster], 1)])
         page.add("server_is_learner", .gauge, "1 on a member that does not vote.", status.role == .learner ? 1 : 0)
@@ -89,6 +89,7 @@ struct EtcdMetrics {
     }
 
     private mutating func addNetwork() {
+        let status = report.status
         let (clients, peers) = (measured.methods.values, measured.peers)
         page.add(
             "network_client_grpc_received_bytes_total", .counter, "Bytes of gRPC messages from clients.",
@@ -97,27 +98,28 @@ struct EtcdMetrics {
             "network_client_grpc_sent_bytes_total", .counter, "Bytes of gRPC messages to clients.", clients.reduce(0) { $0 + $1.sentBytes })
         page.add(
             "network_peer_received_bytes_total", .counter, "Bytes received from the peer.",
-            each: peers.map { (["From": $0.id.hexadecimal], $0.receivedBytes) })
+            each: peers.map { (["From": status.etcdID($0.id)], $0.receivedBytes) })
         page.add(
             "network_peer_sent_bytes_total", .counter, "Bytes sent to the peer.",
-            each: peers.map { (["To": $0.id.hexadecimal], $0.sentBytes) })
+            each: peers.map { (["To": status.etcdID($0.id)], $0.sentBytes) })
         page.add(
             "network_peer_sent_failures_total", .counter, "Messages and round-trip checks that could not reach the peer.",
-            each: peers.map { (["To": $0.id.hexadecimal], $0.sendFailures) })
+            each: peers.map { (["To": status.etcdID($0.id)], $0.sendFailures) })
         page.add(
             "network_peer_round_trip_time_seconds", "Round-trip time to the peer, measured once a second.",
-            each: peers.map { (["To": $0.id.hexadecimal], $0.roundTrips) })
-        let own = report.status.memberID.hexadecimal
-        func link(to id: MemberID) -> MetricsPage.Labels { ["Local": own, "Remote": id.hexadecimal] }
+            each: peers.map { (["To": status.etcdID($0.id)], $0.roundTrips) })
+        let own = status.etcdID(status.memberID)
+        func link(to id: MemberID) -> MetricsPage.Labels { ["Local": own, "Remote": status.etcdID(id)] }
         page.add(
-            "network_known_peers", .gauge, "1 for each member of the cluster.", each: report.status.members.map { (link(to: $0.id), 1) })
+            "network_known_peers", .gauge, "1 for each member of the cluster.",
+            each: (status.members.map(\.id) + status.reservations.map(\.id)).map { (link(to: $0), 1) })
         page.add(
             "network_active_peers", .gauge, "1 while the peer is connected.",
             each: report.peers.map { (link(to: $0.id), $0.isConnected ? 1 : 0) })
     }
 }
 
-extension MemberID {
-    /// As etcd prints it.
-    var hexadecimal: String { String(rawValue, radix: 16) }
+extension Wire.Status {
+    /// A member's id as etcdctl prints it.
+    func etcdID(_ id: MemberID) -> String { String((members.first { $0.id == id }?.listedID ?? id).rawValue, radix: 16) }
 }

@@ -16,10 +16,20 @@ extension Configuration {
         /// It was removed, and would come back with the disk that it had.
         case removed(MemberID)
         case tooMany
+        case tooLarge
+        /// No member or reservation is listed under this id.
+        case unknownID
+        case peerURLTaken
+        case tooManyLearners
+        case notLearner
+        case learnerBehind
+        case tooFewStarted
     }
 
     /// The most members a configuration may have.
     public static let maxMembers = 1000
+    /// URLs do not make its encoding larger than this.
+    public static let maxBytes = 256 << 10
     /// How many removed members are remembered; the longest gone is forgotten.
     public static let maxRemoved = 1000
 
@@ -32,20 +42,26 @@ extension Configuration {
         if let other = self[name: member.name], other.id != member.id { throw .nameTaken(other) }
         if let known = self[member.id] {
             guard known.name == member.name else { throw .idTaken(known) }
-            return changing(known.id) { $0.address = member.address }
+            guard known.address != member.address else { return self }
+            guard reservation(at: member) == nil else { throw .peerURLTaken }
+            return changing(known.id) { ($0.address, $0.peerURLs) = (member.address, []) }
         }
+        if let reservation = reservation(at: member) { return try claiming(reservation.id, by: member) }
         guard !removed.contains(member.id) else { throw .removed(member.id) }
-        guard members.count < Self.maxMembers else { throw .tooMany }
+        guard members.count + reservations.count < Self.maxMembers else { throw .tooMany }
         var newcomer = member
         if newcomer.standing == .voter { newcomer.standing = .joining }
-        return Configuration(members: members + [newcomer], removed: removed)
+        return Configuration(members: members + [newcomer], removed: removed, reservations: reservations)
     }
 
     /// Without that member.
     public func removing(name: String) throws(ChangeFailure) -> Configuration {
+        if self[name: name] == nil, let unstarted = reservations.first(where: { $0.label == name }) {
+            return try removing(listed: unstarted.id)
+        }
         guard let member = self[name: name] else { throw .unknown(name: name) }
         guard !member.isVoter || voters.count > 1 else { throw .lastVoter(name: name) }
-        return Configuration(members: members.filter { $0.id != member.id }, removed: removed + [member.id])
+        return Configuration(members: members.filter { $0.id != member.id }, removed: removed + [member.id], reservations: reservations)
     }
 
     /// A voter that becomes a learner, or a learner that is to become a voter once it has caught up.
@@ -68,6 +84,6 @@ extension Configuration {
                 var member = member
                 if member.id == id { change(&member) }
                 return member
-            }, removed: removed)
+            }, removed: removed, reservations: reservations)
     }
 }

@@ -5,11 +5,15 @@ import Base
 ///
 /// Invariant: members are sorted by id, no id and no name occurs twice, and no member is among the removed.
 public struct Configuration: Sendable, Equatable {
-    public struct Member: Sendable, Equatable {
+    public struct Member: Sendable, Equatable, PeerLocation {
         public var id: MemberID
         public var name: String
-        /// HOST:PORT as peers and clients reach it.
+        /// HOST:PORT as peers reach it; clients too, unless it has `clientURLs`.
         public var address: String
+        public var peerURLs: [String] = []
+        public var clientURLs: [String] = []
+        /// The id of the reservation that it claimed.
+        public var claimed: MemberID?
         public var standing: Standing
         /// Who should rather lead: a leader hands over to a voter with a higher one (`Raft+Priority`). 0 unless said.
         public var priority: UInt8
@@ -44,8 +48,10 @@ public struct Configuration: Sendable, Equatable {
     public private(set) var members: [Member]
     /// Who was removed and must not come back with the same disk, the last one last: at most `maxRemoved`.
     public private(set) var removed: [MemberID]
+    public internal(set) var reservations: [Reservation]
 
-    public init(members: [Member], removed: [MemberID] = []) {
+    public init(members: [Member], removed: [MemberID] = [], reservations: [Reservation] = []) {
+        self.reservations = reservations
         self.members = members.sorted { $0.id < $1.id }
         let ids = Set(members.map(\.id))
         self.removed = removed.filter { !ids.contains($0) }.suffix(Self.maxRemoved)
@@ -82,15 +88,15 @@ extension Configuration {
             writer.write(member.id.rawValue)
             writer.write(member.standing.rawValue | (member.priority == 0 ? 0 : Self.hasPriority))
             if member.priority != 0 { writer.write(member.priority) }
-            for text in [member.name, member.address] {
-                writer.writeVarint(UInt64(text.utf8.count))
-                writer.write(utf8: text)
-            }
+            writer.write(text: member.name)
+            writer.write(text: member.address)
         }
-        if !removed.isEmpty {
+        let isExtended = neededLevel >= .reservations
+        if !removed.isEmpty || isExtended {
             writer.writeVarint(UInt64(removed.count))
             for id in removed { writer.write(id.rawValue) }
         }
+        if isExtended { writeReservations(to: &writer) }
         return writer.finish()
     }
 
@@ -115,14 +121,20 @@ extension Configuration {
         if !reader.isAtEnd {
             for _ in 0..<(try reader.readVarint()) { removed.append(MemberID(try reader.read(UInt64.self))) }
         }
-        self.init(members: members, removed: removed)
+        let reservations = reader.isAtEnd ? [] : try Self.readReservations(from: &reader, completing: &members)
+        self.init(members: members, removed: removed, reservations: reservations)
     }
 
     /// The identity of the cluster that starts with this configuration: FNV-1a over its encoding.
-    public var clusterID: ClusterID {
-        let hash = encode().withUnsafeBytes { bytes in
+    public var clusterID: ClusterID { ClusterID(encode().identifyingHash) }
+}
+
+extension Bytes {
+    /// FNV-1a, but never zero.
+    public var identifyingHash: UInt64 {
+        let hash = withUnsafeBytes { bytes in
             bytes.reduce(0xcbf2_9ce4_8422_2325 as UInt64) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
         }
-        return ClusterID(hash == 0 ? 1 : hash)
+        return hash == 0 ? 1 : hash
     }
 }

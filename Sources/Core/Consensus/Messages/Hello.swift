@@ -1,7 +1,7 @@
 public import Base
 
 /// How members introduce themselves: HelloRequest and HelloResponse alike.
-public struct Hello: Equatable, Sendable {
+public struct Hello: Equatable, Sendable, PeerLocation {
     /// What this program speaks.
     public static let protocolVersion: UInt32 = 1
     /// What this program can apply, for members that know no feature levels.
@@ -20,6 +20,8 @@ public struct Hello: Equatable, Sendable {
     public var name: String
     /// HOST:PORT.
     public var address: String
+    public var peerURLs: [String] = []
+    public var clientURLs: [String] = []
     /// The newest in the member's log, with the index of its entry; nil before the members have met.
     public var configuration: PlacedConfiguration?
     /// The software's version, for people.
@@ -56,11 +58,21 @@ public struct Hello: Equatable, Sendable {
         self.succession = succession
     }
 
+    /// The sender, as it describes itself.
+    public var sender: Configuration.Member {
+        var member = Configuration.Member(id: from, name: name, address: address)
+        (member.peerURLs, member.clientURLs) = (peerURLs, clientURLs)
+        return member
+    }
+
+    /// The value of the feature that begins with `prefix`.
+    public func feature(_ prefix: String) -> String? { features.first { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) } }
+
     /// How a member announces its quota, in bytes, among its features.
     public static let quotaFeature = "quota="
 
     public var quota: Int? {
-        features.first { $0.hasPrefix(Self.quotaFeature) }.flatMap { Int($0.dropFirst(Self.quotaFeature.count)) }.map { max($0, 1) }
+        feature(Self.quotaFeature).flatMap { Int($0) }.map { max($0, 1) }
     }
 
     /// How a member announces its HTTP gateway among its features.
@@ -68,6 +80,6 @@ public struct Hello: Equatable, Sendable {
 
     /// HOST:PORT of its HTTP gateway.
     public var httpAddress: String? {
-        features.first { $0.hasPrefix(Self.httpFeature) }.flatMap { HostPort(String($0.dropFirst(Self.httpFeature.count)))?.description }
+        feature(Self.httpFeature).flatMap { HostPort($0)?.description }
     }
 }

@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import Keyspace
 
@@ -7,7 +7,8 @@ import Keyspace
 struct MemberChanges: ~Copyable {
     /// A change that somebody waits for.
     struct PendingChange {
-        let id: RequestID
+        /// Nil for the leader's own changes.
+        let id: RequestID?
         let change: MemberChange
         let check: QuorumCheck
         var expiry: Instant
@@ -32,6 +33,10 @@ struct MemberChanges: ~Copyable {
 
     mutating func begin(_ request: Request, _ change: MemberChange, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         guard core.raft.role == .leader else { return core.answer(request.id, size: 0, .failed(.notLeader), into: &effects) }
+        if case .listed = change, max(core.keyspace.featureLevel, core.raft.configuration.neededLevel) < .reservations {
+            let failure = Failure(.failedPrecondition, "this change needs a newer feature level: run swiftwater upgrade finalize")
+            return core.answer(request.id, size: 0, .failed(failure), into: &effects)
+        }
         guard changes.count < core.limits.maxMemberChanges else {
             return core.answer(request.id, size: 0, .failed(.tooManyWaiting), into: &effects)
         }
@@ -39,6 +44,13 @@ struct MemberChanges: ~Copyable {
             PendingChange(
                 id: request.id, change: change, check: QuorumCheck(asked: core.now, trial: core.raft.lastIndex.next),
                 expiry: min(request.deadline, core.now + core.limits.membershipTimeout)))
+    }
+
+    /// A change that nobody waits for. If it fails, its cause remains and brings it up again.
+    mutating func begin(own change: MemberChange, _ core: borrowing ReplicaCore) {
+        guard core.raft.role == .leader, changes.count < core.limits.maxMemberChanges, !changes.contains(where: { $0.change == change })
+        else { return }
+        changes.append(PendingChange(id: nil, change: change, check: QuorumCheck(), expiry: core.now + core.limits.changePatience))
     }
 
     /// Before a step of Raft: hands it the oldest change that is not in the log.
@@ -50,12 +62,16 @@ struct MemberChanges: ~Copyable {
                 continue
             }
             do throws(Configuration.ChangeFailure) {
-                let next = try core.raft.configuration.after(changes[place].change)
+                let next = try core.raft.configuration.after(changes[place].change, planting: core.limits.sabotage)
                 changes[place].newcomer = changes[place].change.newcomer(in: next)
                 guard next == core.raft.configuration else {
-                    core.input.configuration = next
+                    if isLearnerReady(for: changes[place], core) {
+                        core.input.configuration = next
+                    } else if core.now >= changes[place].patience {
+                        throw .learnerBehind
+                    }
                     core.input.quorumCheck = changes[place].check
-                    if case .remove(_, isForced: true) = changes[place].change { core.input.quorumCheck = nil }
+                    if changes[place].change.isForced { core.input.quorumCheck = nil }
                     // An idle cluster has no entry yet that would show a hung disk.
                     if next.voters != core.raft.configuration.voters, core.raft.lastIndex < changes[place].check.trial,
                         core.input.proposals.isEmpty
@@ -69,6 +85,13 @@ struct MemberChanges: ~Copyable {
                 endChange(place, .failed(Failure(error)), &core, into: &effects)
             }
         }
+    }
+
+    /// A learner is promoted only once it has everything that was in the log at the request, and one entry more (4.2.1).
+    private func isLearnerReady(for pending: PendingChange, _ core: borrowing ReplicaCore) -> Bool {
+        guard case .listed(.promote(let id)) = pending.change, let learner = core.raft.configuration[listed: id] else { return true }
+        if core.limits.sabotage == .promotedBehind { return true }
+        return core.raft.view.peers.contains { $0.id == learner.id && $0.match >= pending.check.trial }
     }
 
     /// After a step of Raft.
@@ -99,8 +122,7 @@ struct MemberChanges: ~Copyable {
     }
 
     private mutating func endChange(_ place: Int, _ result: Answer.Result, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
-        let change = changes.remove(at: place)
-        core.answer(change.id, size: 0, result, into: &effects)
+        if let id = changes.remove(at: place).id { core.answer(id, size: 0, result, into: &effects) }
     }
 
     /// Nil as long as it goes on.
@@ -135,13 +157,25 @@ struct MemberChanges: ~Copyable {
     }
 }
 
+extension Replica {
+    /// Has a leader make this change from its next step on.
+    public mutating func begin(own change: MemberChange) { membership.begin(own: change, core) }
+}
+
 extension MemberChange {
     /// Who is to vote once it has caught up, when `next` is what the change leads to.
     fileprivate func newcomer(in next: Configuration) -> MemberID? {
         switch self {
         case .add(let member): next[member.id]?.standing == .learner ? nil : member.id
         case .setVoting(true, let name): next[name: name]?.id
-        case .remove, .setVoting(false, _), .setPriority: nil
+        case .remove, .setVoting(false, _), .setPriority, .listed, .claim, .publish: nil
+        }
+    }
+
+    fileprivate var isForced: Bool {
+        switch self {
+        case .remove(_, let isForced), .listed(.remove(_, let isForced)): isForced
+        default: false
         }
     }
 }
@@ -157,12 +191,22 @@ extension Consensus.Refusal {
 }
 
 extension Configuration {
+    fileprivate func after(_ change: MemberChange, planting bug: Sabotage?) throws(ChangeFailure) -> Configuration {
+        let next = try after(change)
+        guard case .claim(_, let claimant) = change else { return next }
+        if bug == .reservationKept { return Configuration(members: next.members, removed: removed, reservations: reservations) }
+        return bug == .learnerPromotesItself ? try next.setting(.voter, of: claimant.name) : next
+    }
+
     package func after(_ change: MemberChange) throws(ChangeFailure) -> Configuration {
         switch change {
         case .add(let member): try adding(member)
         case .remove(let name, _): try removing(name: name)
         case .setVoting(let votes, let name): try setting(votes ? .voter : .learner, of: name)
         case .setPriority(let priority, let name): try setting(priority: priority, of: name)
+        case .listed(let change): try change.applied(to: self)
+        case .claim(let id, let claimant): try claiming(id, by: claimant)
+        case .publish(let member): publishing(member)
         }
     }
 }
@@ -175,7 +219,7 @@ extension Failure {
     static let newcomerRemoved = Failure(
         .failedPrecondition, "the member was removed, or made a learner, before it had caught up", notApplied: false)
 
-    init(_ failure: Configuration.ChangeFailure) {
+    public init(_ failure: Configuration.ChangeFailure) {
         let text =
             switch failure {
             case .nameTaken(let other):
@@ -189,6 +233,13 @@ extension Failure {
             case .removed(let id):
                 "member \(id) was removed from this cluster and cannot rejoin with its old data: start it with an empty data directory"
             case .tooMany: "the cluster is at its limit of \(Configuration.maxMembers) members"
+            case .tooLarge: "the member list would exceed its limit of \(Configuration.maxBytes >> 10) KiB"
+            case .unknownID: "no member has this id"
+            case .peerURLTaken: "another member, started or not, has this peer address"
+            case .tooManyLearners: "the cluster has as many learners as --max-learners allows"
+            case .notLearner: "the member is not a learner"
+            case .learnerBehind: "the learner has not caught up with the leader"
+            case .tooFewStarted: "too few voters have started: the cluster would have no quorum"
             }
         self.init(.failedPrecondition, text, notApplied: true)
     }

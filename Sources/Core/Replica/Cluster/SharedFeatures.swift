@@ -12,11 +12,13 @@ struct SharedFeatures: ~Copyable {
     private var greeted: [Greeting] = []
     /// This process began with the empty log of a new cluster.
     private let isFounder: Bool
+    /// What the configuration needed when this process started. Every member has it, or it would not be in that configuration.
+    private let foundingLevel: FeatureLevel
     /// When a leader may next propose a higher feature level or other settings.
     private var raisesLevelAt = Instant.zero
     private var checksSettingsAt = Instant.zero
 
-    init(isFounder: Bool) { self.isFounder = isFounder }
+    init(isFounder: Bool, foundingLevel: FeatureLevel) { (self.isFounder, self.foundingLevel) = (isFounder, foundingLevel) }
 
     func deadline(_ core: borrowing ReplicaCore) -> Instant { raisableLevel(core) == nil ? .never : raisesLevelAt }
 
@@ -29,7 +31,8 @@ struct SharedFeatures: ~Copyable {
     }
 
     private func automaticLevel(_ core: borrowing ReplicaCore) -> FeatureLevel {
-        isFounder && core.keyspace.featureLevel == .first ? core.limits.featureLevel : min(core.limits.featureLevel, .lastAutomatic)
+        if isFounder, core.keyspace.featureLevel == .first { return core.limits.featureLevel }
+        return min(core.limits.featureLevel, max(foundingLevel, .lastAutomatic))
     }
 
     /// The level to which a leader can take the cluster; nil when that is where it is, or as long as some member has not said
@@ -43,7 +46,7 @@ struct SharedFeatures: ~Copyable {
         for member in core.raft.configuration.members where member.id != core.raft.id {
             let level = greeted.first { $0.member == member.id }?.level
             if core.limits.sabotage == .levelRaisedUnasked, level == nil { continue }
-            shared = min(shared, level ?? .first)
+            shared = min(shared, level ?? foundingLevel)
         }
         return shared > core.keyspace.featureLevel ? shared : nil
     }

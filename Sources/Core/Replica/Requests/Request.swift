@@ -152,6 +152,10 @@ public enum MemberChange: Sendable, Equatable {
     /// Makes a voter of a learner, once it has caught up, or the other way round.
     case setVoting(Bool, name: String)
     case setPriority(UInt8, name: String)
+    case listed(ListedChange)
+    case claim(MemberID, by: Configuration.Member)
+    /// Records the name and URLs that a member announces.
+    case publish(Configuration.Member)
 }
 
 /// What became of a request.

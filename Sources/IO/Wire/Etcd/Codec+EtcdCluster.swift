@@ -3,23 +3,23 @@ import CProto
 import CProtobufC
 public import Consensus
 
-// etcd's Cluster service: its members have URLs, ours one address for all.
+// etcd's Cluster service.
 extension Wire.Codec {
     /// Whether the answer must be up to date.
     public func decodeEtcdMemberList(_ span: RawSpan) throws(Wire.DecodeFailure) -> Bool {
         try unpack(etcdserverpb__member_list_request__unpack, "MemberListRequest", span) { $0.linearizable != 0 }
     }
 
-    /// The addresses are nil where a URL is not `http://HOST:PORT`.
-    public func decodeEtcdMemberAdd(_ span: RawSpan) throws(Wire.DecodeFailure) -> (addresses: [HostPort]?, isLearner: Bool) {
+    /// The URLs are nil unless all are valid peer URLs.
+    public func decodeEtcdMemberAdd(_ span: RawSpan) throws(Wire.DecodeFailure) -> (urls: [String]?, isLearner: Bool) {
         try unpack(etcdserverpb__member_add_request__unpack, "MemberAddRequest", span) { request throws(Wire.DecodeFailure) in
-            (try Self.addresses(request.peerurls, request.n_peerurls), request.islearner != 0)
+            (Self.peerURLs(request.peerurls, request.n_peerurls), request.islearner != 0)
         }
     }
 
-    public func decodeEtcdMemberUpdate(_ span: RawSpan) throws(Wire.DecodeFailure) -> (id: MemberID, addresses: [HostPort]?) {
+    public func decodeEtcdMemberUpdate(_ span: RawSpan) throws(Wire.DecodeFailure) -> (id: MemberID, urls: [String]?) {
         try unpack(etcdserverpb__member_update_request__unpack, "MemberUpdateRequest", span) { request throws(Wire.DecodeFailure) in
-            (MemberID(request.id), try Self.addresses(request.peerurls, request.n_peerurls))
+            (MemberID(request.id), Self.peerURLs(request.peerurls, request.n_peerurls))
         }
     }
 
@@ -28,50 +28,47 @@ extension Wire.Codec {
         try unpack(etcdserverpb__member_remove_request__unpack, "MemberRemoveRequest", span) { MemberID($0.id) }
     }
 
-    private static let mostPeerURLs = 32
-
-    private static func addresses(
-        _ urls: UnsafePointer<ProtobufCBinaryData>?, _ count: Int
-    ) throws(Wire.DecodeFailure) -> [HostPort]? {
-        // Only the first is used. 8 KB of gzip hold 300,000.
-        guard count <= mostPeerURLs else { return nil }
-        var addresses: [HostPort] = []
-        for place in 0..<count {
-            let url = try urls![place].text("peerURLs")
-            guard let scheme = ["http://", "https://"].first(where: url.hasPrefix),
-                let address = HostPort(String(url.dropFirst(scheme.count)))
-            else { return nil }
-            addresses.append(address)
-        }
-        return addresses.isEmpty ? nil : addresses
+    private static func peerURLs(_ field: UnsafePointer<ProtobufCBinaryData>?, _ count: Int) -> [String]? {
+        (try? Wire.urls(field, count)).flatMap { Configuration.arePeerURLs($0) ? $0 : nil }
     }
 
-    /// What all calls but MemberAdd answer.
-    public func encodeEtcdMembers(_ members: [Configuration.Member], scheme: String, _ header: Wire.Etcd.Header) -> Bytes {
+    /// What all calls but MemberAdd answer. `scheme` makes URLs for members that have only an address.
+    public func encodeEtcdMembers(_ configuration: Configuration, scheme: String, _ header: Wire.Etcd.Header) -> Bytes {
         let message = arena.make(etcdserverpb__member_list_response__init)
         message.pointee.header = build(header)
-        (message.pointee.n_members, message.pointee.members) = build(members.map { build(etcd: $0, scheme) })
+        (message.pointee.n_members, message.pointee.members) = build(list(configuration, scheme))
         return pack(message)
     }
 
-    public func encodeEtcdMember(
-        added member: Configuration.Member, to members: [Configuration.Member], scheme: String, _ header: Wire.Etcd.Header
-    ) -> Bytes {
+    public func encodeEtcdMember(added id: MemberID, to configuration: Configuration, scheme: String, _ header: Wire.Etcd.Header) -> Bytes {
         let message = arena.make(etcdserverpb__member_add_response__init)
+        let members = list(configuration, scheme)
         message.pointee.header = build(header)
-        message.pointee.member = build(etcd: member, scheme)
-        (message.pointee.n_members, message.pointee.members) = build(members.map { build(etcd: $0, scheme) })
+        for member in members where member?.pointee.id == id.rawValue { message.pointee.member = member }
+        (message.pointee.n_members, message.pointee.members) = build(members)
         return pack(message)
     }
 
-    private func build(etcd member: Configuration.Member, _ scheme: String) -> UnsafeMutablePointer<Etcdserverpb__Member>? {
-        let message = arena.make(etcdserverpb__member__init)
-        message.pointee.id = member.id.rawValue
-        message.pointee.name = arena.copy(member.name)
-        let urls = build([arena.copy(scheme + member.address)])
-        (message.pointee.n_peerurls, message.pointee.peerurls) = urls
-        (message.pointee.n_clienturls, message.pointee.clienturls) = urls
-        message.pointee.islearner = member.isVoter ? 0 : 1
-        return message
+    /// In the order of their ids, as in etcd.
+    private func list(_ configuration: Configuration, _ scheme: String) -> [UnsafeMutablePointer<Etcdserverpb__Member>?] {
+        func entry(_ id: MemberID, _ name: String, at place: some PeerLocation, isLearner: Bool) -> UnsafeMutablePointer<
+            Etcdserverpb__Member
+        > {
+            let message = arena.make(etcdserverpb__member__init)
+            message.pointee.id = id.rawValue
+            message.pointee.name = arena.copy(name)
+            (message.pointee.n_peerurls, message.pointee.peerurls) = build(
+                urls: place.peerURLs.isEmpty ? [scheme + place.address] : place.peerURLs)
+            message.pointee.islearner = isLearner ? 1 : 0
+            return message
+        }
+        var entries = configuration.reservations.map { entry($0.id, $0.name, at: $0, isLearner: $0.isLearner) }
+        for member in configuration.members {
+            let message = entry(member.listedID, member.name, at: member, isLearner: member.isListedAsLearner)
+            let urls = member.clientURLs.isEmpty ? [scheme + member.address] : member.clientURLs
+            (message.pointee.n_clienturls, message.pointee.clienturls) = build(urls: urls)
+            entries.append(message)
+        }
+        return entries.sorted { $0.pointee.id < $1.pointee.id }
     }
 }

@@ -30,6 +30,7 @@ extension Wire {
         /// What can be read of earlier revisions.
         public var history = HistoryStatus()
         public var members: [Configuration.Member] = []
+        public var reservations: [Configuration.Reservation] = []
         /// The software's.
         public var version = ""
         public var uptimeMs: UInt64 = 0
@@ -37,6 +38,8 @@ extension Wire {
         public var memberID: MemberID = 0
         public var clusterID: ClusterID = 0
         public var address = ""
+        /// Empty when peers use `address`.
+        public var peerAddress = ""
         /// A committed change has taken it out of its cluster.
         public var isRemoved = false
         /// Negative: the certificate has ended. Nil without TLS.
@@ -158,6 +161,8 @@ extension Wire {
         public var isLearner: Bool
         /// RemoveServer: whether or not the majority of those who remain has been heard from.
         public var isForced: Bool
+        /// AddServer: the new member asks for itself.
+        public var isFromNewcomer = false
 
         public init(name: String, address: String, isLearner: Bool = false, isForced: Bool = false) {
             self.name = name

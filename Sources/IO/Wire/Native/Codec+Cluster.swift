@@ -25,6 +25,8 @@ extension Wire.Codec {
         message.pointee.compacted_revision = status.history.compacted
         message.pointee.history = build(status.history)
         (message.pointee.n_members, message.pointee.members) = build(status.members.map(build))
+        (message.pointee.n_reservations, message.pointee.reservations) = build(status.reservations.map(build(reservation:)))
+        message.pointee.peer_address = arena.copy(status.peerAddress)
         message.pointee.version = arena.copy(status.version)
         message.pointee.uptime_ms = status.uptimeMs
         message.pointee.name = arena.copy(status.name)
@@ -83,6 +85,8 @@ extension Wire.Codec {
             status.history.limits = HistoryLimits(ageMs: history?.age_ms ?? 0, bytes: history?.bytes ?? 0)
             status.history.bytes = history?.bytes_in_use ?? 0
             for number in 0..<message.n_members { status.members.append(try message.members[number]!.pointee.member) }
+            status.reservations = try Wire.reservations(message.reservations, message.n_reservations)
+            status.peerAddress = try message.peer_address.text("peer_address")
             status.version = try message.version.text("version")
             status.uptimeMs = message.uptime_ms
             status.name = try message.name.text("name")
@@ -138,15 +142,18 @@ extension Wire.Codec {
         message.pointee.name = arena.copy(change.name)
         message.pointee.address = arena.copy(change.address)
         message.pointee.learner = change.isLearner ? 1 : 0
+        message.pointee.from_newcomer = change.isFromNewcomer ? 1 : 0
         return pack(message)
     }
 
     public func decodeChange(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.ChangeRequest {
         try unpack(swiftwater__v1__add_server_request__unpack, "change of servers", span) {
             message throws(Wire.DecodeFailure) in
-            Wire.ChangeRequest(
+            var request = Wire.ChangeRequest(
                 name: try message.name.text("name"), address: try message.address.text("address"),
                 isLearner: message.learner != 0)
+            request.isFromNewcomer = message.from_newcomer != 0
+            return request
         }
     }
 

@@ -8,6 +8,7 @@ extension Wire.Codec {
     func build(_ logged: PlacedConfiguration) -> UnsafeMutablePointer<Swiftwater__V1__Configuration> {
         let message = arena.make(swiftwater__v1__configuration__init)
         (message.pointee.n_members, message.pointee.members) = build(logged.configuration.members.map(build))
+        (message.pointee.n_reservations, message.pointee.reservations) = build(logged.configuration.reservations.map(build(reservation:)))
         message.pointee.index = logged.index.rawValue
         return message
     }
@@ -20,8 +21,23 @@ extension Wire.Codec {
         message.pointee.voter = member.isVoter ? 1 : 0
         message.pointee.standing = Swiftwater__V1__Standing(member.standing)
         message.pointee.priority = UInt32(member.priority)
+        (message.pointee.n_peer_urls, message.pointee.peer_urls) = build(urls: member.peerURLs)
+        (message.pointee.n_client_urls, message.pointee.client_urls) = build(urls: member.clientURLs)
+        message.pointee.claimed_id = member.claimed?.rawValue ?? 0
         return message
     }
+
+    func build(reservation: Configuration.Reservation) -> UnsafeMutablePointer<Swiftwater__V1__Reservation>? {
+        let message = arena.make(swiftwater__v1__reservation__init)
+        message.pointee.id = reservation.id.rawValue
+        message.pointee.name = arena.copy(reservation.name)
+        message.pointee.address = arena.copy(reservation.address)
+        (message.pointee.n_peer_urls, message.pointee.peer_urls) = build(urls: reservation.peerURLs)
+        message.pointee.learner = reservation.isLearner ? 1 : 0
+        return message
+    }
+
+    func build(urls: [String]) -> (Int, UnsafeMutablePointer<ProtobufCBinaryData>) { build(urls.map { arena.copy($0) }) }
 
     /// A repeated field in the arena, and how many elements it has: numbers, bytes, or messages that are there already.
     func build<Element: BitwiseCopyable>(_ elements: [Element]) -> (Int, UnsafeMutablePointer<Element>) {
@@ -34,6 +50,28 @@ extension Wire.Codec {
 extension Wire {
     /// The most members that a configuration may have.
     public static let maxMembers = 1_000
+
+    static func urls(_ field: UnsafePointer<ProtobufCBinaryData>?, _ count: Int) throws(DecodeFailure) -> [String] {
+        guard count <= Configuration.maxURLs else { throw .inconsistent("\(count) URLs: at most \(Configuration.maxURLs) are allowed") }
+        var urls: [String] = []
+        for url in UnsafeBufferPointer(start: field, count: count) { urls.append(try url.text("URL")) }
+        guard urls.allSatisfy(Configuration.isURL) else { throw .malformed("URL") }
+        return urls
+    }
+
+    static func reservations(
+        _ field: UnsafePointer<UnsafeMutablePointer<Swiftwater__V1__Reservation>?>?, _ count: Int
+    ) throws(DecodeFailure) -> [Configuration.Reservation] {
+        guard count <= maxMembers else { throw .inconsistent("\(count) reservations: at most \(maxMembers) are allowed") }
+        var list: [Configuration.Reservation] = []
+        for message in UnsafeBufferPointer(start: field, count: count).compactMap({ $0?.pointee }) {
+            list.append(
+                Configuration.Reservation(
+                    id: MemberID(message.id), name: try message.name.text("name"), address: try message.address.text("address"),
+                    peerURLs: try urls(message.peer_urls, message.n_peer_urls), isLearner: message.learner != 0))
+        }
+        return list
+    }
 }
 
 extension Swiftwater__V1__Configuration {
@@ -47,7 +85,8 @@ extension Swiftwater__V1__Configuration {
             if let member = Configuration.duplicate(among: list) {
                 throw .inconsistent("member \(member.name) (\(member.id)) occurs twice in the configuration")
             }
-            return PlacedConfiguration(index: Index(index), configuration: Configuration(members: list))
+            let reserved = try Wire.reservations(reservations, n_reservations)
+            return PlacedConfiguration(index: Index(index), configuration: Configuration(members: list, reservations: reserved))
         }
     }
 }
@@ -56,9 +95,13 @@ extension Swiftwater__V1__Member {
     var member: Configuration.Member {
         get throws(Wire.DecodeFailure) {
             guard let priority = UInt8(exactly: priority) else { throw .inconsistent("a priority of \(priority)") }
-            return Configuration.Member(
+            var member = Configuration.Member(
                 id: MemberID(id), name: try name.text("name"), address: try address.text("address"),
                 standing: known(standing, voter: voter != 0), priority: priority)
+            member.peerURLs = try Wire.urls(peer_urls, n_peer_urls)
+            member.clientURLs = try Wire.urls(client_urls, n_client_urls)
+            member.claimed = claimed_id == 0 ? nil : MemberID(claimed_id)
+            return member
         }
     }
 

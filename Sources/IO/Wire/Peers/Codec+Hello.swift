@@ -23,6 +23,8 @@ extension Wire.Codec {
         message.pointee.feature_level = hello.featureLevel.rawValue
         message.pointee.removed = hello.isReceiverRemoved ? 1 : 0
         message.pointee.succession = build(hello.succession)
+        (message.pointee.n_peer_urls, message.pointee.peer_urls) = build(urls: hello.peerURLs)
+        (message.pointee.n_client_urls, message.pointee.client_urls) = build(urls: hello.clientURLs)
         return pack(message)
     }
 
@@ -40,7 +42,7 @@ extension Wire.Codec {
             for number in 0..<message.n_features { features.append(try message.features[number].text("features")) }
             var founders: [String] = []
             for number in 0..<message.n_founders { founders.append(try message.founders[number].text("founders")) }
-            return Hello(
+            var hello = Hello(
                 cluster: ClusterID(message.cluster), group: message.group, from: MemberID(message.from),
                 to: MemberID(message.to),
                 protocolVersions: (0..<message.n_protocol_versions).map { message.protocol_versions[$0] },
@@ -51,6 +53,9 @@ extension Wire.Codec {
                 version: try message.version.text("version"), founders: founders,
                 featureLevel: FeatureLevel(rawValue: max(FeatureLevel.first.rawValue, message.feature_level)),
                 isReceiverRemoved: message.removed != 0, succession: try message.succession.succession)
+            hello.peerURLs = try Wire.urls(message.peer_urls, message.n_peer_urls)
+            hello.clientURLs = try Wire.urls(message.client_urls, message.n_client_urls)
+            return hello
         }
     }
 }

@@ -50,3 +50,4 @@ extension Swiftwater__V1__ProposeResponse: RaftMessage {}
 extension Swiftwater__V1__ReadIndexRequest: RaftMessage {}
 extension Swiftwater__V1__ReadIndexResponse: RaftMessage {}
 extension Swiftwater__V1__FetchRequest: RaftMessage {}
+extension Swiftwater__V1__ChangeMembersRequest: RaftMessage {}

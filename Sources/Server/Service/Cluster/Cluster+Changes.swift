@@ -13,12 +13,20 @@ import Wire
 extension Cluster {
     public typealias Changed = (Wire.ChangeResponse) -> Void
 
-    public func add(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+    public func add(_ call: Call, _ request: Wire.ChangeRequest, then reply: @escaping Changed) {
+        let then: Changed = { [self] response in
+            var response = response
+            if request.isFromNewcomer { response.leaderHint = leader.flatMap { configuration[$0]?.address } ?? "" }
+            reply(response)
+        }
         guard isLeader else { return then(response(.notLeader, to: call)) }
         guard MemberOptions.isName(request.name) else {
             return call.fail(Failure(.invalidArgument, "'\(request.name)' is not a valid member name"))
         }
-        guard let address = HostPort(request.address.bareAddress) else {
+        // Clients know a member by its client address.
+        let known = request.isFromNewcomer ? nil : configuration[name: request.name]
+        let peerAddress = known?.clientAddress == request.address.bareAddress ? known?.address : nil
+        guard let address = HostPort(peerAddress ?? request.address.bareAddress) else {
             return call.fail(Failure(.invalidArgument, "'\(request.address)' is not a valid HOST:PORT"))
         }
         call.visit?.note("add member \(request.name) at \(address)")
@@ -31,7 +39,7 @@ extension Cluster {
         engine.input.newcomers.append(
             Newcomer(
                 id: call.store.requests.expect(waiter(call, then)), deadline: deadline(of: call), name: request.name,
-                address: address.description, isLearner: request.isLearner))
+                address: address.description, isLearner: request.isLearner, isOwnRequest: request.isFromNewcomer))
     }
 
     public func remove(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
@@ -65,7 +73,7 @@ extension Cluster {
             let message = removes ? call.codec.encode(removal: request) : call.codec.encode(request)
             let token = call.visit?.token ?? call.exchange.metadata("token") ?? call.exchange.metadata("authorization")
             let patience = call.deadline == .never ? .seconds(60) : call.deadline - loop.now
-            callOut(for: call, to: leader.address, token: token, path, message, within: patience) { result in
+            callOut(for: call, to: leader.endpoint, token: token, path, message, within: patience) { result in
                 guard result.status.isOK else { return call.fail(result.status) }
                 let response = result.decoded { (span) throws(Wire.DecodeFailure) in try call.codec.decodeChangeResponse(span) }
                 call.value(of: response.mapError { _ in .noLeader }).map(then)
@@ -73,20 +81,28 @@ extension Cluster {
         }
     }
 
-    /// Asks the server at `address` for its name.
-    public func name(ofServerAt address: String, for call: Call, then: @escaping (String) -> Void) {
+    /// Gives the name of a server that runs at `address` and waits to be added; nil when its place is to be reserved instead.
+    public func name(ofServerAt address: String, for call: Call, then: @escaping (String?) -> Void) {
         let hello = call.codec.encode(engine.node.hello(to: 0))
-        callOut(for: call, to: address, .hello, hello, within: PeerConnection.helloTimeout) { [self] result in
+        callOut(for: call, to: address, .hello, hello, within: hasReservations ? .milliseconds(500) : PeerConnection.helloTimeout) {
+            [self] result in
+            if hasReservations {
+                return then(
+                    (try? result.hello.get()).flatMap { $0.cluster == id && !engine.node.replica.hasRemoved($0.from) ? $0.name : nil })
+            }
             let advice = "swiftwaterd --name NAME --data-dir EMPTY-DIR --listen \(address) --join \(engine.node.address)"
             let name = result.hello.map(\.name).mapError {
-                Failure(.failedPrecondition, "no member answers at \(address) (\($0.reason)). A new member adds itself: \(advice)")
+                Failure(
+                    .failedPrecondition,
+                    "no member answers at \(address) (\($0.reason)). Until swiftwater upgrade finalize has run, a new member adds itself: \(advice)"
+                )
             }
             call.value(of: name).map(then)
         }
     }
 
     /// Each such call opens a connection. Many would take the descriptors that the disk needs.
-    private func callOut(
+    func callOut(
         for call: Call, to address: String, token: String? = nil, _ path: MethodPath, _ request: Bytes, within patience: Interval,
         then: @escaping (UnaryResult) -> Void
     ) {
@@ -100,7 +116,9 @@ extension Cluster {
     }
 
     private func wrongAddress(in request: Wire.ChangeRequest) -> Failure? {
-        guard let known = configuration[name: request.name], !request.address.isEmpty, request.address.bareAddress != known.address else {
+        guard let known = configuration[name: request.name], !request.address.isEmpty,
+            ![known.address, known.clientAddress].contains(request.address.bareAddress)
+        else {
             return nil
         }
         return Failure(.invalidArgument, "'\(known.name)' is at \(known.address), not at \(request.address)")
@@ -127,8 +145,8 @@ extension Cluster {
     private func response(_ status: Wire.ChangeStatus, _ message: String = "", to call: Call) -> Wire.ChangeResponse {
         // To gRPC all of these are OK.
         if status != .ok { call.visit?.outcome = status == .notLeader ? "NOT_LEADER" : "DEADLINE_EXCEEDED" }
-        let placed = PlacedConfiguration(index: engine.node.replica.configurationIndex, configuration: configuration)
+        let placed = PlacedConfiguration(index: engine.node.replica.configurationIndex, configuration: configuration.forClients)
         return Wire.ChangeResponse(
-            status: status, leaderHint: leader.flatMap { configuration[$0]?.address } ?? "", configuration: placed, message: message)
+            status: status, leaderHint: leader.flatMap { configuration[$0]?.clientAddress } ?? "", configuration: placed, message: message)
     }
 }

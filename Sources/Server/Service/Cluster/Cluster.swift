@@ -16,6 +16,9 @@ public final class Cluster {
     private let startedAt: Instant
     public let id: ClusterID
     public let memberID: MemberID
+    /// This member's id in etcd's API. It outlasts the member's removal.
+    public private(set) var listedID: MemberID
+    private var configurationChanges = 0
     /// These three are as of the last turn.
     public private(set) var leader: MemberID?
     public private(set) var term: Term
@@ -27,6 +30,7 @@ public final class Cluster {
     init(_ loop: Loop, _ engine: Engine, options: MemberOptions) {
         (self.loop, self.engine, self.options, startedAt) = (loop, engine, options, loop.now)
         (id, memberID) = (engine.node.identity.cluster, engine.node.identity.member)
+        listedID = engine.node.replica.configuration[memberID]?.listedID ?? memberID
         (term, isRemoved) = (engine.node.replica.term, engine.node.replica.isRemoved)
     }
 
@@ -36,6 +40,9 @@ public final class Cluster {
         if present != nil, present != leader { (leaderChanges, firstLeaderAt) = (leaderChanges + 1, firstLeaderAt ?? loop.now) }
         (leader, term, isRemoved) = (present, engine.node.replica.term, engine.node.replica.isRemoved)
         leaderlessSince = leader == nil ? leaderlessSince ?? loop.now : nil
+        guard configurationChanges != engine.node.replica.configurationChanges else { return }
+        configurationChanges = engine.node.replica.configurationChanges
+        listedID = configuration[memberID]?.listedID ?? listedID
     }
 
     /// A new cluster has no history and no revisions until its first leader has raised the feature level. One that stays below that
@@ -43,6 +50,7 @@ public final class Cluster {
     var isFounding: Bool { engine.node.replica.featureLevel < .history && firstLeaderAt.map { loop.now - $0 < .seconds(3) } == true }
 
     public var configuration: Configuration { engine.node.replica.configuration }
+    public func listedID(of id: MemberID) -> MemberID { id == memberID ? listedID : configuration[id]?.listedID ?? id }
     public var isLeader: Bool { engine.node.replica.role == .leader }
     /// This member lags because its disk hangs or is full.
     public var lagsByDisk: Bool { engine.node.replica.lagsByDisk }
@@ -68,6 +76,7 @@ public final class Cluster {
         if engine.input.turns[0].uncallable != nil { return "this member receives messages from its leader, but cannot connect to it" }
         if engine.node.replica.leader == nil { return "no leader is known" }
         if engine.node.replica.isWarmingUp { return "this member has not caught up since it started" }
+        if !engine.node.isListed { return "the member list does not show this member's role and URLs yet" }
         // A leader stays ready. Otherwise all members could be unready at once.
         if engine.node.replica.hasBacklog, engine.node.replica.role != .leader {
             return "this member is over a second behind in applying its log"
@@ -90,7 +99,7 @@ public final class Cluster {
             }
         status.term = view.term
         status.leader = leader?.name ?? ""
-        status.leaderAddress = leader?.address ?? ""
+        status.leaderAddress = leader?.clientAddress ?? ""
         status.firstLogIndex = view.lastIndex == 0 ? 0 : engine.node.replica.firstIndex
         status.lastLogIndex = view.lastIndex
         status.commitIndex = view.commitIndex
@@ -100,14 +109,16 @@ public final class Cluster {
         status.featureLevel = UInt64(engine.node.replica.featureLevel.rawValue)
         status.supportedFeatureLevel = UInt64(engine.node.replica.highestFeatureLevel.rawValue)
         (status.storeBytes, status.quotaBytes) = (UInt64(engine.node.replica.space.usedBytes), UInt64(engine.node.replica.space.quotaBytes))
-        status.members = view.configuration.members
+        status.members = view.configuration.forClients.members
+        status.reservations = view.configuration.reservations
         status.version = softwareVersion
         status.uptimeMs = (loop.now - startedAt).nanoseconds / 1_000_000
         status.name = engine.node.identity.name
         status.memberID = engine.node.identity.member
         status.clusterID = engine.node.identity.cluster
-        status.address = engine.node.address
         status.certificateSecondsLeft = options.credentialStores.compactMap { $0.current.own?.secondsLeft }.min()
+        status.address = Configuration.Member.clientAddress(among: engine.node.advertisement.clientURLs) ?? engine.node.address
+        if status.address != engine.node.address { status.peerAddress = engine.node.address }
         status.isRemoved = engine.node.replica.isRemoved
         if engine.node.replica.hasLostEntries {
             status.lostEntries.append(Wire.LostEntries(name: status.name, through: engine.node.replica.lostThrough, isRestored: false))
@@ -119,5 +130,14 @@ public final class Cluster {
         }
         status.objections = engine.node.objections.map(Wire.Objection.init)
         return status
+    }
+}
+
+extension Configuration {
+    /// With each member's client address as its `address`, which clients of every release dial.
+    var forClients: Configuration {
+        var listed = members
+        for place in listed.indices { listed[place].address = listed[place].clientAddress }
+        return Configuration(members: listed, reservations: reservations)
     }
 }

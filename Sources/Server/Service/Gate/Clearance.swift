@@ -78,7 +78,9 @@ extension Clearance {
         "swiftwater.v1.Mirror": [.data: ["Follow"]],
         "swiftwater.v1.Fault": [.user: ["ListFaults"], .administer: ["SetLinks", "DropNext", "Heal", "ExpireElectionTimer"]],
         "swiftwater.v1.Raft": [
-            .peer: ["Hello", "RequestVote", "AppendEntries", "InstallSnapshot", "TimeoutNow", "Propose", "ReadIndex", "Fetch"]
+            .peer: [
+                "Hello", "RequestVote", "AppendEntries", "InstallSnapshot", "TimeoutNow", "Propose", "ReadIndex", "Fetch", "ChangeMembers",
+            ]
         ],
         "etcdserverpb.KV": [.data: ["Range", "RangeStream", "Put", "DeleteRange", "Txn"], .administer: ["Compact"]],
         "etcdserverpb.Watch": [.data: ["Watch"]],

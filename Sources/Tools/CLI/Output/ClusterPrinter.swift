@@ -136,7 +136,7 @@ struct ClusterPrinter: Sendable {
 
     // MARK: members
 
-    func members(_ members: [Configuration.Member], leader: String) -> Printed {
+    func members(_ members: [Configuration.Member], unstarted: [Configuration.Reservation] = [], leader: String) -> Printed {
         let members = members.sorted { $0.name < $1.name }
         guard style != .json else {
             let list = members.map { member in
@@ -145,7 +145,11 @@ struct ClusterPrinter: Sendable {
                     ("standing", "\(member.standing)"), ("leader", member.name == leader),
                 ])
             }
-            return Printed(line: JSONText.of([("members", list)]).text)
+            guard !unstarted.isEmpty else { return Printed(line: JSONText.of([("members", list)]).text) }
+            let reserved = unstarted.map {
+                JSONText.of([("name", $0.label), ("address", $0.address), ("id", "\($0.id)"), ("learner", $0.isLearner)])
+            }
+            return Printed(line: JSONText.of([("members", list), ("unstarted", reserved)]).text)
         }
         var table = TextTable([("NAME", .left), ("ADDRESS", .left), ("ID", .left), ("VOTES", .left)])
         for member in members {
@@ -153,6 +157,7 @@ struct ClusterPrinter: Sendable {
                 [member.name, member.address, "\(member.id)", Self.votes(member.standing)],
                 note: member.name == leader ? "leader" : nil)
         }
+        for place in unstarted { table.add([place.label, place.address, "\(place.id)", "no (not started)"], note: nil) }
         return Printed(lines: table.lines)
     }
 

@@ -52,6 +52,51 @@ void   swiftwater__v1__member__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__member__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__reservation__init
+                     (Swiftwater__V1__Reservation         *message)
+{
+  static const Swiftwater__V1__Reservation init_value = SWIFTWATER__V1__RESERVATION__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__reservation__get_packed_size
+                     (const Swiftwater__V1__Reservation *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__reservation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__reservation__pack
+                     (const Swiftwater__V1__Reservation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__reservation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__reservation__pack_to_buffer
+                     (const Swiftwater__V1__Reservation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__reservation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Reservation *
+       swiftwater__v1__reservation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Reservation *)
+     protobuf_c_message_unpack (&swiftwater__v1__reservation__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__reservation__free_unpacked
+                     (Swiftwater__V1__Reservation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__reservation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__configuration__init
                      (Swiftwater__V1__Configuration         *message)
 {
@@ -1087,7 +1132,7 @@ void   swiftwater__v1__backup_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor swiftwater__v1__member__field_descriptors[6] =
+static const ProtobufCFieldDescriptor swiftwater__v1__member__field_descriptors[9] =
 {
   {
     "id",
@@ -1161,11 +1206,50 @@ static const ProtobufCFieldDescriptor swiftwater__v1__member__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "peer_urls",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Member, n_peer_urls),
+    offsetof(Swiftwater__V1__Member, peer_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "client_urls",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Member, n_client_urls),
+    offsetof(Swiftwater__V1__Member, client_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "claimed_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Member, claimed_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__member__field_indices_by_name[] = {
   2,   /* field[2] = address */
+  8,   /* field[8] = claimed_id */
+  7,   /* field[7] = client_urls */
   0,   /* field[0] = id */
   1,   /* field[1] = name */
+  6,   /* field[6] = peer_urls */
   5,   /* field[5] = priority */
   4,   /* field[4] = standing */
   3,   /* field[3] = voter */
@@ -1173,7 +1257,7 @@ static const unsigned swiftwater__v1__member__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__member__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__member__descriptor =
 {
@@ -1183,14 +1267,104 @@ const ProtobufCMessageDescriptor swiftwater__v1__member__descriptor =
   "Swiftwater__V1__Member",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Member),
-  6,
+  9,
   swiftwater__v1__member__field_descriptors,
   swiftwater__v1__member__field_indices_by_name,
   1,  swiftwater__v1__member__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__member__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__configuration__field_descriptors[2] =
+static const ProtobufCFieldDescriptor swiftwater__v1__reservation__field_descriptors[5] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Reservation, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Reservation, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "address",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Reservation, address),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "peer_urls",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__Reservation, n_peer_urls),
+    offsetof(Swiftwater__V1__Reservation, peer_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "learner",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Reservation, learner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__reservation__field_indices_by_name[] = {
+  2,   /* field[2] = address */
+  0,   /* field[0] = id */
+  4,   /* field[4] = learner */
+  1,   /* field[1] = name */
+  3,   /* field[3] = peer_urls */
+};
+static const ProtobufCIntRange swiftwater__v1__reservation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__reservation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Reservation",
+  "Reservation",
+  "Swiftwater__V1__Reservation",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Reservation),
+  5,
+  swiftwater__v1__reservation__field_descriptors,
+  swiftwater__v1__reservation__field_indices_by_name,
+  1,  swiftwater__v1__reservation__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__reservation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__configuration__field_descriptors[3] =
 {
   {
     "members",
@@ -1216,15 +1390,28 @@ static const ProtobufCFieldDescriptor swiftwater__v1__configuration__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reservations",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__Configuration, n_reservations),
+    offsetof(Swiftwater__V1__Configuration, reservations),
+    &swiftwater__v1__reservation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__configuration__field_indices_by_name[] = {
   1,   /* field[1] = index */
   0,   /* field[0] = members */
+  2,   /* field[2] = reservations */
 };
 static const ProtobufCIntRange swiftwater__v1__configuration__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor =
 {
@@ -1234,7 +1421,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor =
   "Swiftwater__V1__Configuration",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__Configuration),
-  2,
+  3,
   swiftwater__v1__configuration__field_descriptors,
   swiftwater__v1__configuration__field_indices_by_name,
   1,  swiftwater__v1__configuration__number_ranges,
@@ -1259,7 +1446,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[26] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[28] =
 {
   {
     "role",
@@ -1573,6 +1760,30 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reservations",
+    28,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__StatusResponse, n_reservations),
+    offsetof(Swiftwater__V1__StatusResponse, reservations),
+    &swiftwater__v1__reservation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "peer_address",
+    29,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, peer_address),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -1592,8 +1803,10 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   6,   /* field[6] = members */
   9,   /* field[9] = name */
   21,   /* field[21] = objections */
+  27,   /* field[27] = peer_address */
   25,   /* field[25] = quota_bytes */
   16,   /* field[16] = removed */
+  26,   /* field[26] = reservations */
   14,   /* field[14] = revision */
   0,   /* field[0] = role */
   24,   /* field[24] = store_bytes */
@@ -1606,7 +1819,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 26 }
+  { 0, 28 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -1616,7 +1829,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  26,
+  28,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
@@ -2190,7 +2403,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__logged_leases__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__logged_leases__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__add_server_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor swiftwater__v1__add_server_request__field_descriptors[4] =
 {
   {
     "name",
@@ -2228,16 +2441,29 @@ static const ProtobufCFieldDescriptor swiftwater__v1__add_server_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "from_newcomer",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AddServerRequest, from_newcomer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__add_server_request__field_indices_by_name[] = {
   1,   /* field[1] = address */
+  3,   /* field[3] = from_newcomer */
   2,   /* field[2] = learner */
   0,   /* field[0] = name */
 };
 static const ProtobufCIntRange swiftwater__v1__add_server_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__add_server_request__descriptor =
 {
@@ -2247,7 +2473,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__add_server_request__descriptor 
   "Swiftwater__V1__AddServerRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AddServerRequest),
-  3,
+  4,
   swiftwater__v1__add_server_request__field_descriptors,
   swiftwater__v1__add_server_request__field_indices_by_name,
   1,  swiftwater__v1__add_server_request__number_ranges,

@@ -1042,6 +1042,51 @@ void   swiftwater__v1__stretch__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__stretch__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__change_members_request__init
+                     (Swiftwater__V1__ChangeMembersRequest         *message)
+{
+  static const Swiftwater__V1__ChangeMembersRequest init_value = SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__change_members_request__get_packed_size
+                     (const Swiftwater__V1__ChangeMembersRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__change_members_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__change_members_request__pack
+                     (const Swiftwater__V1__ChangeMembersRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__change_members_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__change_members_request__pack_to_buffer
+                     (const Swiftwater__V1__ChangeMembersRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__change_members_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ChangeMembersRequest *
+       swiftwater__v1__change_members_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ChangeMembersRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__change_members_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__change_members_request__free_unpacked
+                     (Swiftwater__V1__ChangeMembersRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__change_members_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor swiftwater__v1__entry__field_descriptors[9] =
 {
   {
@@ -1184,7 +1229,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__entry__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[15] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descriptors[17] =
 {
   {
     "cluster",
@@ -1366,9 +1411,34 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "peer_urls",
+    18,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__HelloRequest, n_peer_urls),
+    offsetof(Swiftwater__V1__HelloRequest, peer_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "client_urls",
+    19,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__HelloRequest, n_client_urls),
+    offsetof(Swiftwater__V1__HelloRequest, client_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_request__field_indices_by_name[] = {
   8,   /* field[8] = address */
+  16,   /* field[16] = client_urls */
   0,   /* field[0] = cluster */
   9,   /* field[9] = configuration */
   6,   /* field[6] = entry_kinds */
@@ -1378,6 +1448,7 @@ static const unsigned swiftwater__v1__hello_request__field_indices_by_name[] = {
   2,   /* field[2] = from */
   1,   /* field[1] = group */
   7,   /* field[7] = name */
+  15,   /* field[15] = peer_urls */
   4,   /* field[4] = protocol_versions */
   13,   /* field[13] = removed */
   14,   /* field[14] = succession */
@@ -1389,7 +1460,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_request__number_ranges[3 + 
   { 1, 0 },
   { 6, 4 },
   { 16, 13 },
-  { 0, 15 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
 {
@@ -1399,14 +1470,14 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_request__descriptor =
   "Swiftwater__V1__HelloRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloRequest),
-  15,
+  17,
   swiftwater__v1__hello_request__field_descriptors,
   swiftwater__v1__hello_request__field_indices_by_name,
   3,  swiftwater__v1__hello_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__hello_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[15] =
+static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_descriptors[17] =
 {
   {
     "cluster",
@@ -1588,9 +1659,34 @@ static const ProtobufCFieldDescriptor swiftwater__v1__hello_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "peer_urls",
+    18,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__HelloResponse, n_peer_urls),
+    offsetof(Swiftwater__V1__HelloResponse, peer_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "client_urls",
+    19,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__HelloResponse, n_client_urls),
+    offsetof(Swiftwater__V1__HelloResponse, client_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__hello_response__field_indices_by_name[] = {
   8,   /* field[8] = address */
+  16,   /* field[16] = client_urls */
   0,   /* field[0] = cluster */
   9,   /* field[9] = configuration */
   6,   /* field[6] = entry_kinds */
@@ -1600,6 +1696,7 @@ static const unsigned swiftwater__v1__hello_response__field_indices_by_name[] = 
   2,   /* field[2] = from */
   1,   /* field[1] = group */
   7,   /* field[7] = name */
+  15,   /* field[15] = peer_urls */
   4,   /* field[4] = protocol_versions */
   13,   /* field[13] = removed */
   14,   /* field[14] = succession */
@@ -1611,7 +1708,7 @@ static const ProtobufCIntRange swiftwater__v1__hello_response__number_ranges[3 +
   { 1, 0 },
   { 6, 4 },
   { 16, 13 },
-  { 0, 15 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
 {
@@ -1621,7 +1718,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descriptor =
   "Swiftwater__V1__HelloResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__HelloResponse),
-  15,
+  17,
   swiftwater__v1__hello_response__field_descriptors,
   swiftwater__v1__hello_response__field_indices_by_name,
   3,  swiftwater__v1__hello_response__number_ranges,
@@ -3989,6 +4086,208 @@ const ProtobufCMessageDescriptor swiftwater__v1__stretch__descriptor =
   swiftwater__v1__stretch__field_indices_by_name,
   1,  swiftwater__v1__stretch__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__stretch__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue swiftwater__v1__change_members_request__kind__enum_values_by_number[5] =
+{
+  { "KIND_UNSPECIFIED", "SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_UNSPECIFIED", 0 },
+  { "KIND_RESERVE", "SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_RESERVE", 1 },
+  { "KIND_MOVE", "SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_MOVE", 2 },
+  { "KIND_PROMOTE", "SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_PROMOTE", 3 },
+  { "KIND_REMOVE", "SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_REMOVE", 4 },
+};
+static const ProtobufCIntRange swiftwater__v1__change_members_request__kind__value_ranges[] = {
+{0, 0},{0, 5}
+};
+static const ProtobufCEnumValueIndex swiftwater__v1__change_members_request__kind__enum_values_by_name[5] =
+{
+  { "KIND_MOVE", 2 },
+  { "KIND_PROMOTE", 3 },
+  { "KIND_REMOVE", 4 },
+  { "KIND_RESERVE", 1 },
+  { "KIND_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor swiftwater__v1__change_members_request__kind__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ChangeMembersRequest.Kind",
+  "Kind",
+  "Swiftwater__V1__ChangeMembersRequest__Kind",
+  "swiftwater.v1",
+  5,
+  swiftwater__v1__change_members_request__kind__enum_values_by_number,
+  5,
+  swiftwater__v1__change_members_request__kind__enum_values_by_name,
+  1,
+  swiftwater__v1__change_members_request__kind__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__change_members_request__field_descriptors[11] =
+{
+  {
+    "cluster",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, cluster),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, group),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "from",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, from),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "to",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, to),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "term",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kind",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, kind),
+    &swiftwater__v1__change_members_request__kind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "listed_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, listed_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "peer_urls",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Swiftwater__V1__ChangeMembersRequest, n_peer_urls),
+    offsetof(Swiftwater__V1__ChangeMembersRequest, peer_urls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "learner",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, learner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_learners",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, max_learners),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "force",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ChangeMembersRequest, force),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__change_members_request__field_indices_by_name[] = {
+  0,   /* field[0] = cluster */
+  10,   /* field[10] = force */
+  2,   /* field[2] = from */
+  1,   /* field[1] = group */
+  5,   /* field[5] = kind */
+  8,   /* field[8] = learner */
+  6,   /* field[6] = listed_id */
+  9,   /* field[9] = max_learners */
+  7,   /* field[7] = peer_urls */
+  4,   /* field[4] = term */
+  3,   /* field[3] = to */
+};
+static const ProtobufCIntRange swiftwater__v1__change_members_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 11 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__change_members_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ChangeMembersRequest",
+  "ChangeMembersRequest",
+  "Swiftwater__V1__ChangeMembersRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ChangeMembersRequest),
+  11,
+  swiftwater__v1__change_members_request__field_descriptors,
+  swiftwater__v1__change_members_request__field_indices_by_name,
+  1,  swiftwater__v1__change_members_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__change_members_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue swiftwater__v1__install_status__enum_values_by_number[5] =

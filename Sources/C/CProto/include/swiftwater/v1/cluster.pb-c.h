@@ -17,6 +17,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "swiftwater/v1/kv.pb-c.h"
 
 typedef struct Swiftwater__V1__Member Swiftwater__V1__Member;
+typedef struct Swiftwater__V1__Reservation Swiftwater__V1__Reservation;
 typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
@@ -183,7 +184,7 @@ struct  Swiftwater__V1__Member
    */
   ProtobufCBinaryData name;
   /*
-   * HOST:PORT at which clients and members reach it.
+   * HOST:PORT. For a member with a separate peer listener: its client address in responses to clients, otherwise its peer address.
    */
   ProtobufCBinaryData address;
   /*
@@ -195,10 +196,45 @@ struct  Swiftwater__V1__Member
    * Who should rather lead: a leader hands over to a voter with a higher one. At most 255.
    */
   uint32_t priority;
+  /*
+   * Both are empty for a member that was given only an address.
+   */
+  size_t n_peer_urls;
+  ProtobufCBinaryData *peer_urls;
+  size_t n_client_urls;
+  ProtobufCBinaryData *client_urls;
+  /*
+   * The id of the reservation that it claimed, under which etcd's API lists it; otherwise 0.
+   */
+  uint64_t claimed_id;
 };
 #define SWIFTWATER__V1__MEMBER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__member__descriptor) \
-    , 0, {0,NULL}, {0,NULL}, 0, SWIFTWATER__V1__STANDING__STANDING_UNSPECIFIED, 0 }
+    , 0, {0,NULL}, {0,NULL}, 0, SWIFTWATER__V1__STANDING__STANDING_UNSPECIFIED, 0, 0,NULL, 0,NULL, 0 }
+
+
+/*
+ * The place of a member that was added and has not started yet. It does not count towards a quorum.
+ */
+struct  Swiftwater__V1__Reservation
+{
+  ProtobufCMessage base;
+  uint64_t id;
+  /*
+   * A founder's name; otherwise empty.
+   */
+  ProtobufCBinaryData name;
+  /*
+   * HOST:PORT for peers.
+   */
+  ProtobufCBinaryData address;
+  size_t n_peer_urls;
+  ProtobufCBinaryData *peer_urls;
+  protobuf_c_boolean learner;
+};
+#define SWIFTWATER__V1__RESERVATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__reservation__descriptor) \
+    , 0, {0,NULL}, {0,NULL}, 0,NULL, 0 }
 
 
 /*
@@ -216,10 +252,12 @@ struct  Swiftwater__V1__Configuration
    * The index of its entry; 0 for the one that a cluster starts with.
    */
   uint64_t index;
+  size_t n_reservations;
+  Swiftwater__V1__Reservation **reservations;
 };
 #define SWIFTWATER__V1__CONFIGURATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__configuration__descriptor) \
-    , 0,NULL, 0 }
+    , 0,NULL, 0, 0,NULL }
 
 
 struct  Swiftwater__V1__StatusRequest
@@ -320,10 +358,16 @@ struct  Swiftwater__V1__StatusResponse
    * Growing writes are refused once store_bytes reaches this. 0: no quota is in force.
    */
   uint64_t quota_bytes;
+  size_t n_reservations;
+  Swiftwater__V1__Reservation **reservations;
+  /*
+   * HOST:PORT at which peers reach the member that answers; empty when that is `address`.
+   */
+  ProtobufCBinaryData peer_address;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0 }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL} }
 
 
 struct  Swiftwater__V1__FinalizeUpgradeRequest
@@ -518,10 +562,14 @@ struct  Swiftwater__V1__AddServerRequest
    * It is to stay a learner.
    */
   protobuf_c_boolean learner;
+  /*
+   * The new member asks for itself, so `leader_hint` is to be a peer address.
+   */
+  protobuf_c_boolean from_newcomer;
 };
 #define SWIFTWATER__V1__ADD_SERVER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__add_server_request__descriptor) \
-    , {0,NULL}, {0,NULL}, 0 }
+    , {0,NULL}, {0,NULL}, 0, 0 }
 
 
 struct  Swiftwater__V1__AddServerResponse
@@ -740,6 +788,25 @@ Swiftwater__V1__Member *
                       const uint8_t       *data);
 void   swiftwater__v1__member__free_unpacked
                      (Swiftwater__V1__Member *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Reservation methods */
+void   swiftwater__v1__reservation__init
+                     (Swiftwater__V1__Reservation         *message);
+size_t swiftwater__v1__reservation__get_packed_size
+                     (const Swiftwater__V1__Reservation   *message);
+size_t swiftwater__v1__reservation__pack
+                     (const Swiftwater__V1__Reservation   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__reservation__pack_to_buffer
+                     (const Swiftwater__V1__Reservation   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Reservation *
+       swiftwater__v1__reservation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__reservation__free_unpacked
+                     (Swiftwater__V1__Reservation *message,
                       ProtobufCAllocator *allocator);
 /* Swiftwater__V1__Configuration methods */
 void   swiftwater__v1__configuration__init
@@ -1183,6 +1250,9 @@ void   swiftwater__v1__backup_response__free_unpacked
 typedef void (*Swiftwater__V1__Member_Closure)
                  (const Swiftwater__V1__Member *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__Reservation_Closure)
+                 (const Swiftwater__V1__Reservation *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__Configuration_Closure)
                  (const Swiftwater__V1__Configuration *message,
                   void *closure_data);
@@ -1263,6 +1333,7 @@ extern const ProtobufCEnumDescriptor    swiftwater__v1__standing__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__entry_kind__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__change_status__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__member__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__reservation__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;

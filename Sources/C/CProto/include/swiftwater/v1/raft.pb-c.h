@@ -39,10 +39,19 @@ typedef struct Swiftwater__V1__FetchResponse Swiftwater__V1__FetchResponse;
 typedef struct Swiftwater__V1__Holdings Swiftwater__V1__Holdings;
 typedef struct Swiftwater__V1__LogPosition Swiftwater__V1__LogPosition;
 typedef struct Swiftwater__V1__Stretch Swiftwater__V1__Stretch;
+typedef struct Swiftwater__V1__ChangeMembersRequest Swiftwater__V1__ChangeMembersRequest;
 
 
 /* --- enums --- */
 
+typedef enum _Swiftwater__V1__ChangeMembersRequest__Kind {
+  SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_UNSPECIFIED = 0,
+  SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_RESERVE = 1,
+  SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_MOVE = 2,
+  SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_PROMOTE = 3,
+  SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_REMOVE = 4
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND)
+} Swiftwater__V1__ChangeMembersRequest__Kind;
 /*
  * What became of a chunk.
  */
@@ -174,10 +183,14 @@ struct  Swiftwater__V1__HelloRequest
    * and time_ms XOR sequence of each first entry. Members that contradict each other do not speak Raft.
    */
   ProtobufCBinaryData succession;
+  size_t n_peer_urls;
+  ProtobufCBinaryData *peer_urls;
+  size_t n_client_urls;
+  ProtobufCBinaryData *client_urls;
 };
 #define SWIFTWATER__V1__HELLO_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_request__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL} }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL }
 
 
 /*
@@ -205,10 +218,14 @@ struct  Swiftwater__V1__HelloResponse
   ProtobufCBinaryData *founders;
   protobuf_c_boolean removed;
   ProtobufCBinaryData succession;
+  size_t n_peer_urls;
+  ProtobufCBinaryData *peer_urls;
+  size_t n_client_urls;
+  ProtobufCBinaryData *client_urls;
 };
 #define SWIFTWATER__V1__HELLO_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__hello_response__descriptor) \
-    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL} }
+    , 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, {0,NULL}, 0, 0,NULL, 0, {0,NULL}, 0,NULL, 0,NULL }
 
 
 struct  Swiftwater__V1__RequestVoteRequest
@@ -758,6 +775,39 @@ struct  Swiftwater__V1__Stretch
     , 0, 0, 0, 0 }
 
 
+struct  Swiftwater__V1__ChangeMembersRequest
+{
+  ProtobufCMessage base;
+  uint64_t cluster;
+  uint64_t group;
+  uint64_t from;
+  uint64_t to;
+  uint64_t term;
+  Swiftwater__V1__ChangeMembersRequest__Kind kind;
+  /*
+   * The id under which etcd's API lists the member.
+   */
+  uint64_t listed_id;
+  /*
+   * For RESERVE and MOVE.
+   */
+  size_t n_peer_urls;
+  ProtobufCBinaryData *peer_urls;
+  /*
+   * For RESERVE.
+   */
+  protobuf_c_boolean learner;
+  uint32_t max_learners;
+  /*
+   * For REMOVE.
+   */
+  protobuf_c_boolean force;
+};
+#define SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__change_members_request__descriptor) \
+    , 0, 0, 0, 0, 0, SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_UNSPECIFIED, 0, 0,NULL, 0, 0, 0 }
+
+
 /* Swiftwater__V1__Entry methods */
 void   swiftwater__v1__entry__init
                      (Swiftwater__V1__Entry         *message);
@@ -1195,6 +1245,25 @@ Swiftwater__V1__Stretch *
 void   swiftwater__v1__stretch__free_unpacked
                      (Swiftwater__V1__Stretch *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ChangeMembersRequest methods */
+void   swiftwater__v1__change_members_request__init
+                     (Swiftwater__V1__ChangeMembersRequest         *message);
+size_t swiftwater__v1__change_members_request__get_packed_size
+                     (const Swiftwater__V1__ChangeMembersRequest   *message);
+size_t swiftwater__v1__change_members_request__pack
+                     (const Swiftwater__V1__ChangeMembersRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__change_members_request__pack_to_buffer
+                     (const Swiftwater__V1__ChangeMembersRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ChangeMembersRequest *
+       swiftwater__v1__change_members_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__change_members_request__free_unpacked
+                     (Swiftwater__V1__ChangeMembersRequest *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Swiftwater__V1__Entry_Closure)
@@ -1266,6 +1335,9 @@ typedef void (*Swiftwater__V1__LogPosition_Closure)
 typedef void (*Swiftwater__V1__Stretch_Closure)
                  (const Swiftwater__V1__Stretch *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ChangeMembersRequest_Closure)
+                 (const Swiftwater__V1__ChangeMembersRequest *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -1296,6 +1368,8 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__fetch_response__descript
 extern const ProtobufCMessageDescriptor swiftwater__v1__holdings__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__log_position__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__stretch__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__change_members_request__descriptor;
+extern const ProtobufCEnumDescriptor    swiftwater__v1__change_members_request__kind__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -1,0 +1,54 @@
+import Base
+
+/// Where the other members reach a member.
+public protocol PeerLocation {
+    /// HOST:PORT; that of the first peer URL, if there is one.
+    var address: String { get }
+    /// As the operator gave them. Empty when the operator gave only an address.
+    var peerURLs: [String] { get }
+}
+
+extension PeerLocation {
+    /// What the transport dials: a URL, whose scheme decides on TLS, or HOST:PORT.
+    public var endpoint: String { peerURLs.first ?? address }
+    public var endpoints: [String] { peerURLs.isEmpty ? [address] : peerURLs }
+
+    /// Whether both have a host and port in common. Names are not resolved.
+    public func sharesAddress(with other: some PeerLocation) -> Bool {
+        comparableAddresses.contains(where: other.comparableAddresses.contains)
+    }
+
+    private var comparableAddresses: [String] { endpoints.map { $0.endpointAddress.lowercased() } }
+}
+
+extension HostPort {
+    /// Nil unless `url` is SCHEME://HOST:PORT, with a scheme that etcd accepts.
+    public init?(url: String) {
+        guard let scheme = ["http://", "https://", "unix://", "unixs://"].first(where: url.hasPrefix), Configuration.isURL(url) else {
+            return nil
+        }
+        let rest = url.dropFirst(scheme.count)
+        guard !rest.contains(where: "/?#@,".contains) else { return nil }
+        self.init(String(rest))
+    }
+}
+
+extension String {
+    /// HOST:PORT of a `PeerLocation.endpoint`.
+    public var endpointAddress: String { HostPort(url: self)?.description ?? self }
+
+    fileprivate var hasControlCharacter: Bool { unicodeScalars.contains { $0.properties.generalCategory == .control } }
+}
+
+extension Configuration {
+    /// The most peer URLs, and the most client URLs, of one member.
+    public static let maxURLs = 32
+    /// The longest DNS name.
+    public static let maxNameBytes = 253
+
+    public static func isName(_ text: String) -> Bool { 1...maxNameBytes ~= text.utf8.count && !text.hasControlCharacter }
+    /// Whether a configuration may hold this text as a URL.
+    public static func isURL(_ text: String) -> Bool { 1...512 ~= text.utf8.count && !text.hasControlCharacter }
+
+    public static func arePeerURLs(_ urls: [String]) -> Bool { 1...maxURLs ~= urls.count && urls.allSatisfy { HostPort(url: $0) != nil } }
+}

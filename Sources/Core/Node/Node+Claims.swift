@@ -1,0 +1,84 @@
+import Base
+import Consensus
+import LogFormat
+import Replica
+
+/// A member's attempt to take the place that is reserved for it.
+struct Claim {
+    /// The endpoints that the operator named.
+    let contacts: [String]
+    /// False beside an `Enrolment`, which needs no reservation.
+    let isRequired: Bool
+    /// When it first reports what holds it up.
+    let patientUntil: Instant
+    /// The newest configuration that a contact has told of.
+    var known: PlacedConfiguration?
+    var asking: [String] = []
+    var complaint = ""
+    var deadline = Instant.zero
+}
+
+// The claimant greets every member until a committed configuration has it. The leader calls back at the reserved address, and gives the
+// reservation to the disk that answers there. Nothing of this is on the claimant's disk, so after a crash it simply starts over.
+extension Node {
+    /// Does nothing for a member that has its place.
+    public mutating func claimReservation(through contacts: [String]) {
+        guard !isCommittedMember else { return }
+        claim = Claim(contacts: contacts, isRequired: enrolment == nil, patientUntil: now + limits.callPatience)
+    }
+
+    private var isCommittedMember: Bool {
+        replica.configuration[identity.member] != nil && replica.configurationIndex <= replica.logEnds.committed
+    }
+
+    mutating func pursueClaim(into effects: inout NodeEffects) {
+        guard var current = claim, current.deadline <= now else { return }
+        guard !replica.isRemoved, !isCommittedMember else { return claim = nil }
+        current.deadline = now + limits.enrolmentPause
+        let members = (current.known?.configuration ?? replica.configuration).members.filter { $0.id != identity.member }
+        for endpoint in current.contacts + members.map(\.endpoint) where !current.asking.contains(endpoint) {
+            current.asking.append(endpoint)
+            effects.orders.append(.introduce(introductions.add(.ownClaim(endpoint: endpoint)), name: nil, address: endpoint, hello(to: 0)))
+        }
+        if current.isRequired, now >= current.patientUntil, let complaint = obstacle(to: current), complaint != current.complaint {
+            current.complaint = complaint
+            effects.notes.append(.notEnrolled(complaint))
+        }
+        claim = current
+    }
+
+    private func obstacle(to claim: Claim) -> String? {
+        guard replica.configuration[identity.member] == nil else { return nil }
+        guard let known = claim.known?.configuration else { return "no member of cluster \(identity.cluster) answers" }
+        guard known[identity.member] == nil else { return nil }
+        guard let reservation = known.reservation(at: hello(to: 0)) else {
+            return "the cluster no longer expects a new member at \(address): add it again"
+        }
+        if known[name: identity.name] != nil { return "another member is called '\(identity.name)'" }
+        return "waiting for a leader that can connect to this member at \(reservation.endpoint)"
+    }
+
+    mutating func claimAnswered(_ answer: Result<Hello, CallFailure>, by endpoint: String, _ turns: inout [Turn]) {
+        claim?.asking.removeAll { $0 == endpoint }
+        guard case .success(let hello) = answer, hello.cluster == identity.cluster, let placed = hello.configuration else { return }
+        if hello.isReceiverRemoved { turns[0].removedAt = placed.index }
+        if !placed.configuration.members.isEmpty, placed.index >= claim?.known?.index ?? 0 { claim?.known = placed }
+    }
+
+    // MARK: The leader's side
+
+    mutating func verifyClaim(of claimant: Hello, into effects: inout NodeEffects) {
+        guard replica.role == .leader, claimant.cluster == identity.cluster, replica.configuration[claimant.from] == nil,
+            let reservation = replica.configuration.reservation(at: claimant)
+        else { return }
+        for endpoint in reservation.endpoints where introductions.count < limits.maxIntroductions {
+            let call = introductions.add(.claimant(reservation: reservation.id))
+            effects.orders.append(.introduce(call, name: claimant.name, address: endpoint, hello(to: 0)))
+        }
+    }
+
+    mutating func grant(_ reservation: MemberID, to hello: Hello) {
+        guard hello.from != 0, Configuration.isName(hello.name), objection(to: hello, as: hello.name) == nil else { return }
+        replica.begin(own: .claim(reservation, by: hello.sender))
+    }
+}

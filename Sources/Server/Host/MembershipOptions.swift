@@ -1,0 +1,112 @@
+public import Base
+import Consensus
+public import Node
+
+/// How a member gets into its cluster, how it is listed there, and which changes it passes on.
+public struct MembershipOptions: Sendable {
+    /// What a member with an empty directory does with its list of members.
+    public enum Start: String, CaseIterable, Sendable {
+        /// Founds the cluster once all of them have met.
+        case all
+        /// Founds the cluster with a majority of them, or joins the one that they have founded.
+        case majority
+        /// Claims the place that their cluster has reserved for it.
+        case existing
+    }
+
+    public var start = Start.all
+    public var token = ""
+    /// The alternative to `MemberOptions.initialCluster`.
+    public private(set) var initialPeers: [Founder] = []
+    public var peerURLs: [String] = []
+    public var clientURLs: [String] = []
+    public var maxLearners = Int.max
+    /// See `Node.quorumRisk`.
+    public var checksQuorum = true
+    public var settleTime = Interval.zero
+    public var exitsWhenRemoved = false
+
+    public init() {}
+
+    /// Each entry is NAME=URL. A name may occur several times.
+    public mutating func setInitialPeers(_ entries: [String]) throws(StartFailure) {
+        initialPeers = []
+        for entry in entries {
+            let parts = entry.split(separator: "=", maxSplits: 1).map(String.init)
+            guard parts.count == 2, Configuration.isName(parts[0]), let address = HostPort(url: parts[1]) else {
+                throw .usage("'\(entry)' in --initial-peer-urls is not of the form NAME=http://HOST:PORT")
+            }
+            if let known = initialPeers.firstIndex(where: { $0.name == parts[0] }) {
+                initialPeers[known].peerURLs.append(parts[1])
+            } else {
+                initialPeers.append(Founder(NamedAddress(name: parts[0], address: address), peerURLs: [parts[1]]))
+            }
+        }
+    }
+
+    /// Nil unless this member may found a cluster with a majority.
+    var foundingToken: String? { start == .majority ? token : nil }
+}
+
+extension MemberOptions {
+    var founders: [Founder] { membership.initialPeers + initialCluster.map { Founder($0) } }
+
+    func validateMembership() throws(StartFailure) {
+        guard membership.initialPeers.isEmpty || initialCluster.isEmpty && membership.start != .all else {
+            throw .usage("--initial-peer-urls replaces --initial-cluster, and requires --bootstrap majority or existing")
+        }
+        guard join == nil || membership.start == .all else { throw .usage("use --join or --bootstrap, not both") }
+        guard membership.token.isEmpty || membership.start != .all else { throw .usage("--cluster-token requires --bootstrap majority") }
+        guard membership.maxLearners >= 0 else { throw .usage("--max-learners must not be negative") }
+        if let url = membership.peerURLs.first(where: { HostPort(url: $0) == nil }) {
+            throw .usage("'\(url)' in --advertise-peer-urls is not of the form http://HOST:PORT")
+        }
+        for url in membership.clientURLs where HostPort(url: url) == nil {
+            guard Configuration.isURL(url), url.hasPrefix("unix:") || url.hasPrefix("unixs:") else {
+                throw .usage("'\(url)' in --advertise-client-urls is not of the form http://HOST:PORT or unix://PATH")
+            }
+        }
+        let lists = [membership.peerURLs, membership.clientURLs] + membership.initialPeers.map(\.peerURLs)
+        guard lists.allSatisfy({ $0.count <= Configuration.maxURLs }) else {
+            throw .usage("a member may have at most \(Configuration.maxURLs) peer URLs and as many client URLs")
+        }
+    }
+
+    /// Only for a member without a cluster: afterwards the list may be out of date.
+    func checkInitialPeers(of name: String) throws(StartFailure) {
+        guard membership.start != .existing || founders.contains(where: { $0.name != name }) else {
+            throw .usage("cannot fetch cluster info from peer urls: to join an existing cluster, list its members in --initial-peer-urls")
+        }
+        let peers = membership.initialPeers
+        guard !peers.isEmpty else { return }
+        guard let own = peers.first(where: { $0.name == name }) else {
+            throw .usage("--initial-peer-urls does not name this member, '\(name)'")
+        }
+        for peer in peers {
+            guard let other = peers.first(where: { $0.name != peer.name && $0.sharesAddress(with: peer) }) else { continue }
+            throw .usage("--initial-peer-urls has a duplicate URL: '\(peer.name)' and '\(other.name)' share an address")
+        }
+        guard membership.start == .majority else { return }
+        for url in membership.peerURLs where !own.peerURLs.contains(where: { Self.mayBeSame($0, url) }) {
+            throw .usage(
+                "--advertise-peer-urls has \(url), but --initial-peer-urls has '\(name)' at \(own.peerURLs.joined(separator: ","))")
+        }
+    }
+
+    /// A host name may stand for any address: in Kubernetes, a pod's own name does not resolve yet when it starts.
+    private static func mayBeSame(_ one: String, _ other: String) -> Bool {
+        guard let a = HostPort(url: one), let b = HostPort(url: other), a.port == b.port,
+            one.prefix(while: \.isLetter) == other.prefix(while: \.isLetter)
+        else { return false }
+        return a.host == b.host || (a.host + b.host).contains(where: \.isLetter)
+    }
+
+    /// The list's spelling comes first, because the other members use it.
+    func peerURLs(of name: String) -> [String] { membership.initialPeers.first { $0.name == name }?.peerURLs ?? membership.peerURLs }
+
+    func advertisement(of name: String, at address: HostPort) -> Advertisement {
+        let clients =
+            membership.clientURLs.isEmpty ? Array(clientURLs(at: address.host).prefix(Configuration.maxURLs)) : membership.clientURLs
+        return Advertisement(peerURLs: peerURLs(of: name), clientURLs: clients, token: membership.foundingToken)
+    }
+}
