@@ -21,11 +21,16 @@ struct ListenerFlags: ParsableArguments {
     @Option(help: ArgumentHelp("Listeners for metrics and probes only, which need no user.", valueName: "url,…"))
     var listenMetrics: CommaList<ListenURL>?
 
+    private static let socketPathBytes = 107
+
     func apply(to options: inout MemberOptions) throws(StartFailure) {
         options.listeners.clients = listenClient?.values ?? []
         options.listeners.clientHTTP = listenClientHttp?.values ?? []
         options.listeners.peers = listenPeer?.values ?? []
         options.listeners.metrics = listenMetrics?.values ?? []
+        for url in options.listeners.allButPeers + options.listeners.peers where url.socketPath?.utf8.count ?? 0 > Self.socketPathBytes {
+            throw .usage("\(url): Linux limits a socket's path to \(Self.socketPathBytes) bytes")
+        }
         guard let first = options.listeners.peers.first else { return }
         guard listenClient != nil else { throw .usage("--listen-peer requires --listen-client") }
         guard options.listen == MemberOptions().listen, options.alsoListen.isEmpty, options.http == nil, !options.isInsecure else {

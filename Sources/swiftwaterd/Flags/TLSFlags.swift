@@ -70,7 +70,8 @@ struct TLSFlags: ParsableArguments {
             options.listeners.warnOfPlaintext(among: options.listeners.clients + options.listeners.clientHTTP)
         }
         // Installers name certificate files that do not exist when they turn TLS off.
-        guard !options.listeners.hasPeerListener || options.listeners.allButPeers.contains(where: \.isSecure) else { return }
+        let needsFiles = options.listeners.allButPeers.contains(where: \.isSecure) || autoTls && cert == nil
+        guard needsFiles || !options.listeners.hasPeerListener else { return }
         guard !hasAllowList || requireClientCert else {
             throw .usage("--client-allowed-names and --client-allowed-hosts require --ca and --require-client-cert")
         }

@@ -28,7 +28,7 @@ final class SessionLink: SessionCarrier {
     /// Takes over a connection that does not speak HTTP/2, with what its client has said. Nil: such a connection is dropped.
     var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
     /// Must pass before the first bytes are looked at.
-    var sourceCheck: SourceCheck?
+    var sourceCheck: (check: SourceCheck, rule: SourceRule)?
 
     /// Bytes that are fed between two looks at the clock.
     private var pieceBytes: Int { LongRequests.pieceBytes(isCompressed: session.compresses) }
@@ -59,7 +59,7 @@ final class SessionLink: SessionCarrier {
 
     private func received(_ bytes: RawSpan) {
         guard let said = opening else { return take(bytes) }
-        if let check = sourceCheck.take() { return hold(Bytes(copying: bytes), for: check) }
+        if let (check, rule) = sourceCheck.take() { return hold(Bytes(copying: bytes), for: check, by: rule) }
         (session as? ServerSession)?.meet(tcp)
         let all = said.appending(bytes.byteCount) { room in bytes.withUnsafeBytes { room.copyMemory(from: $0) } }
         switch Self.speaksHTTP2(all) {
@@ -73,9 +73,9 @@ final class SessionLink: SessionCarrier {
         }
     }
 
-    private func hold(_ first: Bytes, for check: SourceCheck) {
+    private func hold(_ first: Bytes, for check: SourceCheck, by rule: SourceRule) {
         tcp.pauseReading()
-        check.check(tcp) { [weak self] objection in
+        check.check(tcp, by: rule) { [weak self] objection in
             guard let self, tcp.isOpen else { return }
             if let objection { return close(.dropped(objection)) }
             tcp.resumeReading()

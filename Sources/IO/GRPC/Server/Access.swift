@@ -27,7 +27,7 @@ public struct RemoteParty: Sendable {
         let (shown, takesPeers) = (filter?.peer, role == .shared || role == .peer)
         let named = takesPeers || shown?.user.isEmpty == false ? shown : nil
         (certificate, isSecure) = (role == .peer ? nil : named, filter != nil)
-        caller = named.map { Caller(name: $0.user) } ?? .anonymous
+        caller = filter?.credentials.policy.user == .nobody ? .anonymous : shown.map { Caller(name: $0.user) } ?? .anonymous
         if shown == nil, filter?.credentials.policy.clientCertificates == .optional {
             access = .stranger
         } else {
@@ -52,8 +52,8 @@ public struct ServerSecurity: Sendable {
     public var credentials: CredentialStore
     /// Clients may do without: for the time in which a cluster changes over.
     public var takesPlain: Bool
-    /// See `SourceCheck`.
-    public var checksSource = false
+    /// Nil: a certificate may come from anywhere.
+    public var sourceRule: SourceRule?
 
     public init(_ credentials: CredentialStore, takesPlain: Bool) { (self.credentials, self.takesPlain) = (credentials, takesPlain) }
 

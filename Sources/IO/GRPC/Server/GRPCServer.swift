@@ -194,7 +194,7 @@ public final class GRPCServer: @unchecked Sendable {
         }
         link.didReceive = { [unowned(unsafe) self] in startDeadlineTimer() }
         if let onOtherProtocol { link.onOtherProtocol = { onOtherProtocol($0, $1, role) } }
-        if security?.checksSource == true { link.sourceCheck = sources }
+        if let rule = security?.sourceRule { link.sourceCheck = (sources, rule) }
         if let security { tcp.use(security.filter(on: loop)) }
         link.onClosed = { [unowned self] kind in
             links[id] = nil

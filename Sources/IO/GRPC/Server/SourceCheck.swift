@@ -2,7 +2,10 @@ import Base
 import EventLoop
 import TLS
 
-/// Checks that a peer connects from a host that its certificate names. As in etcd, a certificate that names no host passes.
+/// Which certificates must name the host that they come from.
+public enum SourceRule: Sendable { case all, thoseWithHosts }
+
+/// Checks that a peer connects from a host that its certificate names.
 ///
 /// Confined to the server's loop.
 final class SourceCheck {
@@ -20,11 +23,14 @@ final class SourceCheck {
     private var confirmedUntil: [Question: Instant] = [:]
 
     /// `decide` gets the reason for a refusal, or nil. It runs at once unless DNS must be asked.
-    func check(_ connection: TCPConnection, _ decide: @escaping (_ objection: String?) -> Void) {
+    func check(_ connection: TCPConnection, by rule: SourceRule, _ decide: @escaping (_ objection: String?) -> Void) {
         guard let source = connection.peerAddress, let names = (connection.filter as? TLSFilter)?.peerNames else { return decide(nil) }
         let (loop, question, all) = (connection.loop, Question(host: source.host, names: names), names.addresses + names.domains)
         confirmedUntil = confirmedUntil.filter { $0.value > loop.now }
-        if all.isEmpty || names.isValid(for: source.host) || confirmedUntil[question] != nil { return decide(nil) }
+        guard !all.isEmpty else {
+            return decide(rule == .all ? "its certificate names no host; if it is a peer's, list it in --peer-allowed-names" : nil)
+        }
+        if names.isValid(for: source.host) || confirmedUntil[question] != nil { return decide(nil) }
         // The names of our own peers come first: glibc's reverse lookup returns only one of a Kubernetes pod's names.
         if source.knownNames(on: loop).contains(where: names.covers) { return decide(nil) }
         let mismatch = "x509: certificate is valid for \(all.prefix(8).joined(separator: ", ")), not \(source.host), from which it connects"

@@ -1,4 +1,5 @@
 import Base
+import GRPC
 public import TLS
 
 /// The listeners that serve one audience each. A peer listener replaces the shared port, and `MemberOptions.listen` is then its address.
@@ -23,6 +24,13 @@ public struct ListenerOptions: Sendable {
 
     public var hasPeerListener: Bool { !peers.isEmpty }
     public var allButPeers: [ListenURL] { clients + clientHTTP + metrics }
+
+    /// etcd lets any certificate without hosts pass, which includes kubeadm's client certificates. A peer's can lack them only if it
+    /// is just for dialling.
+    var sourceRule: SourceRule? {
+        guard checksPeerAddress else { return nil }
+        return dialCredentials != nil || peerCredentials?.current.policy.allowedNames.isEmpty == false ? .thoseWithHosts : .all
+    }
 }
 
 extension MemberOptions {

@@ -29,7 +29,7 @@ struct Listeners {
         let (given, security) = (options.listeners, options.security)
         if given.hasPeerListener {
             var security = given.peerCredentials.map { ServerSecurity($0, takesPlain: false) }
-            security?.checksSource = given.checksPeerAddress
+            security?.sourceRule = given.sourceRule
             try bind(&options.listeners.peers, as: .peer, security)
             options.listen = options.listeners.peers[0].address ?? options.listen
         } else {
