@@ -7,4 +7,6 @@ final class PeerTraffic {
     var roundTrips = Durations()
     /// Raft messages dropped for lack of a connection, and round-trip checks that failed.
     var sendFailures = 0
+    /// Until the first round-trip check, which may come before there was time to connect.
+    var isNew = true
 }

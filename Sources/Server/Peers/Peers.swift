@@ -52,7 +52,12 @@ final class Peers {
     func measureRoundTrips() {
         traffic = traffic.filter { connections[$0.key] != nil }
         for (id, traffic) in traffic {
-            if engine.node.reaches(id) { connections[id]?.measureRoundTrip(into: traffic) } else { traffic.sendFailures += 1 }
+            if engine.node.reaches(id) {
+                connections[id]?.measureRoundTrip(into: traffic)
+            } else if !traffic.isNew {
+                traffic.sendFailures += 1
+            }
+            traffic.isNew = false
         }
     }
 
