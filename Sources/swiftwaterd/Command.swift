@@ -53,6 +53,8 @@ struct Command: ParsableCommand {
     @Option(help: "Data directory; created if missing.")
     var dataDir = "swiftwater-data"
 
+    @OptionGroup(title: "Recovery") var recovery: RecoveryFlags
+
     @Option(
         help: ArgumentHelp(
             "Address for clients and peers: gRPC, JSON over HTTP, and the dashboard. May be repeated; the first is advertised.",
@@ -215,6 +217,7 @@ struct Command: ParsableCommand {
         var options = MemberOptions()
         options.name = name
         options.dataDirectory = dataDir
+        recovery.apply(to: &options)
         passwords.apply(to: &options)
         options.listen = listen[0]
         options.alsoListen = Array(listen.dropFirst())

@@ -7,6 +7,9 @@ public struct CRC32C: Sendable {
 
     @inlinable public init() {}
 
+    /// Continues an earlier `value`.
+    @inlinable public init(continuing value: UInt32) { state = ~value }
+
     /// The checksum of all that was added so far.
     @inlinable public var value: UInt32 { ~state }
 

@@ -46,6 +46,7 @@ extension Sabotage {
         case .campaignsDoNotWait: 42
         case .changeWithoutQuorum, .changeWithoutTrial: 43
         case .lossIgnored, .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: 44
+        case .conversionByMajority, .longestCopyConverted: 44
         case .levelRaisedUnasked: 46
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
@@ -141,6 +142,8 @@ extension Sabotage {
         case .unknownEntryTaken: "an entry of a kind that this version does not know is let into the log"
         case .noReservedShare: "keep-alives wait in the same queue as reads and writes"
         case .firstComeFirstServed: "the scheduler serves requests in order of arrival, whichever client sent them"
+        case .conversionByMajority: "a member converts its copy of etcd's data after hearing only a majority"
+        case .longestCopyConverted: "the longest of etcd's logs is converted, whatever its last term"
         case .watchersNotByClient: "a client gets one turn at the history for each of its watches"
         case .logNotKept: "the log is cut behind a snapshot though a member that catches up still needs it"
         case .forwardsNotSplit: "all writes that waited for a leader are forwarded in one oversized call"
@@ -219,6 +222,7 @@ extension Sabotage {
         case .commitMinusOne, .electMinusOne: "dissertation 3.4, 3.5"
         case .acknowledgeBeforeDurable, .ownCopyNotDurable, .sentBeforeSync: "dissertation 3.8, 10.2.1"
         case .acknowledgeUnverified: "dissertation figure 3.1"
+        case .conversionByMajority, .longestCopyConverted: "dissertation 3.6.1"
         case .logNotSynced: "dissertation 3.8"
         case .backUpTooFew: "dissertation 3.5"
         case .repairTrustsOwnEnd, .repairIgnoresTerm, .repairDropsCommitted, .lostVoteIgnored: "Alagappan et al., FAST'18"

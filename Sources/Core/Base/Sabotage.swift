@@ -131,4 +131,8 @@
     case noReservedShare = "no-reserved-share"
     case firstComeFirstServed = "first-come-first-served"
     case watchersNotByClient = "watchers-not-by-client"
+
+    // Converting etcd's data
+    case conversionByMajority = "conversion-by-majority"
+    case longestCopyConverted = "longest-copy-converted"
 }

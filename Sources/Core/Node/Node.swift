@@ -51,6 +51,9 @@ public struct Node: ~Copyable {
     /// When a leader next compares the configuration with what the members announce.
     var publishAt = Instant.never
 
+    /// Further features for this member's `Hello`.
+    public var announcements: [String] = []
+
     var comparing = Comparing()
     let startedAt: Instant
     var now: Instant
@@ -167,7 +170,8 @@ public struct Node: ~Copyable {
     public func hello(to peer: MemberID) -> Hello {
         var hello = Hello(
             cluster: identity.cluster, from: identity.member, to: peer,
-            features: [httpAddress.map { Hello.httpFeature + $0 }, replica.ownQuota.map { "\(Hello.quotaFeature)\($0)" }].compactMap { $0 },
+            features: [httpAddress.map { Hello.httpFeature + $0 }, replica.ownQuota.map { "\(Hello.quotaFeature)\($0)" }].compactMap { $0 }
+                + announcements,
             name: identity.name, address: address,
             configuration: PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration), version: version,
             featureLevel: replica.highestFeatureLevel, isReceiverRemoved: replica.hasRemoved(peer), succession: replica.succession)

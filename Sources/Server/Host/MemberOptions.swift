@@ -10,6 +10,7 @@ public struct MemberOptions: Sendable {
     /// Nil: the name in the data directory, or "n1".
     public var name: String?
     public var dataDirectory = "swiftwater-data"
+    public var recovery = RecoveryOptions()
     public var passwordHash = Password.Scheme.scrypt
     /// Where it serves clients and peers alike.
     public var listen = HostPort(host: "127.0.0.1", port: 7401)

@@ -109,26 +109,17 @@ public struct Restoring: Sendable {
     }
 
     private func fill(_ directory: RealDirectory, _ identity: Identity, _ keyspace: consuming Keyspace) throws(RecoveryFailure) {
-        var disk = LoneStorage(try Storage.make(identity, in: directory))
+        let position = LogPosition(index: base, term: Self.term)
+        let snapshot = try FirstSnapshot(of: identity, at: position, HardState(term: Self.term), in: directory)
         var encoder = SnapshotEncoder(
             keyspace.frozen(), term: Self.term, configurationIndex: base, configuration: identity.configuration,
             chunkBytes: SnapshotFormat.chunkBytes)
-        disk.storage.write(token: 1, hardState: HardState(term: Self.term), truncateFrom: nil, entries: [])
-        disk.storage.beginSnapshot(index: base, term: Self.term)
-        while let chunk = encoder.next() {
-            disk.storage.appendToSnapshot(chunk)
-            if disk.storage.snapshotBacklogBytes >= Self.backlogBytes { try disk.settle(in: directory) }
-        }
-        disk.storage.finishSnapshot()
-        try disk.settle(in: directory)
-        disk.storage.write(token: 2, hardState: nil, truncateFrom: nil, restartAfter: base, entries: [])
-        try disk.settle(in: directory)
+        while let chunk = encoder.next() { try snapshot.append(chunk) }
+        try snapshot.finish()
     }
 
     /// What stands in a snapshot must have been committed in some term.
     private static let term: Term = 1
-    /// Encoded and not written.
-    private static let backlogBytes = 4 << 20
 
     /// What was made of a directory that is not to be. What cannot be removed stays: the next restore names it.
     private static func remove(_ path: String) {

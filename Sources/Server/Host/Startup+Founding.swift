@@ -76,7 +76,12 @@ extension Startup {
         var recovered = blank
         bootstrap = makeSearch(blank.identity, at: address)
         serveHello(on: server, faults)
+        var probeAt = options.recovery.convertsEtcdData || options.listeners.hasPeerListener ? loop.now : .never
         while true {
+            if loop.now >= probeAt {
+                try await refuseEtcd(among: peersInFlags(of: blank.identity.name))
+                probeAt = loop.now + .seconds(3)
+            }
             if let pledged = bootstrap?.unsaved {
                 recovered = try change(recovered, in: directory) { $0.write(token: 1, identity: pledged) }
                 bootstrap?.didSave()

@@ -97,7 +97,7 @@ extension Startup {
                 continuation.resume(returning: try? $0.hello.get())
             }
         }
-        guard other?.from == own.from else { return }
+        guard other?.from == own.from, other?.cluster == own.cluster else { return }
         throw .identity(
             """
             \(own.name) is already running at \(known), and \(options.dataDirectory) is a copy of its directory. To move the \

@@ -47,17 +47,13 @@ public actor Startup {
         let audit = try AuditTrail(options, log: log)
         let directory = try open(options.dataDirectory)
         options.recordExemption(log: log)
-        var recovered: Recovered?
-        let identity: Identity
-        do {
-            let found = try leaveEmptyCluster(try recover(directory), in: directory)
-            (recovered, identity) = (found, found.identity)
-        } catch {
-            identity = try beginRepair(after: error, in: directory)
-        }
+        let record = ConversionRecord(directory, at: options.dataDirectory)
+        let converts = try record.isConversionDue(isAllowed: options.recovery.convertsEtcdData, log: log)
+        var (recovered, identity): (Recovered?, Identity) = (nil, Identity(member: 0, name: options.name ?? "n1"))
+        if !converts { (recovered, identity) = try openMember(in: directory) }
         try options.checkCertificate(of: identity.name)
         for problem in options.certificateProblems { log.warning("\(problem)") }
-        if identity.configuration.isEmpty { try options.checkFirstAddress(of: identity.name) }
+        if !converts, identity.configuration.isEmpty { try options.checkFirstAddress(of: identity.name) }
         let server = GRPCServer(loop: loop, options: serverOptions())
         server.unknownMethod = Status(.unavailable, "this member is starting")
         server.whileNotReady { path in
@@ -69,11 +65,17 @@ public actor Startup {
         let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
         let address = try listen(server, identity)
         try attachHTTP(to: server)
+        if converts {
+            try await convert(record, at: address, on: server)
+            recovered = try openMember(in: directory).recovered
+        }
+        recovered = try forceNewClusterIfAsked(recovered, in: directory)
         if let blank = recovered, blank.bootstrap == nil {
             recovered = try await findCluster(for: blank, in: directory, at: address, server, faults)
         }
         var node = try await makeNode(recovered, repairingOn: server, directory, at: address)
         prepareMembership(of: &node, at: address)
+        node.announcements = try record.claims()
         try await refuseCopy(node.hello(to: 0))
         let started = StartedMember(
             loop: loop, directory: directory, server: server, http: http, health: health, faults: faults, audit: audit,
@@ -90,6 +92,16 @@ public actor Startup {
             return try RealDirectory(path: path)
         } catch {
             throw .directory(error)
+        }
+    }
+
+    /// `recovered` is nil if the directory is damaged, and its repair has begun.
+    private func openMember(in directory: RealDirectory) throws(StartFailure) -> (recovered: Recovered?, identity: Identity) {
+        do {
+            let found = try leaveEmptyCluster(try recover(directory), in: directory)
+            return (found, found.identity)
+        } catch {
+            return (nil, try beginRepair(after: error, in: directory))
         }
     }
 
@@ -114,7 +126,7 @@ public actor Startup {
                 metadata: ["last_index": "\(recovered.lastIndex)", "term": "\(recovered.hardState.term)"])
             return recovered
         case .blank:
-            try checkIsEmpty(directory)
+            if !options.recovery.convertsEtcdData { try checkIsEmpty(directory) }
             let identity = Identity(member: MemberID(UInt64.random(in: 1 ... .max)), name: options.name ?? "n1")
             // Before the directory gets a name that may be the mistake.
             try options.checkFirstAddress(of: identity.name)

@@ -132,6 +132,8 @@ public struct MirrorLoader: ~Copyable {
         for lease in leases { keyspace.contents.leases.set(lease.id, LeaseTable.Terms(ttlMs: lease.ttlMs)) }
     }
 
+    public var storeBytes: Int { keyspace.contents.usedBytes + keyspace.pastBytes }
+
     /// Their revisions never fall.
     public mutating func add(_ change: KeyChange) {
         guard change.revision > keyspace.revision else { return keyspace.contents.load(change) }

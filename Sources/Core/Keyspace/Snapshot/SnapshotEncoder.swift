@@ -35,11 +35,11 @@ public struct SnapshotEncoder: Sendable {
 
     public init(
         _ frozen: FrozenKeyspace, term: Term, configurationIndex: Index, configuration: Bytes,
-        chunkBytes: Int = 256 << 10
+        chunkBytes: Int = 256 << 10, succession: Succession? = nil
     ) {
         self.init(
             frozen, term: term, configurationIndex: configurationIndex, configuration: configuration,
-            chunkBytes: chunkBytes, sabotage: nil)
+            chunkBytes: chunkBytes, succession: succession, sabotage: nil)
     }
 
     /// - Parameters:

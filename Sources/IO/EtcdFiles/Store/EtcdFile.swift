@@ -19,6 +19,8 @@ public struct EtcdFile: ~Copyable {
         public var total: UInt64
         /// Nil while the checksum is being verified.
         public var revision: UInt64?
+        /// The size of the keys and history loaded so far.
+        public var storeBytes = 0
     }
 
     private static let pieceBytes = 1 << 20
@@ -64,7 +66,7 @@ public struct EtcdFile: ~Copyable {
             last = revision
             loader.add(change)
             bytes += UInt64(value.count)
-            try progress(Progress(bytes: bytes, total: file.size, revision: last.main))
+            try progress(Progress(bytes: bytes, total: file.size, revision: last.main, storeBytes: loader.storeBytes))
         }
         keyspace = loader.finish()
         warnings = try NativeBucket.apply(file, to: &keyspace)

@@ -135,6 +135,7 @@ extension Sabotage {
     fileprivate var storm: Interval {
         switch self {
         case .staleLeaderUnanswered: .seconds(7)
+        case .conversionByMajority, .longestCopyConverted: .seconds(2)
         case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum, .changeWithoutTrial:
             .seconds(30)
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:

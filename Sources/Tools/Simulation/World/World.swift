@@ -113,6 +113,7 @@ final class World {
         queue.add(.deadline, at: calm + plan.liveness.nanoseconds)
         queue.add(.lastOrders, at: calm + plan.calm.nanoseconds / 4 * 3)
         queue.add(.end, at: calm + plan.calm.nanoseconds)
+        checkConversion()
         while !isOver, violation == nil, let event = queue.next() {
             now = event.at
             happen(event)

@@ -1,0 +1,61 @@
+public import Base
+import Glibc
+public import Keyspace
+
+/// The state of a stopped etcd member: its database, and the entries of its log that the database lacks.
+public struct StoppedEtcd {
+    public let log: EtcdLog
+    /// As of the log's last entry.
+    public let membership: EtcdMembership
+    /// The last entry that the database has.
+    public let applied: Index
+    public let databasePath: String
+
+    /// Whether the log has only the entries that `etcdutl snapshot restore` writes. The first election is in term 2.
+    public var isRestored: Bool { log.lastTerm == 1 && log.snapshot.index == log.lastIndex }
+
+    public init(_ folder: EtcdFolder, maxLearners: Int) throws(EtcdFileError) {
+        let log = try EtcdLog(directory: folder.logPath)
+        // etcd was killed after it had logged a snapshot from the leader, and before it had put that database in place.
+        let received = "\(folder.path)/snap/\(hexadecimal(log.snapshot.index.rawValue)).snap.db"
+        let isReplaced = try BoltFile(folder.databasePath).appliedIndex() < log.snapshot.index && access(received, F_OK) == 0
+        databasePath = isReplaced ? received : folder.databasePath
+        let database = try BoltFile(databasePath)
+        let (applied, stored) = (try database.appliedIndex(), try EtcdMembership(database))
+        try log.checkContinues(applied)
+
+        // Before 3.6 the database's list may be stale, with removed members or with voters as learners. etcd goes by the `.snap` file.
+        let name = "\(hexadecimal(log.snapshot.term.rawValue))-\(hexadecimal(log.snapshot.index.rawValue)).snap"
+        let base = log.snapshot.index == 0 ? EtcdMembership() : EtcdMembership(snapshotFile: "\(folder.path)/snap/\(name)")
+        var membership = base ?? stored
+        try log.forEachEntry(after: base == nil ? applied : log.snapshot.index) { (index, entry) throws(EtcdFileError) in
+            try membership.apply(entry, isCommitted: index <= max(applied, log.committed)) { id, learners in
+                stored[id] != nil || stored.removed.contains(id) || index > applied && learners < maxLearners
+            }
+        }
+        (self.log, self.applied, self.membership) = (log, applied, membership)
+    }
+
+    /// Applies the rest of the log to the database's store. That includes uncommitted entries, as it would if this member became leader.
+    public func replay(
+        onto keyspace: inout Keyspace, _ settings: LogReplay.Settings, progress: (Index, StoreSpace) throws(EtcdFileError) -> Void
+    ) throws(EtcdFileError) {
+        var replay = try LogReplay(BoltFile(databasePath), of: log.member, settings)
+        try log.forEachEntry(after: applied) { (index, entry) throws(EtcdFileError) in
+            if !entry.changesMembers { try replay.apply(LoggedRequest(entry.data), to: &keyspace) }
+            try progress(index, keyspace.space)
+        }
+        guard !replay.isCorrupt else { throw .invalid("etcd's CORRUPT alarm is active in \(databasePath), and must be resolved first") }
+    }
+}
+
+extension BoltFile {
+    /// etcd's `consistent_index`.
+    func appliedIndex() throws(EtcdFileError) -> Index {
+        var index: UInt64 = 0
+        try forEach(in: "meta") { name, value in
+            if name == "consistent_index" { index = value.array.reduce(0) { $0 << 8 | UInt64($1) } }
+        }
+        return Index(index)
+    }
+}

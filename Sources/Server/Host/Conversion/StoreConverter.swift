@@ -1,0 +1,129 @@
+import Base
+import Consensus
+import EtcdFiles
+import EventLoop
+import Keyspace
+import LogFormat
+import Logging
+import Node
+import TLS
+
+/// Turns the database and log of a stopped etcd member into this member's first snapshot. The slow steps run off the event loop, so that
+/// liveness probes and peers get answers. Only one task uses it at a time.
+struct StoreConverter: @unchecked Sendable {
+    let source: StoppedEtcd
+    let record: ConversionRecord
+    private let options: MemberOptions
+    private let log: Logger
+
+    @concurrent
+    static func open(_ record: ConversionRecord, options: MemberOptions, log: Logger) async throws(StartFailure) -> StoreConverter {
+        let source = try StartFailure.catching { try StoppedEtcd(record.folder, maxLearners: options.membership.maxLearners) }
+        if source.log.hasTornTail { log.notice("ignoring an interrupted write at the end of etcd's log, which was never acknowledged") }
+        return StoreConverter(source: source, record: record, options: options, log: log)
+    }
+
+    var copy: EtcdCopy {
+        let voters = source.membership.members.filter { !$0.isLearner }
+        return EtcdCopy(
+            member: source.log.member, end: LogPosition(index: source.log.lastIndex, term: source.log.lastTerm),
+            committed: max(source.log.committed, source.applied),
+            stage: !source.isRestored ? .used : source.log.term == 1 ? .restored : .restoredAndStarted, voters: voters.map(\.id),
+            unstarted: voters.filter { !$0.hasStarted }.map(\.id), isChangePending: source.membership.isChangePending)
+    }
+
+    var name: String {
+        options.name ?? source.membership[source.log.member].flatMap { Configuration.isName($0.name) ? $0.name : nil } ?? "n1"
+    }
+
+    /// A member needs room for two versions of its store.
+    func checkFits(storeBytes: Int) throws(StartFailure) {
+        guard storeBytes > options.memory.bytes / 2 else { return }
+        throw .usage(
+            """
+            etcd's data takes more than \(storeBytes >> 20) MiB, which does not fit this member's memory budget of \
+            \(options.memory.bytes >> 20) MiB. Swiftwater keeps the store in memory and needs four times its size: raise the memory \
+            limit or --memory, or delete keys and compact with etcd first. etcd's files are unchanged
+            """)
+    }
+
+    /// `origin` is nil for restored members, whose snapshots must be identical: they use neither the clock nor their own quota.
+    @concurrent
+    func convert(as origin: ConversionOrigin?, _ configuration: Configuration, cluster: ClusterID) async throws(StartFailure) {
+        let nowMs = origin == nil ? 0 : wallMilliseconds()
+        let base = origin == nil ? copy.end : LogPosition(index: copy.end.index.next, term: source.log.term.next)
+        let identity = Identity(member: source.log.member, name: name, cluster: cluster, configuration: configuration.encode())
+        try StartFailure.catching {
+            var keyspace = try load(quota: origin == nil ? 0 : min(options.ownQuota, options.memory.quota), nowMs: nowMs)
+            keyspace.endReplay(at: base.index)
+            // Members that were restored from different snapshots see each other as forks.
+            var succession = Succession(after: base.index.previous)
+            succession.add(.init(Entry(term: base.term, index: base.index, kind: .noOperation, timeMs: keyspace.revision, data: Bytes())))
+            succession.through = base.index
+            var encoder = SnapshotEncoder(
+                keyspace.frozen(), term: base.term, configurationIndex: base.index, configuration: identity.configuration,
+                chunkBytes: SnapshotFormat.chunkBytes, succession: succession)
+            try record.begin()
+            let snapshot = try FirstSnapshot(of: identity, at: base, HardState(term: base.term), in: record.directory)
+            var progress = ProgressLog(log)
+            while let chunk = encoder.next() {
+                try snapshot.append(chunk)
+                progress.note("writing the converted store: \(encoder.byteCount >> 20) MiB")
+            }
+            try snapshot.finish()
+            try commit(origin.map { .converted($0) } ?? .holds(copy))
+            let (revision, keys) = (keyspace.revision, keyspace.count)
+            log.notice(
+                "converted etcd's data. \(record.folder.path) is unchanged, and will not receive new writes",
+                metadata: [
+                    "revision": "\(revision)", "keys": "\(keys)", "replayed_entries": "\(source.applied.distance(to: copy.end.index))",
+                ])
+        }
+    }
+
+    func commit(_ claim: ConversionClaim) throws {
+        try record.commit(claim: claim.feature(in: source.log.cluster), isRestored: source.isRestored)
+    }
+
+    private func load(quota: Int, nowMs: UInt64) throws -> Keyspace {
+        var (progress, size) = (ProgressLog(log), 0)
+        func note(storeBytes: Int) throws(EtcdFileError) {
+            size = max(size, storeBytes)
+            do { try checkFits(storeBytes: size) } catch { throw EtcdFileError("\(error)", code: .diskError) }
+        }
+        var file = try EtcdFile(BoltFile(source.databasePath), quota: quota, nowMs: nowMs) { (step) throws(EtcdFileError) in
+            try note(storeBytes: step.storeBytes)
+            progress.note("reading etcd's database: \(step.bytes >> 20) of at most \(step.total >> 20) MiB")
+        }
+        for warning in file.warnings { log.warning("\(warning)") }
+        var keyspace = Keyspace()
+        swap(&keyspace, &file.keyspace)
+        let settings = LogReplay.Settings(electionTimeout: options.electionTimeout) { Password.hash($0, as: .bcrypt) }
+        try source.replay(onto: &keyspace, settings) { (index, space) throws(EtcdFileError) in
+            try note(storeBytes: space.usedBytes + space.historyBytes)
+            progress.note("replaying etcd's log: entry \(index) of \(source.log.lastIndex)")
+        }
+        if size >= min(options.ownQuota, options.memory.quota) {
+            log.warning(
+                "etcd's data exceeds the quota: old history is compacted, and writes may be refused. Raise --memory or --quota",
+                metadata: ["store_bytes": "\(size)", "quota_bytes": "\(options.ownQuota)"])
+        }
+        return keyspace
+    }
+}
+
+/// Logs a long step's progress every few seconds.
+struct ProgressLog {
+    private static let interval = Interval.seconds(3)
+
+    private let log: Logger
+    private var due = Loop.now + Self.interval
+
+    init(_ log: Logger) { self.log = log }
+
+    mutating func note(_ text: @autoclosure () -> String) {
+        guard Loop.now >= due else { return }
+        due = Loop.now + Self.interval
+        log.info("\(text())")
+    }
+}
