@@ -69,8 +69,8 @@ public struct EtcdFile: ~Copyable {
             try progress(Progress(bytes: bytes, total: file.size, revision: last.main, storeBytes: loader.storeBytes))
         }
         keyspace = loader.finish()
-        warnings = try NativeBucket.apply(file, to: &keyspace)
         origin = try Self.origin(of: file)
+        warnings = try NativeBucket.apply(file, to: &keyspace, isUsedByEtcd: origin == nil)
         guard let origin else { return }
         guard origin.content.keyCount == keyspace.count, max(origin.content.revision, 1) == keyspace.revision else {
             // Another tool has edited the file.

@@ -52,7 +52,7 @@ extension NativeBucket {
     }
 
     /// Applies the records that are still valid to the keyspace loaded from `file`. Returns warnings about lost settings.
-    static func apply(_ file: borrowing BoltFile, to keyspace: inout Keyspace) throws(EtcdFileError) -> [String] {
+    static func apply(_ file: borrowing BoltFile, to keyspace: inout Keyspace, isUsedByEtcd: Bool) throws(EtcdFileError) -> [String] {
         var warnings: [String] = []
         var leases: [Bytes: StoredLease] = [:]
         try file.forEach(in: name) { (key, value) throws(EtcdFileError) in
@@ -77,7 +77,13 @@ extension NativeBucket {
             }
         }
         try file.forEach(in: "lease") { _, value in
-            if let lease = leases[value] { keyspace.restore(lease) }
+            guard var lease = leases[value] else { return }
+            if isUsedByEtcd {
+                // In etcd it was an ordinary lease, and etcd's log may still attach other keys to it.
+                guard !lease.isOver else { return }
+                lease.isOwn = false
+            }
+            keyspace.restore(lease)
         }
         return warnings
     }
