@@ -33,6 +33,7 @@ struct Settings {
     private(set) var displacedVariables: [String] = []
 
     private static let commandLine = "the command line"
+    static let etcdDefaults = "etcd's defaults"
 
     /// `arguments` have passed ArgumentParser.
     init(arguments: [String], environment: [String: String]) throws {
@@ -157,7 +158,8 @@ struct Settings {
         let words = complaint.split { !$0.isLetter && $0 != "-" }
         let origins = all.filter { words.contains("--\($0.name)") }.compactMap { setting in
             given[setting.name]?.first.flatMap {
-                $0.origin == Self.commandLine || $0.origin.hasPrefix("--") ? nil : "  --\(setting.name) comes from \($0.origin)"
+                let isObvious = [Self.commandLine, Self.etcdDefaults].contains($0.origin) || $0.origin.hasPrefix("--")
+                return isObvious ? nil : "  --\(setting.name) comes from \($0.origin)"
             }
         }
         return SettingsFailure(lines: [complaint] + origins)

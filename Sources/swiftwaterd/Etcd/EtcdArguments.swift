@@ -14,6 +14,7 @@ struct EtcdArguments {
             let parts = argument.dropFirst(argument.hasPrefix("--") ? 2 : 1).split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             let spelling = String(parts[0])
+            guard spelling.first ?? "-" != "-" else { throw EtcdFailure("bad flag syntax: \(argument.quoted)", exitCode: 2) }
             asksForHelp = spelling == "h" || spelling == "help"
             if asksForHelp { return }
             guard let flag = EtcdFlag.named(spelling) ?? .unlisted(spelling) else { throw Self.unknown(spelling) }

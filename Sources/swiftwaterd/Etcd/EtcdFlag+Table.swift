@@ -22,7 +22,7 @@ extension EtcdFlag {
         copy("initial-cluster-token", .text, "cluster-token", "Keeps the founders of different clusters apart.", "etcd-cluster"),
         copy("force-new-cluster", .bool, "force-new-cluster", "Keep the data and remove all other members."),
         convert("strict-reconfig-check", .bool, ["skip-reconfig-check"], "Refuse membership changes that endanger the quorum.", "true"),
-        copy("max-learners", .integer, "max-learners", "Most learners at one time.", "1"),
+        copy("max-learners", .unsigned, "max-learners", "Most learners at one time.", "1"),
         convert("heartbeat-interval", .unsigned, ["heartbeat"], "Milliseconds between leader heartbeats.", "100"),
         convert("election-timeout", .unsigned, ["election-timeout"], "Milliseconds without a heartbeat before an election.", "1000"),
     ]

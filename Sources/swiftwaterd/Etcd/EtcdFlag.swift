@@ -36,10 +36,14 @@ struct EtcdFlag {
 
     private static let byName = Dictionary(uniqueKeysWithValues: all.map { ($0.name, $0) })
 
-    /// Whether a setting of this name, known or not, may be meant to keep somebody out. Such a setting must not be dropped.
+    private static let restrictions = ["cert-auth", "ca-file", "crl", "allowed", "cipher", "tls-min", "cors", "whitelist", "grpc-gateway"]
+
+    /// Such a flag must never be dropped.
+    var restrictsAccess: Bool { Self.restrictions.contains { name.contains($0) } }
+
+    /// The same for a name that may be unknown or misspelled, and so with more suspicion.
     static func mayRestrictAccess(_ name: String) -> Bool {
-        ["cert", "tls", "auth", "crl", "ca-file", "trusted", "allowed", "cipher", "cors", "whitelist", "security", "grpc-gateway"]
-            .contains { name.contains($0) }
+        (restrictions + ["cert", "tls", "auth", "trusted", "security"]).contains { name.contains($0) }
     }
 
     var nativeNames: [String] {

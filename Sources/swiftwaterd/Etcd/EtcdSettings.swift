@@ -58,10 +58,10 @@ struct EtcdSettings {
     }
 
     private mutating func displace(_ given: [EtcdValue], by path: String) throws(EtcdFailure) {
-        for value in given where !value.flag.nativeNames.isEmpty && EtcdFlag.mayRestrictAccess(value.flag.name) {
+        for value in given where value.flag.restrictsAccess {
             guard !value.flag.isDefault(value.text), value.flag.isDefault(text(value.flag.name)) else { continue }
             throw EtcdFailure(
-                "\(value.origin) is a security setting, but \(path) replaces all flags and variables: move it into the file, or unset it")
+                "\(value.origin) restricts access, but \(path) replaces all flags and variables: move it into the file, or unset it")
         }
         if !given.isEmpty { warnings.append("ignored in favour of \(path): \(given.map(\.origin).joined(separator: ", "))") }
     }

@@ -48,7 +48,7 @@ struct Translation {
     /// `flag` is the source of the value, where the table names another.
     private mutating func set(_ native: String, _ value: some CustomStringConvertible, from flag: String? = nil) {
         let given = (flag ?? Self.flagsByNativeName[native]).flatMap { etcd[$0] }
-        values[native] = Settings.Translated(text: value.description, origin: given?.origin ?? "etcd's defaults")
+        values[native] = Settings.Translated(text: value.description, origin: given?.origin ?? Settings.etcdDefaults)
     }
 
     private mutating func copy(_ flag: EtcdFlag) throws(EtcdFailure) {
