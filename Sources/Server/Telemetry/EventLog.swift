@@ -48,7 +48,7 @@ final class EventLog {
             log.info("the members are \(engine.node.replica.configuration.summary)")
         case .promoting(let peer):
             log.notice("\(name(of: peer)) has caught up and becomes a voter")
-        case .removed(let index):
+        case .removed(let index) where !store.options.membership.exitsWhenRemoved:
             log.warning(
                 """
                 this member was removed from its cluster and serves only stale local data. Stop it; to add it again, start it \
@@ -141,10 +141,8 @@ final class EventLog {
     func note(_ note: PeerNote) {
         switch note {
         case .connected(let peer):
-            // Bitnami's image waits for etcd's phrase before it trusts a restarted member.
-            log.info(
-                "connected to \(name(of: peer))",
-                metadata: ["address": "\(address(of: peer))", "event": "established TCP streaming connection with remote peer"])
+            log.info("connected to \(name(of: peer))", metadata: ["address": "\(address(of: peer))"])
+            confirmConnection(to: peer, by: store.loop.now + .seconds(3))
         case .disconnected(let peer):
             if !store.isStopping { log.info("lost the connection to \(name(of: peer))", metadata: ["address": "\(address(of: peer))"]) }
         case .refused(let peer, let reason): log.warning("\(name(of: peer)) at \(address(of: peer)) \(reason)")
@@ -162,6 +160,16 @@ final class EventLog {
         case .found(let peer, let address): log.notice("found \(name(of: peer)) at another address", metadata: ["address": "\(address)"])
         case .enrolled: log.notice("this member belongs to the cluster", metadata: ["address": "\(engine.node.address)"])
         case .notEnrolled(let reason): log.warning("not in the cluster yet: \(reason)")
+        }
+    }
+
+    /// Bitnami's image takes this phrase of etcd's as proof that a restarted member was not removed meanwhile. So the phrase waits until
+    /// the member has caught up or, if there is no leader, until the peer has had time to object.
+    private func confirmConnection(to peer: MemberID, by deadline: Instant) {
+        OneShot(store.loop).start(after: .milliseconds(100)) { [self] in
+            guard !store.isStopping, !store.cluster.isRemoved, engine.node.reaches(peer) else { return }
+            guard store.cluster.isReady || store.loop.now >= deadline else { return confirmConnection(to: peer, by: deadline) }
+            log.info("established TCP streaming connection with remote peer", metadata: ["name": "\(name(of: peer))"])
         }
     }
 
