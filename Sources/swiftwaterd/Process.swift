@@ -30,18 +30,12 @@ enum Process {
     /// Replaces this process by a new start of the same program, under the same process id. Returns only when that fails.
     static func startAgain() {
         guard let program = realpath("/proc/self/exe", nil) else { return }
-        setenv(restartVariable, "1", 1)
         execv(program, CommandLine.unsafeArgv)
     }
 
-    private static let restartVariable = "SWIFTWATERD_RESTARTED"
-
-    /// Whether this program was started by `startAgain`.
-    static var isRestart: Bool { getenv(restartVariable) != nil }
-
-    /// A restart bypasses the link, so the kernel names the process after the link's target, and `pgrep etcd` would miss it.
+    /// `startAgain` bypasses a link, so the kernel names the process after the link's target, and `pgrep etcd` would miss it.
     static func restoreName(_ name: String) {
-        guard isRestart, let file = fopen("/proc/self/comm", "we") else { return }
+        guard let file = fopen("/proc/self/comm", "we") else { return }
         fputs(name, file)
         fclose(file)
     }

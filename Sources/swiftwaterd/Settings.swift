@@ -71,18 +71,23 @@ struct Settings {
 
     /// Also judges values that another source overrides: they would fail on the day when it no longer does.
     private mutating func add(_ source: Source) {
+        var found: [(setting: Setting, content: ConfigContent)] = []
         for setting in all {
-            let (content, origin): (ConfigContent, String)
             do {
                 guard let value = try source.provider.value(forKey: setting.key, type: setting.type).value else { continue }
-                (content, origin) = (value.content, source.origin(setting))
+                found.append((setting, value.content))
             } catch {
                 // Every text is a string and a list of strings: only a truth value can fail.
                 mistakes.append("\(source.origin(setting)): '\(setting.name)' must be true or false")
-                continue
             }
+        }
+        // Each parse takes time in proportion to all flags, so values are parsed singly only to locate a mistake.
+        let unchecked = found.filter { source.origin($0.setting) != Self.commandLine }.flatMap { $0.setting.arguments($0.content) }
+        let areValid = unchecked.isEmpty || (try? Command.parse(unchecked)) != nil
+        for (setting, content) in found {
+            let origin = source.origin(setting)
             do {
-                if origin != Self.commandLine { _ = try Command.parse(setting.arguments(content)) }
+                if !areValid { _ = try Command.parse(setting.arguments(content)) }
                 given[setting.name, default: []].append((content, origin))
             } catch {
                 mistakes.append("\(origin): \(Command.message(for: error))")
