@@ -48,7 +48,7 @@ struct Settings {
     init(translated: [String: Translated], environment: [String: String], supplying names: [String]) throws {
         all = try Setting.all()
         for (name, value) in translated {
-            guard let setting = all.first(where: { $0.name == name }) else { continue }
+            guard let setting = all.first(where: { $0.name == name }) else { preconditionFailure("there is no setting \(name)") }
             given[name] = [(setting.value([value.text]).content, value.origin)]
         }
         let displaced = all.filter { !names.contains($0.name) }.map(\.variable).filter { environment[$0]?.isEmpty == false }
