@@ -156,6 +156,7 @@ def test_a_member_can_join_but_a_user_cannot(etcd, ca, is_shared):
     assert "42" in second.wait_until_ready().ctl("get", "secret")
     wait_for(lambda: ("names a user" if is_shared else "permission") in app.log(), "the user learns why it cannot join")
     if is_shared:
-        done = etcd.run(etcd.binaries / "swiftwater", "--endpoints", first.endpoint, *root.for_swiftwater, "add-server", "app", app.endpoint)
+        done = etcd.run(etcd.binaries / "swiftwater", "--endpoints", first.endpoint, *root.for_swiftwater,
+                        "add-server", "app", app.endpoint)
         assert "is a user" in done.stderr
     assert sorted(member["name"] for member in first.json("member", "list")["members"]) == ["n1", "n2"]
