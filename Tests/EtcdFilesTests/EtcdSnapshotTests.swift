@@ -12,7 +12,7 @@ private struct Sample: ~Copyable {
         var draw = Draw(seed)
         keyspace.contents.raise(to: .newest)
         keyspace.contents.history.setLimits(HistoryLimits(ageMs: 77_000, bytes: 5 << 20))
-        for id: UInt64 in [7, 8] { keyspace.restore(StoredLease(id: id, ttlMs: 1500, isOwn: false, isOver: false)) }
+        keyspace.restore(StoredLease(id: 7, ttlMs: 1500, isOwn: false, isOver: false))
         keyspace.restore(StoredLease(id: 1 << 60, ttlMs: 9000, isOwn: false, isOver: true))
         keyspace.restore(StoredLease(id: .max, ttlMs: 9000, isOwn: false, isOver: false))
         let role = UserRole("ops", administers: true, permissions: [Permission(.read, .prefix("")), Permission(.write, .key("k"))])
@@ -121,7 +121,7 @@ private struct Loaded {
 
     @Test func nativeRecordsApplyOnlyToWhatEtcdLeftAlone() throws {
         var sample = try Sample(seed: 1, writes: 20)
-        try sample.write([.set(key: "list", value: .list(["a"]))])
+        try sample.write([.set(key: "list", value: .list(["a"])), .setLeased(key: "leased", value: .data(""), lease: .granted(id: 7))])
         var before = Kept(sample.keyspace.contents)
         before.leases = before.leases.mapValues { LeaseTable.Terms(ttlMs: $0.isOver ? 1000 : $0.ttlMs) }
         let untouched = try sample.afterEtcd { _ in }
@@ -138,8 +138,8 @@ private struct Loaded {
 
         let granted = try sample.afterEtcd { $0["lease"]?[Bytes(bigEndian: 7)] = [8, 7, 16, 2] }
         #expect(granted.kept.leases[7]?.ttlMs == 2000)
-        let revoked = try sample.afterEtcd { $0["lease"]?[Bytes(bigEndian: 8)] = nil }
-        #expect(revoked.kept.leases[8] == nil)
+        let revoked = try sample.afterEtcd { $0["lease"]?[Bytes(bigEndian: 7)] = nil }
+        #expect(revoked.kept.leases[7] == nil)
 
         let enabled = try sample.afterEtcd { $0["auth"]?["authEnabled"] = [1] }
         #expect(enabled.kept.auth.isOn)

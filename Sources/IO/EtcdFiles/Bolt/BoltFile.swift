@@ -162,7 +162,7 @@ extension BoltFile {
             let start = at + Int(page.number(at + 4, as: UInt32.self))
             let middle = start + Int(page.number(at + 8, as: UInt32.self))
             let end = middle + Int(page.number(at + 12, as: UInt32.self))
-            guard start == used, end <= page.count else { throw damaged(number, "element \(place) has a wrong position or size") }
+            guard start >= used, end <= page.count else { throw damaged(number, "element \(place) has a wrong position or size") }
             used = end
             try visit(page[start..<middle], page[middle..<end], page.number(at, as: UInt32.self) & 1 == 1)
         }

@@ -69,15 +69,12 @@ public struct EtcdFile: ~Copyable {
             try progress(Progress(bytes: bytes, total: file.size, revision: last.main, storeBytes: loader.storeBytes))
         }
         keyspace = loader.finish()
+        // The history names leases that have ended.
+        if keyspace.leaseCount > leases.count { keyspace.removeLeases(notIn: Set(leases.map(\.id))) }
         origin = try Self.origin(of: file)
         warnings = try NativeBucket.apply(file, to: &keyspace, isUsedByEtcd: origin == nil)
-        guard let origin else { return }
-        guard origin.content.keyCount == keyspace.count, max(origin.content.revision, 1) == keyspace.revision else {
-            // Another tool has edited the file.
-            self.origin = nil
-            return
-        }
-        if keyspace.leaseCount > leases.count { keyspace.removeLeases(notIn: Set(leases.map(\.id))) }
+        // Another tool may have edited the file.
+        if let saved = origin?.content, saved.keyCount != keyspace.count || max(saved.revision, 1) != keyspace.revision { origin = nil }
     }
 
     /// Where Swiftwater saved this snapshot. Nil if it did not, or if etcd has used the file since: etcd records its log index there.
