@@ -7,33 +7,38 @@ import re
 from common import ARCHITECTURE, EPOCH, PROGRAMS, ROOT, gzipped, mode, output
 
 SOURCE = ROOT / "packaging/debian"
+HOOKS = ["preinst", "postinst", "prerm", "postrm", "triggers"]
 DOCS = "usr/share/doc/swiftwater"
 
 
 def make(programs, shared, notices, version, level, work):
     files = content(programs) | {f"usr/{path}": data for path, data in shared.items()}
     files[f"{DOCS}/THIRD-PARTY.gz"] = gzipped(notices)
-    maintainer = re.search(r"^Maintainer: (.*)", (SOURCE / "control").read_text(), re.M)[1]
-    files[f"{DOCS}/changelog.gz"] = gzipped(changelog(version, maintainer).encode())
+    files[f"{DOCS}/changelog.gz"] = gzipped(changelog(version).encode())
     write(files, work / "tree")
+    # dpkg-shlibdeps finds the package's root by this directory.
+    (work / "tree/DEBIAN").mkdir()
     return pack(SOURCE, files, work / "tree", level, version=version, libraries=libraries(work))
 
 
 def make_etcd(version, level, work):
     """The package that replaces etcd-server."""
     source, tree = ROOT / "packaging/debian-etcd", work / "etcd-tree"
-    files = {"usr/lib/systemd/system/etcd.service": (source / "etcd.service").read_bytes()}
+    files = {
+        "usr/lib/systemd/system/etcd.service": (source / "etcd.service").read_bytes(),
+        f"{DOCS}-etcd/copyright": re.sub(rb"Comment: .*\n", b"", (SOURCE / "copyright").read_bytes()),
+        f"{DOCS}-etcd/changelog.gz": gzipped(changelog(version).encode()),
+    }
     write(files, tree)
-    for path, target in {"usr/bin/etcd": "swiftwaterd", f"{DOCS}-etcd": "swiftwater"}.items():
-        (tree / path).parent.mkdir(parents=True, exist_ok=True)
-        (tree / path).symlink_to(target)
+    (tree / "usr/bin").mkdir()
+    (tree / "usr/bin/etcd").symlink_to("swiftwaterd")
     return pack(source, files, tree, level, version=version)
 
 
 def pack(source, files, tree, level, **fields):
     """Builds a package from `tree`, which holds `files`, and from the control file and maintainer scripts in `source`."""
     size = sum(len(data) // 1024 + 1 for data in files.values())
-    metadata = {path.name: path.read_text() for path in source.iterdir() if path.name in ("preinst", "postinst", "prerm", "postrm")} | {
+    metadata = {path.name: path.read_text() for path in source.iterdir() if path.name in HOOKS} | {
         "control": (source / "control").read_text().format(architecture=ARCHITECTURE, size=size, **fields),
         "conffiles": "".join(f"/{path}\n" for path in files if path.startswith("etc/")),
         "md5sums": "".join(f"{hashlib.md5(files[path]).hexdigest()}  {path}\n" for path in sorted(files) if not path.startswith("etc/")),
@@ -70,7 +75,8 @@ def content(programs):
     return files | {"usr/lib/systemd/system/swiftwater@.service": template}
 
 
-def changelog(version, maintainer):
+def changelog(version):
+    maintainer = re.search(r"^Maintainer: (.*)", (SOURCE / "control").read_text(), re.M)[1]
     commit = output("git", "rev-parse", "HEAD").strip()
     date = email.utils.formatdate(EPOCH).replace("-0000", "+0000")
     return f"swiftwater ({version}) stable; urgency=medium\n\n  * Built from commit {commit}.\n\n -- {maintainer}  {date}\n"
