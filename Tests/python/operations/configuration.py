@@ -24,7 +24,8 @@ CLEAN = {name: value for name, value in os.environ.items() if not name.startswit
 WAYS = ["flags", "environment", "settings.yaml", "settings.json"]
 # By what the help calls a flag's value. None of them is a default.
 SAMPLES = {"": True, "host:port": "127.0.0.9:9", "name=host:port,…": "a=h:1,b=h:2", "size": "3KiB", "time": "7s", "level": "error",
-           "format": "json", "http://host:port": "http://h:1", "share": "0.5", "count": "9"}
+           "format": "json", "http://host:port": "http://h:1", "share": "0.5", "count": "9", "days": "9", "version": "TLS1.3",
+           "url,…": "http://h:1,https://h:2", "name=url,…": "a=http://h:1", "mode": "majority", "HASH": "bcrypt"}
 
 
 def variable(name):
@@ -62,7 +63,7 @@ def running(arguments, environment, until, program="swiftwaterd"):
 
 
 def check_every_flag_of_the_help_is_read_from_every_source():
-    flags = dict(re.findall(r"^  --([a-z-]+)(?: <(\S+)>)?", run("--help").stdout.partition("OPTIONS:")[2], re.M))
+    flags = dict(re.findall(r"^  --([a-z-]+)(?: <(\S+)>)?", run("--help").stdout.partition("USAGE:")[2], re.M))
     settings = {name: SAMPLES.get(kind, f"some {name}") for name, kind in flags.items()
                 if name not in ("version", "config", "check-config", "print-config")}
     true(len(settings) >= 26, f"the help names all flags: {flags}")
