@@ -90,7 +90,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
 
     private var whyNotStarted: String {
         isRepairing
-            ? "this member is repairing its damaged data directory" : "this member is waiting for the other members of its new cluster"
+            ? "this member is repairing its damaged data directory" : "this member is loading its data, or waiting for the other members"
     }
 
     private func condition() -> Probes.Condition {
