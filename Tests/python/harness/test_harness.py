@@ -21,7 +21,10 @@ esac
 """
 # The harness runs these stand-ins at normal priority, so that they are quick on a busy machine.
 CHRT = 'shift 2; exec "$@"'
-SUITES = '\nPROGRAMS = {"sample": Suite(quick=True), "optional": Suite(needs=("absent-server",))}\nRUN_ELSEWHERE = {}\n'
+SUITES = """
+PROGRAMS = {"sample": Suite(quick=True), "optional": Suite(needs=("absent-server",))}
+TEST_FILES = RUN_ELSEWHERE = {}
+"""
 SAMPLE = "Tests/python/subject/sample.py"
 HANGS = """
 import pathlib, subprocess, time
@@ -86,7 +89,11 @@ def test_all_adds_the_slow_suites(repository):
     write("Tests/python/benchmarks/consumers.py", "print('1000 passed, 0 failed')")
     for name in ("test-library", "upgrade-test", "patroni"):
         write(f"scripts/{name}", "#!/bin/sh\necho 1000 passed, 0 failed\n")
-    assert run("--all")[0] == (0, "4233 passed, 0 failed")
+    write("Tests/python/subject/test_slow.py", "def test_slow(): pass")
+    with open("Tests/python/harness/suites.py", "a") as file:
+        file.write('TEST_FILES = {"test_slow": Suite(in_ci=False)}')
+    assert run()[0] == (0, "233 passed, 0 failed")
+    assert run("--all")[0] == (0, "4234 passed, 0 failed")
 
 
 def test_a_failed_build_ends_the_run(repository):

@@ -25,7 +25,7 @@ BINARIES = pathlib.Path(sys.argv[1]).resolve()
 # What is typed, and what Tab makes of its last word.
 COMPLETIONS = [("swiftwater repl", "replace-server"), ("swiftwater --timeout 2s get --ra", "--raw"), ("swiftwater lab par", "partition"),
                ("swiftwater --user lab user pas", "passwd"), ("swiftwater lease kee", "keep-alive"), ("swiftwater --output j", "json"),
-               ("swiftwater up --http-b", "--http-base-port"), ("swiftwaterd --initial", "--initial-cluster")]
+               ("swiftwater up --http-b", "--http-base-port"), ("swiftwaterd --initial-c", "--initial-cluster")]
 
 
 def run(*words, code=0, **environment):
@@ -125,10 +125,11 @@ def healthy_etcd(*command, **settings):
 
 def check_the_etcd_image_starts_a_member_as_root_and_both_images_have_etcd():
     run("sh", "-c", "mkdir etcd && tar -C etcd -xf first/swiftwater-etcd_*.oci.tar && umoci unpack --rootless --image etcd:1.0 etcd-bundle")
-    unshare = ["unshare", *(["--map-root-user"] if os.getuid() else [])]
+    unshare = ["unshare", *(["--map-root-user"] if os.getuid() else []), "--pid", "--kill-child", "--mount-proc"]
     for bundle, user, command in [("bundle", 7401, "/usr/bin/swiftwaterd"), ("etcd-bundle", 0, "/usr/local/bin/etcd")]:
         process = json.loads(pathlib.Path(bundle, "config.json").read_text())["process"]
         equal((process["user"]["uid"], process["args"]), (user, [command]))
+        os.mkdir(f"{bundle}/rootfs/proc")
         inside = [*unshare, "--root", f"{bundle}/rootfs", "--wd", process["cwd"]]
         settings = dict(entry.split("=", 1) for entry in process["env"])
         for program in ["etcd", "/usr/local/bin/etcd"]:
