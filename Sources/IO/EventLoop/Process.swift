@@ -1,4 +1,5 @@
 public import Base
+import CUV
 import Glibc
 
 /// A write to a connection that the peer has reset is an error to handle, not a reason to end the process.

@@ -1,4 +1,5 @@
 import Base
+import CUV
 import Glibc
 
 /// A plain mutual exclusion for what several threads share. pthread's own, so that ThreadSanitizer sees it.
