@@ -12,6 +12,12 @@ public struct Simulation {
     }
 
     public mutating func run() -> RunResult {
-        World(plan, sink: trace).run()
+        var result = World(plan, sink: trace).run()
+        guard plan.hasInstallation, result.violation == nil else { return result }
+        let installation = Installation(plan, after: result.statistics.virtualTime, sink: trace)
+        installation.run()
+        result.violation = installation.violation
+        result.traceHash ^= installation.hash.value
+        return result
     }
 }

@@ -44,6 +44,8 @@ public struct Plan: Sendable {
     var checksCatchUp = false
     /// Whether one client overloads all members during the storm: see `Flood`.
     var hasFlood = false
+    /// Whether an `Installation` follows the run.
+    var hasInstallation = false
 
     /// Within this time of the calm's beginning a leader leads and a new write has succeeded.
     public var liveness: Interval { .seconds(syncsTake.map { $0 > .milliseconds(500) ? 11 : 7 } ?? 5) }
@@ -108,7 +110,7 @@ public struct PlannedFault: Sendable, Equatable, CustomStringConvertible {
 /// The generators of a run: one for each part of the world, so that what one part draws changes nothing in another.
 enum Stream: UInt64 {
     case limits = 1
-    case faults, network, clients, members, disks, clocks, life
+    case faults, network, clients, members, disks, clocks, life, installation
 
     func seed(of run: UInt64, _ number: Int = 0) -> UInt64 {
         var mixer = SplitMix64(seed: run &* 0x9e6c_63d0_676a_9a99 ^ rawValue << 56 ^ UInt64(number) << 32)

@@ -57,6 +57,7 @@ public struct Recipe: Sendable, Equatable {
         plan.drawDisks()
         plan.drawDamage()
         plan.drawOldCopies()
+        plan.hasInstallation = plan.groups.contains(.membership)
         if seed.isMultiple(of: 2), !isOfAppends { plan.addQuotas() }
         return plan
     }

@@ -73,6 +73,10 @@ extension Plan {
         }
         if sabotage == .ownQuotaDecidesApply || sabotage == .readPassesLongEntry { addQuotas() }
         if sabotage.isOfScheduler { addFlood() }
+        if sabotage.isOfInstallation {
+            hasInstallation = true
+            workload.rate = 8
+        }
         if sabotage == .ownSilence {
             mixesTimeouts = true
             parameters.heartbeatInterval = .milliseconds(50)
@@ -109,6 +113,7 @@ extension Sabotage {
     fileprivate var members: Int {
         switch self {
         case .singleNotDurable: 1
+        case _ where isOfInstallation: 1
         case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum, .changeWithoutTrial: 3
         default: isOfScheduler ? 3 : 5
         }
@@ -118,6 +123,10 @@ extension Sabotage {
     fileprivate var groups: FaultGroups { isOfScheduler ? .none : isOfMembership ? .all : .storm }
 
     fileprivate var isOfScheduler: Bool { [.noReservedShare, .firstComeFirstServed, .watchersNotByClient].contains(self) }
+
+    fileprivate var isOfInstallation: Bool {
+        [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)
+    }
 
     private var isOfMembership: Bool {
         switch self {
@@ -140,6 +149,7 @@ extension Sabotage {
             .seconds(30)
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
+        case _ where isOfInstallation: .milliseconds(1)
         default: .seconds(isOfScheduler ? 8 : 120)
         }
     }

@@ -1,0 +1,230 @@
+@_spi(Sabotage) import Base
+import Consensus
+import LogFormat
+@_spi(Sabotage) import Node
+import Replica
+import Storage
+
+// What `Startup`, `Member` and `Peers` do for a machine.
+extension Installation {
+    func enable(_ machine: Machine) {
+        machine.isEnabled = true
+        start(machine)
+    }
+
+    func start(_ machine: Machine) {
+        guard machine.isEnabled, !machine.isUp else { return }
+        do throws(RecoveryFailure) {
+            var disk: Recovered
+            switch try Storage.recover(from: machine.disk, limits: plan.storageLimits) {
+            case .member(let recovered): disk = recovered
+            case .blank:
+                disk = try Storage.make(
+                    Identity(member: MemberID(dice.next() | 1), name: machine.name), in: machine.disk, limits: plan.storageLimits)
+            }
+            if machine.forcesNewCluster,
+                let forced = try ForcedCluster.force(disk, in: machine.disk, as: ClusterID(dice.next() | 1), limits: plan.storageLimits)
+            {
+                disk = forced
+                register.fork(to: forced.identity.cluster, through: min(machine.appliedIndex, forced.lastIndex.previous))
+            }
+            note(machine, "starts with its log through \(disk.lastIndex)")
+            if let first = disk.bootstrap { return try run(machine, from: disk, first) }
+            var rendezvous = Rendezvous(
+                disk.identity, as: machine.listing, among: machine.others, clientURLs: machine.clientURLs, token: machine.token)
+            rendezvous.sabotage = plan.nodeLimits.sabotage
+            machine.search = (rendezvous, disk)
+            search(machine)
+        } catch {
+            report("recovery", "\(machine.name) cannot start: \(error)")
+        }
+    }
+
+    private func search(_ machine: Machine) {
+        guard let rendezvous = machine.search?.rendezvous else { return }
+        later(.milliseconds(25), on: machine) { self.search(machine) }
+        if let pledged = rendezvous.unsaved {
+            note(machine, "pledges itself")
+            if save(pledged, on: machine) { machine.search?.rendezvous.didSave() }
+            return
+        }
+        switch rendezvous.result {
+        case nil:
+            for place in machine.search?.rendezvous.questions(now: now) ?? [] {
+                greet(rendezvous.contact(place).endpoint, rendezvous.hello(to: 0), from: machine) {
+                    _ = machine.search?.rendezvous.heard($0, from: place, now: self.now)
+                }
+            }
+        case .failure(let refusal):
+            note(machine, "is refused: \(refusal)")
+            machine.end()
+            installer.refused.append(machine.number)
+            later(.milliseconds(500), on: machine) { self.start(machine) }
+        case .success(let found):
+            guard save(found.identity, on: machine) else { return }
+            // The worst moment: the others do not know yet that the cluster exists.
+            if register.cluster == nil, isStormy, oneIn(2) { isolate(machine) }
+            machine.search = nil
+            start(machine)
+        }
+    }
+
+    /// False when the machine crashes just before or after the write.
+    private func save(_ identity: Identity, on machine: Machine) -> Bool {
+        guard let disk = machine.search?.disk else { return false }
+        let fate = isStormy ? dice.next(below: 10) : 2
+        do throws(RecoveryFailure) {
+            if fate > 0 {
+                let saved = try Storage.rewrite(disk, in: machine.disk, limits: plan.storageLimits) {
+                    $0.write(token: 1, identity: identity)
+                }
+                machine.search?.disk = saved
+            }
+        } catch {
+            report("recovery", "\(machine.name) cannot save its identity: \(error)")
+        }
+        if fate < 2 { crash(machine) }
+        return fate >= 2
+    }
+
+    private func run(_ machine: Machine, from disk: Recovered, _ first: Configuration) throws(RecoveryFailure) {
+        let log = WriteAheadLog(disk, limits: plan.storageLimits, now: now)
+        var replica = try Replica(
+            disk, on: log, from: machine.disk, first: first, seed: dice.next(), parameters: plan.parameters,
+            storageLimits: plan.storageLimits,
+            limits: plan.replicaLimits, now: now)
+        replica.startRecord(plan.history)
+        let address = replica.configuration[disk.identity.member]?.address ?? machine.listing.address
+        var limits = plan.nodeLimits
+        limits.transferPatience = .seconds(1)
+        var node = Node(replica, on: log, identity: disk.identity, address: address, limits: limits, now: now)
+        node.advertisement = Advertisement(peerURLs: [machine.url], clientURLs: machine.clientURLs, token: machine.token)
+        node.look(forPeersAt: machine.others.map(\.named))
+        node.claimReservation(through: machine.others.map(\.endpoint))
+        machine.process = SimulatedMember.Process(node)
+        takeTurn(machine)
+    }
+
+    // MARK: Turns
+
+    func wake(_ machine: Machine, at wanted: Instant = .zero) {
+        let at = max(wanted, now + .microseconds(200))
+        guard at < machine.turnAt else { return }
+        machine.turnAt = at
+        later(at - now, on: machine) { if machine.turnAt == at { self.takeTurn(machine) } }
+    }
+
+    private func takeTurn(_ machine: Machine) {
+        machine.turnAt = .never
+        guard let process = machine.process else { return }
+        var effects = NodeEffects()
+        machine.input.turn.now = now
+        machine.input.turn.wallMs = 1_700_000_000_000 + now.nanoseconds / 1_000_000
+        process.node.step(&machine.input, into: &effects)
+        if let failure = effects.failure { return report("failure", "\(machine.name) stops: \(failure)") }
+        check(machine, process)
+        for message in effects.group.send { send(message, from: machine, process) }
+        for order in effects.orders { obey(order, of: machine) }
+        for operation in effects.operations { give(to: machine, after: .milliseconds(2)) { self.perform(operation, on: machine) } }
+        if var work = effects.group.snapshotWork { machine.input.turn.snapshotWork = work.run() }
+        for reply in effects.group.snapshotReplies {
+            guard let piece = machine.pieces.take(reply.call), machines[piece.sender - 1].incarnation == piece.incarnation else { continue }
+            hear(.pieceAnswered(piece.transfer, .success(reply.result)), machines[piece.sender - 1])
+        }
+        if process.node.replica.isRemoved, machine.isEnabled {
+            note(machine, "exits, as it was removed")
+            machine.isEnabled = false
+            later(.milliseconds(100), on: machine) { machine.end() }
+        }
+        wake(machine, at: machine.input.isEmpty ? process.node.deadline : now)
+    }
+
+    private func perform(_ operation: DiskOperation, on machine: Machine) {
+        var reads: [Bytes] = []
+        do throws(DiskError) {
+            for step in operation.steps { try machine.disk.perform(step, &reads) }
+            machine.input.completions.append(.init(operation: operation.id, result: .done(reads: reads, free: machine.disk.free)))
+        } catch {
+            machine.input.completions.append(.init(operation: operation.id, result: .failed(error)))
+        }
+    }
+
+    private func give(to machine: Machine, after delay: Interval = .milliseconds(3), _ input: @escaping () -> Void) {
+        guard machine.process != nil else { return }
+        later(delay, on: machine) {
+            input()
+            self.wake(machine)
+        }
+    }
+
+    private func hear(_ heard: Heard, _ machine: Machine) { give(to: machine) { machine.input.heard.append(heard) } }
+
+    // MARK: The network
+
+    private static let unreachable = CallFailure("no answer", isUndone: true)
+
+    private func listener(at endpoint: String, from caller: Machine) -> Machine? {
+        machines.first { $0.isUp && $0.side == caller.side && ($0.url == endpoint || $0.listing.address == endpoint) }
+    }
+
+    private func farEnd(of link: Machine.Link?, from caller: Machine) -> Machine? {
+        guard let end = link?.end else { return nil }
+        let other = machines[end.machine - 1]
+        return other.incarnation == end.incarnation && other.side == caller.side ? other : nil
+    }
+
+    func maintainLinks(of machine: Machine) {
+        for (place, link) in machine.links.enumerated() where farEnd(of: link, from: machine) == nil {
+            let other = listener(at: link.endpoint, from: machine)
+            machine.links[place].end = other.map { ($0.number, $0.incarnation) }
+            if link.end != nil { hear(.disconnected(link.peer), machine) }
+            if other != nil { hear(.connected(link.peer), machine) }
+        }
+    }
+
+    /// The answer may be out of date when it arrives.
+    private func greet(_ endpoint: String, _ hello: Hello, from caller: Machine, then: @escaping (Result<Hello, CallFailure>) -> Void) {
+        let other = listener(at: endpoint, from: caller)
+        if let other { hear(.greetedBy(hello), other) }
+        let answer = other?.hello(to: hello.from)
+        later(.milliseconds(1 + dice.next(below: isStormy && oneIn(10) ? 400 : 10)), on: caller) {
+            then(answer.map { .success($0) } ?? .failure(Self.unreachable))
+        }
+    }
+
+    private func send(_ message: Message, from machine: Machine, _ process: SimulatedMember.Process) {
+        let receiver: Machine?
+        switch message.body {
+        case .appendEntries, .requestVote, .timeoutNow, .readIndex:
+            receiver = process.node.reaches(message.to) ? farEnd(of: machine.links.first { $0.peer == message.to }, from: machine) : nil
+        case .appendEntriesReply, .requestVoteReply, .readIndexReply:
+            receiver = machines.first { $0.side == machine.side && $0.process?.node.identity.member == message.to }
+        }
+        if let receiver { give(to: receiver) { receiver.input.turn.messages.append(message) } }
+    }
+
+    private func obey(_ order: Order, of machine: Machine) {
+        switch order {
+        case .connect(let id, let endpoint): machine.links.append(Machine.Link(peer: id, endpoint: endpoint))
+        case .disconnect(let id): machine.links.removeAll { $0.peer == id }
+        case .greet(let id, let hello):
+            guard let link = machine.links.first(where: { $0.peer == id }) else { return }
+            greet(link.endpoint, hello, from: machine) { answer in
+                // An answer does not outlive its connection.
+                guard machine.links.contains(where: { $0.peer == id && $0.end?.incarnation == link.end?.incarnation }) else { return }
+                self.hear(.greeted(id, answer), machine)
+            }
+        case .introduce(let call, _, let endpoint, let hello):
+            greet(endpoint, hello, from: machine) { self.hear(.introduced(call, $0), machine) }
+        case .sendPiece(var chunk, _, let id, let endpoint):
+            guard let other = listener(at: endpoint, from: machine), other.process?.node.identity.member == id,
+                other.process?.node.identity.cluster == machine.process?.node.identity.cluster
+            else { return hear(.pieceAnswered(chunk.call, .failure(Self.unreachable)), machine) }
+            chunk.call = other.pieces.add((machine.number, machine.incarnation, chunk.call))
+            give(to: other) { other.input.turn.snapshotChunks.append(chunk) }
+        // Clients ask only leaders here, and `World` covers the other calls.
+        case .forward(let call, _, _, _): hear(.forwarded(call, .failure(Self.unreachable)), machine)
+        case .cancel, .answer, .endTransfer, .enrol, .survey: break
+        }
+    }
+}
