@@ -89,11 +89,11 @@ actor Life {
                 _exit(failureCode ?? failure.exitCode)
             }
             self.member = member
-            if options.membership.exitsWhenRemoved { Task { await stopWhenRemoved(member) } }
             let (listens, advertised) = await (member.listenAddress, member.servedAddress)
             log.notice("serving", metadata: ["address": "\(listens)", "advertised": "\(advertised)"])
             Task { await announceReadiness(of: member) }
             if isStopping { await stop(member) }
+            if options.membership.exitsWhenRemoved { await stopWhenRemoved(member) }
         } catch {
             log.critical("\(error)")
             end(failureCode ?? error.exitCode)
@@ -109,8 +109,11 @@ actor Life {
     }
 
     private func stopWhenRemoved(_ member: Member) async {
-        await member.waitUntilRemoved()
-        stopRequested()
+        await member.whenRemoved { [lines] isFailing in
+            guard isFailing else { return self.assumeIsolated { $0.stopRequested() } }
+            lines.flush(within: Self.lastWords)
+            _exit(0)
+        }
     }
 
     private func stopRequested() {

@@ -98,7 +98,7 @@ extension Sabotage {
         case .historyNotInSnapshot: "snapshots omit history, so a restored member misreads earlier revisions"
         case .staleConfigurationInSnapshot: "a snapshot holds the configuration of the one before it"
         case .minorityFounds: "a minority of the founders may found the cluster"
-        case .pledgeIgnored: "a founder that has pledged itself to another may still found a cluster"
+        case .pledgeIgnored: "a founder takes back its pledge when the receiver stops answering"
         case .foundsBesideCluster: "wiped founders found a second cluster although a member of the first answers"
         case .reservationKept: "a reservation stays open after it was claimed"
         case .learnerPromotesItself: "a member that was added as a learner becomes a voter unasked"

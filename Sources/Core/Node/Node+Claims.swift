@@ -51,7 +51,7 @@ extension Node {
         guard replica.configuration[identity.member] == nil else { return nil }
         guard let known = claim.known?.configuration else { return "no member of cluster \(identity.cluster) answers" }
         guard known[identity.member] == nil else { return nil }
-        guard let reservation = known.reservation(at: hello(to: 0)) else {
+        guard let reservation = known.reservations(for: hello(to: 0)).first else {
             return "the cluster no longer expects a new member at \(address): add it again"
         }
         if known[name: identity.name] != nil { return "another member is called '\(identity.name)'" }
@@ -68,12 +68,12 @@ extension Node {
     // MARK: The leader's side
 
     mutating func verifyClaim(of claimant: Hello, into effects: inout NodeEffects) {
-        guard replica.role == .leader, claimant.cluster == identity.cluster, replica.configuration[claimant.from] == nil,
-            let reservation = replica.configuration.reservation(at: claimant)
-        else { return }
-        for endpoint in reservation.endpoints where introductions.count < limits.maxIntroductions {
-            let call = introductions.add(.claimant(reservation: reservation.id))
-            effects.orders.append(.introduce(call, name: claimant.name, address: endpoint, hello(to: 0)))
+        guard replica.role == .leader, claimant.cluster == identity.cluster, replica.configuration[claimant.from] == nil else { return }
+        for reservation in replica.configuration.reservations(for: claimant) {
+            for endpoint in reservation.endpoints where introductions.count < limits.maxIntroductions {
+                let call = introductions.add(.claimant(reservation: reservation.id))
+                effects.orders.append(.introduce(call, name: claimant.name, address: endpoint, hello(to: 0)))
+            }
         }
     }
 

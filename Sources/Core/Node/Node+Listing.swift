@@ -53,11 +53,13 @@ extension Node {
         guard let next = try? change.applied(to: replica.configuration) else { return nil }
         let started = next.members.filter { !$0.isListedAsLearner }
         let listed = started.count + next.reservations.count { !$0.isLearner }
-        var settleTime = settleTime
+        var (settleTime, future) = (settleTime, listed)
         switch change {
         case .move: return nil
-        // Otherwise a cluster of one could never grow.
-        case .reserve: if listed == 2, started.count == 1 { return nil }
+        case .reserve(let place, _):
+            if place.isLearner { future += 1 }
+            // Otherwise a cluster of one could never grow.
+            if future == 2 { return nil }
         case .remove(let id, _):
             guard let member = replica.configuration[listed: id], member.isVoter else { return nil }
             // The removal of a dead member takes nothing from the quorum.
@@ -66,7 +68,7 @@ extension Node {
         }
         guard 2 * started.count > listed else { return Failure(.tooFewStarted) }
         let settled = [identity.member] + peers.filter { $0.isGreeted && now >= $0.greetedAt + settleTime }.map(\.id)
-        return 2 * started.count(where: { settled.contains($0.id) }) > listed ? nil : .tooFewConnected
+        return 2 * started.count(where: { settled.contains($0.id) }) > future ? nil : .tooFewConnected
     }
 }
 

@@ -126,11 +126,11 @@ public struct Rendezvous: ClusterSearch {
                 directory. Start it with that directory; if that is lost, remove the member and add it again
                 """)
         }
-        guard let reservation = cluster.reservation(at: own) else {
+        guard let reservation = cluster.reservations(for: own).first else {
             return .usage("the running cluster expects no member at \(own.endpoint): add it first, with etcdctl member add")
         }
-        guard token == nil || reservation.name.isEmpty || reservation.id == reservationID(of: own.name) else {
-            return .usage("cluster ID mismatch: the running cluster was founded with another --cluster-token or list of members")
+        guard token == nil || reservation.name.isEmpty || reservation.id == listedID(of: own) else {
+            return .usage("cluster ID mismatch: the running cluster was founded with another --cluster-token or other peer URLs")
         }
         return nil
     }
@@ -147,15 +147,24 @@ public struct Rendezvous: ClusterSearch {
         return theirs != Self.digest(of: token)
     }
 
+    /// The id that etcd gives a founder, and that `etcdutl snapshot restore` gives it again.
+    private func listedID(of founder: Founder) -> MemberID {
+        MemberID(Bytes(utf8: founder.endpoints.sorted().joined() + (token ?? "")).sha1Prefix)
+    }
+
     /// A hash of the token, the list of founders and a name.
-    private func reservationID(of name: String) -> MemberID {
+    private func pledgeMark(for name: String) -> ClusterID {
         let text = (founders.texts.sorted() + [token ?? "", name]).joined(separator: "\n")
-        return MemberID(Bytes(utf8: text).identifyingHash)
+        return ClusterID(Bytes(utf8: text).identifyingHash)
     }
 
     /// The founder that this one is pledged to. Until an identity has a configuration, its cluster field holds that founder's
-    /// `reservationID`: so a pledge lapses when the operator changes the token or the list.
-    private var pledge: String? { contacts.map(\.founder.name).first { reservationID(of: $0).rawValue == identity.cluster.rawValue } }
+    /// `pledgeMark`: so a pledge lapses when the operator changes the token or the list.
+    private var pledge: String? {
+        let receiver = contacts.first { pledgeMark(for: $0.founder.name) == identity.cluster }
+        if sabotage == .pledgeIgnored, receiver?.isAnswering == false { return nil }
+        return receiver?.founder.name
+    }
 
     private func objection(to hello: Hello, as founder: Founder) -> String? {
         guard token != nil else { return "belongs to no cluster yet" }
@@ -176,13 +185,13 @@ public struct Rendezvous: ClusterSearch {
         majoritySince = present.count >= majority ? min(majoritySince, now) : .never
         // A founder that has not had the time to answer may belong to a cluster.
         let hasWaited = now >= majoritySince + Self.grace && contacts.allSatisfy { $0.isAnswering != nil }
-        guard pledge == nil || sabotage == .pledgeIgnored, others.count == contacts.count || hasWaited else { return }
+        guard pledge == nil, others.count == contacts.count || hasWaited else { return }
         var tree = [own.name]
         for other in present where other.feature(Self.pledgeFeature).map(tree.contains) == true { tree.append(other.name) }
         if tree.count >= majority { return begin(with: present) }
         guard let root = present.first(where: { $0.feature(Self.pledgeFeature) == "" }), root.name < own.name else { return }
         var pledged = identity
-        pledged.cluster = ClusterID(reservationID(of: root.name).rawValue)
+        pledged.cluster = pledgeMark(for: root.name)
         unsaved = pledged
     }
 
@@ -191,10 +200,10 @@ public struct Rendezvous: ClusterSearch {
         var reservations: [Configuration.Reservation] = []
         for founder in [own] + contacts.map(\.founder) {
             if var member = present.first(where: { $0.name == founder.name })?.sender {
-                (member.address, member.peerURLs) = (founder.address, founder.peerURLs)
+                (member.claimed, member.address, member.peerURLs) = (listedID(of: founder), founder.address, founder.peerURLs)
                 members.append(member)
             } else {
-                let id = reservationID(of: founder.name)
+                let id = listedID(of: founder)
                 reservations.append(.init(id: id, name: founder.name, address: founder.address, peerURLs: founder.peerURLs))
             }
         }

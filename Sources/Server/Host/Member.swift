@@ -32,6 +32,8 @@ public actor Member {
     private var timer: EventLoop.Timer!
     private var armedFor = Instant.never
     private var chores: [EventLoop.Timer] = []
+    private var onRemoval: (@Sendable (Bool) -> Void)?
+    private var hasNotedRemoval = false
     private var onFailure: (@Sendable (ReplicaFailure) -> Void)?
 
     /// Called on the loop's thread.
@@ -90,11 +92,18 @@ public actor Member {
         await wait(until: .never) { !store.isStopping && !store.cluster.isReady }
     }
 
-    /// Returns once a committed change has taken this member out of its cluster.
-    public func waitUntilRemoved() async {
-        await wait(until: .never, every: .milliseconds(100)) { !store.cluster.isRemoved }
+    /// Calls `exit` once this member has been removed from its cluster. `isFailing`: the process must end at once, without `stop`.
+    public func whenRemoved(_ exit: @escaping @Sendable (_ isFailing: Bool) -> Void) {
+        onRemoval = exit
+        noteRemoval()
+    }
+
+    private func noteRemoval() {
+        guard store.cluster.isRemoved, !hasNotedRemoval, let onRemoval else { return }
+        hasNotedRemoval = true
         // Installers look for this phrase of etcd's.
         log.warning("the member has been permanently removed from the cluster")
+        onRemoval(false)
     }
 
     // MARK: The turn
@@ -117,9 +126,15 @@ public actor Member {
         store.deliver(effects)
         threads.takeWork(from: &effects.groups[0])
         telemetry.note(effects, since: now)
+        noteRemoval()
     }
 
     private func fail(_ failure: ReplicaFailure) {
+        // kubeadm deletes the data directory as soon as it has removed the member.
+        if let onRemoval, store.cluster.isRemoved || store.cluster.configuration.removed.contains(store.cluster.memberID) {
+            log.notice("this member was removed, and its data directory can no longer be used", metadata: ["found": "\(failure)"])
+            return onRemoval(true)
+        }
         var failure = failure
         if case .diverged = failure {
             do { try threads.disk.directory.removeSnapshots() } catch { failure = .storage(.disk(error)) }
@@ -180,9 +195,9 @@ public actor Member {
         await wait(until: deadline) { store.requests.count > 0 }
     }
 
-    private func wait(until deadline: Instant, every period: Interval = .milliseconds(5), while isWaiting: () -> Bool) async {
+    private func wait(until deadline: Instant, while isWaiting: () -> Bool) async {
         while isWaiting(), loop.now < deadline {
-            await withCheckedContinuation { continuation in OneShot(loop).start(after: period) { continuation.resume() } }
+            await withCheckedContinuation { continuation in OneShot(loop).start(after: .milliseconds(5)) { continuation.resume() } }
         }
     }
 }

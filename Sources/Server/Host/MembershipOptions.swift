@@ -51,6 +51,9 @@ public struct MembershipOptions: Sendable {
 extension MemberOptions {
     var founders: [Founder] { membership.initialPeers + initialCluster.map { Founder($0) } }
 
+    /// Not on a shared port, where certificates identify members by name.
+    var mayRename: Bool { membership.start != .all && listeners.hasPeerListener }
+
     func validateMembership() throws(StartFailure) {
         guard membership.initialPeers.isEmpty || initialCluster.isEmpty && membership.start != .all else {
             throw .usage("--initial-peer-urls replaces --initial-cluster, and requires --bootstrap majority or existing")
@@ -93,12 +96,9 @@ extension MemberOptions {
         }
     }
 
-    /// A host name may stand for any address: in Kubernetes, a pod's own name does not resolve yet when it starts.
     private static func mayBeSame(_ one: String, _ other: String) -> Bool {
-        guard let a = HostPort(url: one), let b = HostPort(url: other), a.port == b.port,
-            one.prefix(while: \.isLetter) == other.prefix(while: \.isLetter)
-        else { return false }
-        return a.host == b.host || (a.host + b.host).contains(where: \.isLetter)
+        guard let a = HostPort(url: one), let b = HostPort(url: other) else { return false }
+        return a.mayResolve(like: b) && one.prefix(while: \.isLetter) == other.prefix(while: \.isLetter)
     }
 
     /// The list's spelling comes first, because the other members use it.

@@ -43,6 +43,17 @@ extension Startup {
         return "--initial-cluster has changed (\(difference)), and this member never saw an election"
     }
 
+    /// Takes over a changed `--name`. The leader then publishes it, unless another member has it.
+    func adoptName(_ recovered: Recovered, in directory: RealDirectory) throws(StartFailure) -> Recovered {
+        var identity = recovered.identity
+        guard let name = options.name, name != identity.name else { return recovered }
+        log.warning("renaming the member in \(options.dataDirectory) from '\(identity.name)' to '\(name)'")
+        identity.name = name
+        // A pledge was made under the old name.
+        if recovered.bootstrap == nil { identity.cluster = 0 }
+        return try change(recovered, in: directory) { $0.write(token: 1, identity: identity) }
+    }
+
     /// Says where the flags differ from the cluster that the member belongs to.
     func compareFlags(of member: MemberID, with configuration: Configuration) {
         if let other = options.join, configuration.members.map(\.id) == [member] {

@@ -124,7 +124,7 @@ public actor Startup {
             log.info(
                 "found \(recovered.identity.name) in \(options.dataDirectory)",
                 metadata: ["last_index": "\(recovered.lastIndex)", "term": "\(recovered.hardState.term)"])
-            return recovered
+            return try adoptName(recovered, in: directory)
         case .blank:
             if !options.recovery.convertsEtcdData { try checkIsEmpty(directory) }
             let identity = Identity(member: MemberID(UInt64.random(in: 1 ... .max)), name: options.name ?? "n1")
@@ -138,7 +138,7 @@ public actor Startup {
     }
 
     func checkName(of identity: Identity) throws(StartFailure) {
-        if let name = options.name, name != identity.name {
+        if let name = options.name, name != identity.name, !options.mayRename {
             throw .usage(
                 """
                 the data directory \(options.dataDirectory) belongs to '\(identity.name)', not to '\(name)': \

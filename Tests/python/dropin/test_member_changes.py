@@ -84,7 +84,8 @@ def test_an_unstarted_voter_does_not_stop_a_cluster_of_one(etcd):
     first.ctl("put", "a", "b")
     assert "not enough started members" in refusal(first, "add", "x", f"--peer-urls=http://127.0.0.1:{etcd.port()}")
     assert "not enough started members" in refusal(first, "remove", id_of(first, first))
-    # Only the second of its URLs works.
+    # Only the second of its URLs works, and the member spells that differently.
+    second.peer_url = second.peer_url.replace("127.0.0.1", "localhost")
     urls = [f"http://127.0.0.1:{etcd.port()}", second.peer_url]
     first.ctl("member", "update", own, "--peer-urls=" + ",".join(urls))
     start(second)
@@ -122,19 +123,21 @@ def test_a_stopped_member_moves_and_clients_learn_its_new_address(etcd):
     members = first, second, moved = start(*etcd.founders(3, QUICK))
     own = id_of(first, moved)
     moved.stop()
-    place = etcd.member("m3", QUICK)
+    place = etcd.member("renamed", QUICK | {"data-dir": moved.data})
     moved.peer_url, moved.client_url, moved.flags = place.peer_url, place.client_url, place.flags | {"initial-cluster": initial_cluster([first])}
     write(first)
+    assert "unhealthy cluster" in refusal(first, "add", "x", "--learner", f"--peer-urls=http://127.0.0.1:{etcd.port()}")
     assert "Peer URLs already exists" in refusal(first, "update", own, f"--peer-urls={second.peer_url}")
     second.ctl("member", "update", own, f"--peer-urls={moved.peer_url}")
     start(moved)
     assert listed(first, moved)["clientURLs"] == [moved.client_url]
+    assert listed(first, moved)["name"] == "renamed"
     first.ctl("endpoint", "health", "--cluster")
     assert [entry["address"] for entry in native(etcd, first.endpoint, "members")["members"]] == [member.endpoint for member in members]
     # A follower sends this client on to the leader.
     head = leader(members)
     follower = next(member for member in members if member is not head)
-    native(etcd, follower.endpoint, "transfer-leadership", follower.name)
+    native(etcd, follower.endpoint, "transfer-leadership", follower.flags["name"])
     assert leader(members) is follower
 
 
@@ -158,6 +161,7 @@ def test_a_removed_member_exits_and_its_name_and_url_return(etcd):
     old.stop()
     start(old)
     assert gone.start(wait=False).wait_for_exit() == 0 and REMOVED in gone.log()
+    assert "established TCP streaming connection" not in gone.log()
 
 
 @pytest.mark.parametrize("flags, complaint", [

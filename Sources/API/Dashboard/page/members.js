@@ -36,7 +36,9 @@ export class MembersView {
     if (stamp !== this.drawn) body.replaceChildren(...members.map((member) => this.row(member, Boolean(leader?.state) && members.length > 1)));
     this.drawn = stamp;
     for (const [place, { state }] of members.entries()) text($('.uptime', body.rows[place]), state ? duration(state.uptime_ms) : '–');
-    text($('#join'), joinCommand((leader ?? answering[0] ?? members[0])?.address ?? 'HOST:PORT', this.hasTLS));
+    const contact = leader ?? answering[0] ?? members[0];
+    const peerAddress = answering.map(({ state }) => state.peer_address).find(Boolean);
+    text($('#join'), joinCommand(peerAddress ?? contact?.address ?? 'HOST:PORT', this.hasTLS));
     $('#join-certificate').hidden = !this.hasTLS;
   }
 

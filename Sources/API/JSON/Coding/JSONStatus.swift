@@ -11,6 +11,7 @@ extension MemberReport {
     /// `/v1/cluster/status`: the gRPC service's Status, and what the page draws beside it.
     var fields: JSONObject {
         let history = status.history
+        let peerAddress: String? = status.peerAddress.isEmpty ? nil : status.peerAddress
         return [
             "role": status.role.name,
             "name": status.name,
@@ -18,6 +19,7 @@ extension MemberReport {
             "cluster_id": JSONIdentity(status.clusterID.rawValue),
             "run_id": JSONIdentity(Self.runID),
             "address": status.address,
+            "peer_address": peerAddress,
             "leader": status.leader,
             "leader_address": status.leaderAddress,
             "has_quorum": hasQuorum,

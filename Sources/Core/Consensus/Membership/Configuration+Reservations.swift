@@ -23,7 +23,14 @@ extension Configuration {
 
     public subscript(listed id: MemberID) -> Member? { members.first { $0.listedID == id } }
     public subscript(reserved id: MemberID) -> Reservation? { reservations.first { $0.id == id } }
-    public func reservation(at location: some PeerLocation) -> Reservation? { reservations.first { $0.sharesAddress(with: location) } }
+    func reservation(at location: some PeerLocation) -> Reservation? { reservations.first { $0.sharesAddress(with: location) } }
+
+    /// The places that a newcomer at `location` may have been added under. The leader's call to each address decides.
+    public func reservations(for location: some PeerLocation) -> [Reservation] {
+        if let exact = reservation(at: location) { return [exact] }
+        let own = location.hostPorts
+        return reservations.filter { $0.name.isEmpty && $0.hostPorts.contains { own.contains(where: $0.mayResolve(like:)) } }
+    }
 
     /// The level that members need to read all of this configuration.
     public var neededLevel: FeatureLevel {

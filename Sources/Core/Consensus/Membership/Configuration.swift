@@ -12,7 +12,7 @@ public struct Configuration: Sendable, Equatable {
         public var address: String
         public var peerURLs: [String] = []
         public var clientURLs: [String] = []
-        /// The id of the reservation that it claimed.
+        /// The id of the place that it took: a reservation, or one on the list of a majority of founders.
         public var claimed: MemberID?
         public var standing: Standing
         /// Who should rather lead: a leader hands over to a voter with a higher one (`Raft+Priority`). 0 unless said.

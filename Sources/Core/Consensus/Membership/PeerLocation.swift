@@ -18,10 +18,16 @@ extension PeerLocation {
         comparableAddresses.contains(where: other.comparableAddresses.contains)
     }
 
+    var hostPorts: [HostPort] { endpoints.compactMap { HostPort($0.endpointAddress) } }
     private var comparableAddresses: [String] { endpoints.map { $0.endpointAddress.lowercased() } }
 }
 
 extension HostPort {
+    /// A host name may stand for any address. It is not looked up: in Kubernetes, a pod's own name does not resolve yet when it starts.
+    public func mayResolve(like other: HostPort) -> Bool {
+        port == other.port && (host == other.host || (host + other.host).contains(where: \.isLetter))
+    }
+
     /// Nil unless `url` is SCHEME://HOST:PORT, with a scheme that etcd accepts.
     public init?(url: String) {
         guard let scheme = ["http://", "https://", "unix://", "unixs://"].first(where: url.hasPrefix), Configuration.isURL(url) else {
