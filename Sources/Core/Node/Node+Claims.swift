@@ -62,7 +62,7 @@ extension Node {
         claim?.asking.removeAll { $0 == endpoint }
         guard case .success(let hello) = answer, hello.cluster == identity.cluster, let placed = hello.configuration else { return }
         if hello.isReceiverRemoved { turns[0].removedAt = placed.index }
-        if !placed.configuration.members.isEmpty, placed.index >= claim?.known?.index ?? 0 { claim?.known = placed }
+        if !placed.configuration.members.isEmpty, placed.index >= claim?.known?.index ?? 0 { claim.update { $0.known = placed } }
     }
 
     // MARK: The leader's side

@@ -63,7 +63,7 @@ extension Startup {
                 it with an empty data directory
                 """)
         }
-        guard !options.initialCluster.isEmpty,
+        guard !options.initialCluster.isEmpty, !configuration.members.isEmpty,
             let difference = Founders(options.initialCluster).difference(from: Founders(configuration), there: "the cluster")
         else { return }
         guard configuration.members.count == 1, options.initialCluster.count > 1 else {

@@ -14,6 +14,9 @@ LIMITS = page("reference/limits")
 CONSTANTS = {
     "Key": "DecodeFailure.maxKeySize",
     "Members": "Configuration+Change.maxMembers",
+    "Member list with URLs": "Configuration+Change.maxBytes",
+    "Bytes in a member name": "PeerLocation.maxNameBytes",
+    "Peer or client URLs of a member, of up to 512 bytes each": "PeerLocation.maxURLs",
     "Transaction nesting": "Transaction.maxDepth",
     "Lock name in etcd's API": "Locks.longestName",
     "Requests in flight": "ReplicaLimits.maxRequests",

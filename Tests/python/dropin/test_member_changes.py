@@ -194,4 +194,5 @@ def test_a_native_member_claims_its_place(etcd, flags):
     spawn("n2", second, *flags.format(first, second).split())
     wait_for(lambda: http_get(f"http://{second}/readyz")[0] == 200, "n2 is ready")
     assert added | {"name": "n2", "clientURLs": [f"http://{second}"]} in member("list")["members"]
-    assert [entry.get("isLearner") for entry in member("promote", f"{added['ID']:x}")["members"]] == [None, None]
+    output(etcd.run(ETCD_BIN / "etcdctl", f"--endpoints={first}", "member", "promote", f"{added['ID']:x}"))
+    assert [entry.get("isLearner") for entry in member("list")["members"]] == [None, None]
