@@ -59,6 +59,8 @@ public struct Restoring: Sendable {
         }
     }
 
+    /// The file that marks a directory as converted from etcd's.
+    public static let conversionMarker = "converted-from-etcd"
     private static let draftName = "restoring"
 
     /// Writes a draft, and puts it in place when all of it is on disk. `revision` is that of `Keyspace.beginAnew`.

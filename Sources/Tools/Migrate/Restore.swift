@@ -124,7 +124,8 @@ struct RestoreSource {
 
     /// Puts what a backup, a snapshot of etcd's or a stopped member's directory holds into `keyspace`.
     init(_ path: String, bufferedNear directory: String, into keyspace: inout Keyspace) throws(Failure) {
-        let path = EtcdFile.path(in: path)
+        // In a converted directory, etcd's files are out of date.
+        let path = BackupFile.isFile("\(path)/\(Restoring.conversionMarker)") ? path : EtcdFile.path(in: path)
         if StoppedMember.isDirectory(path) {
             var member = try StoppedMember(path)
             (index, remarks, json) = (member.salvage.index, member.remarks, ("member", member.json))

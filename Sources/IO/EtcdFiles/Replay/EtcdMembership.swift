@@ -41,7 +41,8 @@ public struct EtcdMembership: Sendable {
     }
 
     /// Reads a `.snap` file, which holds the members as a tree of version 2 keys. Nil if it is missing or damaged.
-    init?(snapshotFile path: String) {
+    /// Only the `database` has the names of restored members.
+    init?(snapshotFile path: String, database: EtcdMembership) {
         guard let file = try? BufferedFile(path), let envelope = try? ProtoFields(file.read(at: 0, count: file.size)),
             CRC32C.of(envelope.bytes(2)) == envelope.number(1), let store = try? JSONText(reading: envelope.message(2).bytes(1)),
             let cluster = store["Root"]?["Children"]?["0"]?["Children"], case .object(let listed)? = cluster["members"]?["Children"]
@@ -49,7 +50,9 @@ public struct EtcdMembership: Sendable {
         for (key, node) in listed {
             func value(_ name: String) -> JSONText? { try? JSONText(reading: Bytes(utf8: node["Children"]?[name]?.string("Value") ?? "")) }
             guard let id = Self.id(key), self[id] == nil, let raft = value("raftAttributes") else { return nil }
-            members.append(Member(id, raft: raft, attributes: value("attributes")))
+            var member = Member(id, raft: raft, attributes: value("attributes"))
+            if member.name.isEmpty { member.name = database[id]?.name ?? "" }
+            members.append(member)
         }
         if case .object(let gone)? = cluster["removed_members"]?["Children"] { removed = gone.compactMap { Self.id($0.0) } }
     }

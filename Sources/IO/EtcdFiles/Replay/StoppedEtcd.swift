@@ -26,7 +26,8 @@ public struct StoppedEtcd {
 
         // Before 3.6 the database's list may be stale, with removed members or with voters as learners. etcd goes by the `.snap` file.
         let name = "\(hexadecimal(log.snapshot.term.rawValue))-\(hexadecimal(log.snapshot.index.rawValue)).snap"
-        let base = log.snapshot.index == 0 ? EtcdMembership() : EtcdMembership(snapshotFile: "\(folder.path)/snap/\(name)")
+        let base =
+            log.snapshot.index == 0 ? EtcdMembership() : EtcdMembership(snapshotFile: "\(folder.path)/snap/\(name)", database: stored)
         var membership = base ?? stored
         try log.forEachEntry(after: base == nil ? applied : log.snapshot.index) { (index, entry) throws(EtcdFileError) in
             try membership.apply(entry, isCommitted: index <= max(applied, log.committed)) { id, learners in

@@ -10,7 +10,8 @@ extension Configuration {
         let removed = etcd.removed + etcd.members.filter { $0.isLeaving && $0.id != own }.map(\.id)
         for old in etcd.members.sorted(by: { $0.id < $1.id }) where !removed.contains(old.id) {
             guard old.hasStarted || old.id == own || holders.contains(old.id) else {
-                reservations.append(Reservation(id: old.id, name: old.name, peerURLs: old.peerURLs, isLearner: old.isLearner))
+                // With a name, its id would have to be the one that `Rendezvous` derives for a founder.
+                reservations.append(Reservation(id: old.id, peerURLs: old.peerURLs, isLearner: old.isLearner))
                 continue
             }
             // etcd allows empty and repeated names.

@@ -19,7 +19,7 @@ struct ConversionRecord: Sendable {
 
     init(_ directory: RealDirectory, at path: String) {
         (self.directory, self.path, folder) = (directory, path, EtcdFolder(in: path))
-        (draft, marker) = (MarkerFile("converting-from-etcd", in: path), MarkerFile("converted-from-etcd", in: path))
+        (draft, marker) = (MarkerFile("converting-from-etcd", in: path), MarkerFile(Restoring.conversionMarker, in: path))
     }
 
     /// Locks etcd out, and returns whether its files have yet to be converted.
