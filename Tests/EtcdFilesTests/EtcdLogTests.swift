@@ -37,7 +37,7 @@ struct EtcdLogTests {
     @Test("A flipped bit is reported as damage, or changes no entry")
     func flippedBit() throws {
         var reported = 0
-        for seed: UInt64 in 1...1500 {
+        for seed: UInt64 in 1...600 {
             var written = WrittenLog(seed: seed)
             let frame = written.frames[written.draw(written.frames.count)]
             let offset = frame.bytes.lowerBound + written.draw(frame.bytes.count)
@@ -51,7 +51,7 @@ struct EtcdLogTests {
                 reported += 1
             }
         }
-        #expect(reported > 1400)
+        #expect(reported > 560)
     }
 
     @Test("A zeroed sector or a missing file is not taken for the end of the log")

@@ -28,7 +28,7 @@ public struct EtcdLog {
     private var files: [BufferedFile] = []
     /// From `firstIndex` on.
     private var places: [(term: Term, offset: Int, count: UInt32, file: UInt32)] = []
-    private var snapshots: [(index: Index, term: Term)] = []
+    private var snapshots: [(index: Index, term: Term, file: Int, offset: Int)] = []
 
     public var lastIndex: Index { firstIndex.advanced(by: places.count - 1) }
     public var lastTerm: Term { places.last?.term ?? snapshot.term }
@@ -59,12 +59,19 @@ public struct EtcdLog {
             }
         }
         guard member != 0, cluster != 0 else { throw damage("it names no member") }
-        snapshot = snapshots.filter { $0.index <= committed }.max { $0.index < $1.index } ?? snapshot
-        // A snapshot from the leader replaces a log that is shorter, or that conflicts with it.
-        let place = firstIndex.distance(to: snapshot.index)
-        if place >= places.count || place >= 0 && places[place].term != snapshot.term { (firstIndex, places) = (snapshot.index.next, []) }
+        adoptNewestSnapshot()
         guard committed <= lastIndex else { throw damage("it ends at entry \(lastIndex), but entry \(committed) was committed") }
         term = max(term, lastTerm)
+    }
+
+    /// A snapshot from the leader replaces the entries written before it, if they end earlier or conflict with it.
+    private mutating func adoptNewestSnapshot() {
+        guard let newest = snapshots.filter({ $0.index <= committed }).max(by: { $0.index < $1.index }) else { return }
+        snapshot = (newest.index, newest.term)
+        let place = firstIndex.distance(to: newest.index)
+        guard place >= places.count || place >= 0 && places[place].term != newest.term else { return }
+        places = Array(places.dropFirst(place + 1).prefix { (Int($0.file), $0.offset) > (newest.file, newest.offset) })
+        firstIndex = newest.index.next
     }
 
     /// The checksum does not cover a record's kind, so each record must also fit the ones before it.
@@ -82,7 +89,7 @@ public struct EtcdLog {
         case .state:
             guard try counter(1) >= term.rawValue, !fields.has(4) else { throw .invalid("invalid term and vote") }
             (term, committed) = (Term(fields.number(1)), Index(try counter(3)))
-        case .snapshot: snapshots.append((Index(try counter(1)), Term(try counter(2))))
+        case .snapshot: snapshots.append((Index(try counter(1)), Term(try counter(2)), files.count - 1, record.data.lowerBound))
         case .entry:
             let index = Index(try counter(3))
             guard fields.number(1) <= 1, index > committed, let count = UInt32(exactly: record.data.count) else {
