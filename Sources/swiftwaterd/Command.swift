@@ -53,8 +53,6 @@ struct Command: ParsableCommand {
     @Option(help: "Data directory; created if missing.")
     var dataDir = "swiftwater-data"
 
-    @OptionGroup(title: "Recovery") var recovery: RecoveryFlags
-
     @Option(
         help: ArgumentHelp(
             "Address for clients and peers: gRPC, JSON over HTTP, and the dashboard. May be repeated; the first is advertised.",
@@ -83,7 +81,8 @@ struct Command: ParsableCommand {
     @Flag(help: "With --join: replicate data and serve reads, but never vote.")
     var learner = false
 
-    @OptionGroup(title: "Membership") var membership: MembershipFlags
+    @OptionGroup var membership: MembershipFlags
+    @OptionGroup var recovery: RecoveryFlags
 
     @Option(
         help: ArgumentHelp(
@@ -98,7 +97,7 @@ struct Command: ParsableCommand {
             valueName: "size"))
     var quota: ByteSize?
 
-    @OptionGroup(title: "Retention") var retention: RetentionFlags
+    @OptionGroup var retention: RetentionFlags
 
     @Option(help: ArgumentHelp("Largest value, up to 15MiB. Default: --max-request-size, or 1536KiB.", valueName: "size"))
     var maxValueSize: ByteSize?
@@ -147,9 +146,9 @@ struct Command: ParsableCommand {
                 + "while a cluster migrates to TLS."))
     var insecure = false
 
-    @OptionGroup(title: "Separate listeners") var listeners: ListenerFlags
-    @OptionGroup(title: "TLS") var tls: TLSFlags
-    @OptionGroup(title: "HTTP access") var web: WebFlags
+    @OptionGroup var listeners: ListenerFlags
+    @OptionGroup var tls: TLSFlags
+    @OptionGroup var web: WebFlags
 
     @Flag(
         help: "Enable fault injection over gRPC (fault.proto), which lets any client isolate this member. For experiments and tests only.")
@@ -172,9 +171,8 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("With --trace-endpoint: fraction of requests without a traceparent to trace, 0 to 1.", valueName: "share"))
     var traceSample = 0.0
 
-    @OptionGroup(title: "Probes") var probes: ProbeFlags
-
-    @OptionGroup(title: "Passwords") var passwords: PasswordFlags
+    @OptionGroup var probes: ProbeFlags
+    @OptionGroup var passwords: PasswordFlags
 
     /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {

@@ -11,6 +11,11 @@ function joinCommand(address, hasTLS) {
   return ['swiftwaterd --name NAME', '--data-dir DIRECTORY', '--listen HOST:PORT', ...security, `--join ${shellWord(address)}`].join(' \\\n  ');
 }
 
+// With a peer listener, the schemes and certificates are the installer's, which the page does not know.
+function peerJoinCommand(address) {
+  return ['swiftwaterd --name NAME', '--data-dir DIRECTORY', '--listen-client URL --listen-peer URL', `--join ${shellWord(address)}`].join(' \\\n  ');
+}
+
 export class MembersView {
   constructor(api) {
     this.api = api;
@@ -38,8 +43,8 @@ export class MembersView {
     for (const [place, { state }] of members.entries()) text($('.uptime', body.rows[place]), state ? duration(state.uptime_ms) : '–');
     const contact = leader ?? answering[0] ?? members[0];
     const peerAddress = answering.map(({ state }) => state.peer_address).find(Boolean);
-    text($('#join'), joinCommand(peerAddress ?? contact?.address ?? 'HOST:PORT', this.hasTLS));
-    $('#join-certificate').hidden = !this.hasTLS;
+    text($('#join'), peerAddress ? peerJoinCommand(peerAddress) : joinCommand(contact?.address ?? 'HOST:PORT', this.hasTLS));
+    $('#join-certificate').hidden = !this.hasTLS || Boolean(peerAddress);
   }
 
   row(member, isRemovable) {
