@@ -151,6 +151,19 @@ private struct Loaded {
         #expect(deleted.kept.auth[user: "ann"] == nil)
     }
 
+    @Test(arguments: [1, 1000] as [UInt64]) func aWatchMayStartAtABumpedRevision(bump: UInt64) throws {
+        let sample = try Sample(seed: 1, writes: 5)
+        let marker = StoredRevision(main: sample.keyspace.revision + bump, sub: 0, isDeletion: false)
+        var buckets = try sample.buckets()
+        buckets["key"]?[marker.bytes] = Bytes()
+        buckets["meta"]?["scheduledCompactRev"] = marker.bytes
+        let file = try EtcdFile(BoltFile.holding(boltBytes(buckets)), quota: 0, nowMs: 9000)
+        let revisions: Set = [file.keyspace.revision, file.keyspace.compactedRevision, file.keyspace.earliestChange]
+        let isSame = Kept(file.keyspace.contents).entries == Kept(sample.keyspace.contents).entries
+        #expect(revisions == [marker.main])
+        #expect(isSame)
+    }
+
     /// Without the checksum, damage to a value or to padding goes unnoticed. It must still not trap or hang.
     @Test(arguments: 1...8) func damageIsReported(seed: Int) throws {
         let whole = try Sample(seed: seed, writes: 8).snapshot()

@@ -40,12 +40,7 @@ public struct EtcdFile: ~Copyable {
         guard try file.has("key"), try file.has("meta") else {
             throw EtcdFileError("\(file.name) is damaged, or not etcd's: it lacks the 'key' or 'meta' bucket", code: .damaged)
         }
-        var compacted: UInt64 = 0
-        try file.forEach(in: "meta") { name, value in
-            // One that was begun may have taken some already.
-            guard name == "scheduledCompactRev" || name == "finishedCompactRev", let revision = StoredRevision(value) else { return }
-            compacted = max(compacted, revision.main)
-        }
+        let (compacted, isBumped) = try Self.compaction(in: file)
         var leases: [Lease] = []
         try file.forEach(in: "lease") { (_, value) throws(EtcdFileError) in
             guard let lease = Lease(stored: value) else {
@@ -53,13 +48,17 @@ public struct EtcdFile: ~Copyable {
             }
             leases.append(lease)
         }
-        var loader = MirrorLoader(compacted: compacted, leases: leases, users: try file.users(), quota: quota, nowMs: nowMs)
+        var loader = MirrorLoader(
+            compacted: isBumped ? compacted - 1 : compacted, leases: leases, users: try file.users(), quota: quota, nowMs: nowMs)
         let codec = Wire.Codec()
         var (last, bytes) = (StoredRevision(main: 0, sub: 0, isDeletion: false), UInt64(0))
         try file.forEach(in: "key") { (name, value) throws(EtcdFileError) in
             // `etcdutl snapshot restore --bump-revision` leaves an empty record at the revision that it marks as compacted.
             // `EtcdSnapshotEncoder` may leave an empty tombstone there.
-            if value.isEmpty, let marker = StoredRevision(name), marker.main <= compacted, marker.sub == 0 { return }
+            if value.isEmpty, let marker = StoredRevision(name), marker.main <= compacted, marker.sub == 0 {
+                if isBumped, marker.main == compacted { loader.add(KeyChange(key: Bytes(), revision: compacted, now: nil)) }
+                return
+            }
             guard let revision = StoredRevision(name), revision > last, let change = revision.change(value, codec) else {
                 throw EtcdFileError("\(file.name) is damaged: the data after revision \(last.main) cannot be read", code: .damaged)
             }
@@ -69,12 +68,28 @@ public struct EtcdFile: ~Copyable {
             try progress(Progress(bytes: bytes, total: file.size, revision: last.main, storeBytes: loader.storeBytes))
         }
         keyspace = loader.finish()
+        // A bumped revision is known to have changed nothing, so a watch may start there, as in etcd.
+        if isBumped { keyspace.replay(compaction: compacted) }
         // The history names leases that have ended.
         if keyspace.leaseCount > leases.count { keyspace.removeLeases(notIn: Set(leases.map(\.id))) }
         origin = try Self.origin(of: file)
         warnings = try NativeBucket.apply(file, to: &keyspace, isUsedByEtcd: origin == nil)
         // Another tool may have edited the file.
         if let saved = origin?.content, saved.keyCount != keyspace.count || max(saved.revision, 1) != keyspace.revision { origin = nil }
+    }
+
+    /// `isBumped`: the mark is from `--bump-revision`, which schedules a compaction and leaves it unfinished.
+    private static func compaction(in file: borrowing BoltFile) throws(EtcdFileError) -> (revision: UInt64, isBumped: Bool) {
+        var (scheduled, finished, isBumped) = (UInt64(0), UInt64(0), false)
+        try file.forEach(in: "meta") { name, value in
+            if name == "scheduledCompactRev" { scheduled = StoredRevision(value)?.main ?? 0 }
+            if name == "finishedCompactRev" { finished = StoredRevision(value)?.main ?? 0 }
+        }
+        guard scheduled > finished else { return (finished, false) }
+        let marker = StoredRevision(main: scheduled, sub: 0, isDeletion: false).bytes
+        try file.forEach(in: "key") { name, value in isBumped = isBumped || value.isEmpty && name == marker }
+        // An unfinished compaction may have removed some history already.
+        return (scheduled, isBumped)
     }
 
     /// Where Swiftwater saved this snapshot. Nil if it did not, or if etcd has used the file since: etcd records its log index there.
