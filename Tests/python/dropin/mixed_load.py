@@ -92,7 +92,7 @@ class MixedLoad:
         common = [
             (anyone, "Put", self.put()), (root, "Put", self.put()), (anyone, "DeleteRange", self.keys() | {"prev_kv": pick([False, True])}),
             (root, "Txn", self.transaction(2)), (root, "Txn", self.transaction(2)),
-            (anyone, "Txn", {"compare": [self.comparison()], "success": [{"request_put": {"key": self.key()}}]})]
+            (anyone, "Txn", {"compare": [self.comparison() | {"range_end": b""}], "success": [{"request_put": {"key": self.key()}}]})]
         grant = (anyone, "LeaseGrant", {"ID": self.lease(), "TTL": pick([600, 9000, 10**10])})
         flushing = [
             (anyone, "RoleAdd", {"name": name}),

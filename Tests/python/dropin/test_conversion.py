@@ -1,5 +1,6 @@
 """Starting on the data directory of a single etcd member."""
 
+import contextlib
 import hashlib
 import re
 import shutil
@@ -91,6 +92,23 @@ def test_rejected_requests_and_membership_changes_are_replayed(etcd, member):
     member.kill()
     path.write_bytes(initial)
     assert Session(member.start()).dump() == expected
+
+
+@pytest.mark.parametrize("transaction", [
+    {"success": [{"request_txn": {"success": [{"request_put": {"key": b"forbidden"}}]}}]},
+    {"compare": [{"key": b"k05", "range_end": b"a"}], "success": [{"request_put": {"key": b"k00"}}]}], ids=["nested", "reversed range"])
+def test_a_transaction_with_an_unknown_verdict_is_left_to_etcd(member, transaction):
+    path = member.data / "member/snap/db"
+    initial = path.read_bytes()
+    guest = MixedLoad(member, 0).guest
+    with contextlib.suppress(grpc.RpcError):
+        guest("Txn", **transaction)
+    member.stop()
+    flushed = path.read_bytes()
+    path.write_bytes(initial)
+    assert "whether etcd permitted this transaction" in refusal(member)
+    path.write_bytes(flushed)
+    member.start()
 
 
 def test_a_large_store_survives_too_little_memory_and_kills(member):

@@ -75,9 +75,9 @@ public struct LogReplay {
         guard !isCorrupt, !(isFull && operation.needsSpace(levels: 1)), let writes = operation.writes(to: keyspace, compacted: compacted),
             !writes.isEmpty
         else { return }
-        if isFull && operation.needsSpace() || keyspace.isAuthOn && !operation.rights.allSatisfy({ request.has($0, in: keyspace) }) {
+        if isFull && operation.needsSpace() || keyspace.isAuthOn && !operation.rights.allSatisfy({ request.surelyHas($0, in: keyspace) }) {
             guard operation.rightsInEveryRelease.allSatisfy({ request.has($0, in: keyspace) }) else { return }
-            throw .invalid("some releases of etcd permit this transaction and others deny it")
+            throw .invalid("the files do not show whether etcd permitted this transaction")
         }
         keyspace.replay(writes)
     }

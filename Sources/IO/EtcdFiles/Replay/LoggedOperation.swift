@@ -87,6 +87,7 @@ enum LoggedOperation {
             if value == nil || lease == nil, keyspace.entry(for: key) == nil { return nil }
             if let lease, lease != 0, keyspace.timeToLive(of: lease) == nil { return nil }
             return [.put(key, value: value, lease: lease)]
+        case .delete(.span(let start, let end?), _) where end <= start: return []
         case .delete(let keys, _): return [.delete(keys)]
         case .transaction(let comparisons, let success, let failure):
             var writes: [ReplayedWrite] = []

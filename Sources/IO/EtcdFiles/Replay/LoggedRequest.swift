@@ -51,6 +51,20 @@ struct LoggedRequest {
         guard header.number(3) >= keyspace.auth.revision, keyspace.auth[user: header.bytes(2)] != nil else { return false }
         return keyspace.grants(right, to: Caller(name: header.bytes(2)), within: .max)
     }
+
+    /// For a reversed range with a permission between its ends, etcd's verdict depends on the shape of its interval tree.
+    func surelyHas(_ right: Right, in keyspace: borrowing Keyspace) -> Bool {
+        guard has(right, in: keyspace) else { return false }
+        switch right {
+        case .read(.span(let start, let end?)), .write(.span(let start, let end?)):
+            if start <= end { return true }
+            if isFromRoot(in: keyspace) { return true }
+            let auth = keyspace.auth
+            let roles = auth[user: header.bytes(2)]?.roles.compactMap { auth[role: $0] } ?? []
+            return !roles.flatMap(\.permissions).contains { (end..<start).contains($0.keys.bounds.start) }
+        default: return true
+        }
+    }
 }
 
 extension ProtoFields {
