@@ -124,7 +124,8 @@ def test_a_stopped_member_moves_and_clients_learn_its_new_address(etcd):
     own = id_of(first, moved)
     moved.stop()
     place = etcd.member("renamed", QUICK | {"data-dir": moved.data})
-    moved.peer_url, moved.client_url, moved.flags = place.peer_url, place.client_url, place.flags | {"initial-cluster": initial_cluster([first])}
+    moved.peer_url, moved.client_url = place.peer_url, place.client_url
+    moved.flags = place.flags | {"initial-cluster": initial_cluster([first])}
     write(first)
     assert "unhealthy cluster" in refusal(first, "add", "x", "--learner", f"--peer-urls=http://127.0.0.1:{etcd.port()}")
     assert "Peer URLs already exists" in refusal(first, "update", own, f"--peer-urls={second.peer_url}")
