@@ -13,6 +13,8 @@ from etcd_rig import SCALE, output, wait_for
 from etcd_stores import etcd_stubs
 
 rpc, stubs = etcd_stubs()
+# etcdctl allows a sign-in two seconds by default, too little on a busy machine.
+PATIENT = ["--dial-timeout=30s", "--command-timeout=30s"]
 
 
 def channel(member):
@@ -23,6 +25,7 @@ def native(etcd, name, *flags):
     """Starts swiftwaterd under its own name, on the directory `name`."""
     member = etcd.member(name)
     member.process = etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name=n1", "--data-dir", name, "--listen", member.endpoint, *flags)
+    member.ctl_flags += PATIENT
     return member.wait_until_ready()
 
 
@@ -42,6 +45,7 @@ def save(member, name="saved.db"):
 def real_etcd(etcd, snapshot, *words):
     member = etcd.member("real", {"heartbeat-interval": 10, "election-timeout": 100})
     etcd.restore(snapshot, [member], *words)
+    member.ctl_flags += PATIENT
     return member.start(real=True)
 
 
@@ -121,6 +125,7 @@ def test_a_revision_that_changed_no_key_is_kept(etcd, bump):
 
 def test_passwords_and_permissions_work_in_etcd(etcd):
     member = etcd.member().start()
+    member.ctl_flags += PATIENT
     for line in ["put a 1", "user add root:secret", "user grant-role root root", "user add ann:pässword", "user add tenant --no-password",
                  f"user add long:{'x' * 73}", "role add app", "role grant-permission app write --prefix app/", "user grant-role ann app"]:
         member.ctl(*line.split())
@@ -128,7 +133,7 @@ def test_passwords_and_permissions_work_in_etcd(etcd):
     member.ctl("auth", "enable")
     member.ctl(f"--user=long:{'x' * 73}", "user", "get", "long")
     assert "authentication failed" in member.try_ctl(f"--user=long:{'x' * 72}y", "user", "get", "long").stderr
-    member.ctl_flags = ["--user=root:secret"]
+    member.ctl_flags += ["--user=root:secret"]
     real = real_etcd(etcd, save(member))
     assert "user name is empty" in real.try_ctl("get", "a").stderr
     assert "authentication failed" in real.try_ctl("--user=ann:wrong", "get", "a").stderr
@@ -143,7 +148,7 @@ def test_scrypt_passwords_leave_etcd_locked_and_survive_it(etcd):
     member = native(etcd, "first")
     for line in ["user add root:secret", "user grant-role root root", "auth enable"]:
         member.ctl(*line.split())
-    member.ctl_flags = ["--user=root:secret"]
+    member.ctl_flags += ["--user=root:secret"]
     real = real_etcd(etcd, save(member))
     assert "etcd cannot verify root's password" in member.log()
     assert "user name is empty" in real.try_ctl("get", "a").stderr
