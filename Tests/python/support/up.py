@@ -82,8 +82,10 @@ class UpCluster:
         found = []
 
         def look():
-            answers = [member for member in self.status().values() if member["reachable"]]
-            newest = max(member["term"] for member in answers)
+            # `status` fails while no restarted member listens yet.
+            members = json.loads(self.run("--output", "json", "status")[1])["members"]
+            answers = [member for member in members if member["reachable"]]
+            newest = max((member["term"] for member in answers), default=0)
             found[:] = [member["name"] for member in answers if member["role"] == "leader" and member["term"] == newest]
             return len(found) == 1
         eventually(look, "somebody leads", seconds)
