@@ -56,7 +56,7 @@ struct OptionsTests {
         #expect(exitCode(options { $0.maxValueSize = 16 << 20 }) == 64)
         #expect(exitCode(options { $0.maxRequestSize = 16 << 20 }) == 64)
         #expect(exitCode(options { $0.maxTransactionOperations = 0 }) == 64)
-        #expect(exitCode(options { $0.quota = 100 }) == 64)
+        #expect(exitCode(options { $0.quota = 0 }) == 64)
         #expect(exitCode(options { $0.heartbeatInterval = .milliseconds(300) }) == 64)
         #expect(exitCode(options { $0.initialCluster = cluster("n1=h:1,n1=h:2") }) == 64)
         #expect(exitCode(options { $0.initialCluster = cluster("n1=h:1,n2=h:1") }) == 64)

@@ -221,6 +221,24 @@ extension Random {
         }
     }
 
+    mutating func listedChange(_ codec: Wire.Codec) -> Sample {
+        let (header, id, flag) = (header(), MemberID(max(1, number())), bool())
+        let urls = ["https://10.0.0.1:2380", "http://[::1]:2380"]
+        let reservation = Configuration.Reservation(id: id, peerURLs: urls, isLearner: flag)
+        let choices: [(ListedChange, [String: Any])] = [
+            (.reserve(reservation, maxLearners: 2), ["kind": "KIND_RESERVE", "peer_urls": urls, "learner": flag, "max_learners": 2]),
+            (.move(id, peerURLs: urls), ["kind": "KIND_MOVE", "peer_urls": urls]),
+            (.promote(id), ["kind": "KIND_PROMOTE"]),
+            (.remove(id, isForced: flag), ["kind": "KIND_REMOVE", "force": flag]),
+        ]
+        let (change, fields) = pick(choices)
+        let common = merged(json(header), ["listed_id": json(id.rawValue)])
+        return Sample("ChangeMembersRequest", codec.encode(change, header), merged(common, fields)) { bytes in
+            let decoded = try decoding(bytes, codec.decodeListedChange)
+            return decoded.header == header && decoded.change == change
+        }
+    }
+
     mutating func snapshotChunk(_ codec: Wire.Codec) -> Sample {
         let header = header()
         let chunk = SnapshotChunk(
@@ -264,7 +282,7 @@ extension Random {
         samples += [hello(codec), timeoutNowResponse(codec), propose(codec), proposeResponse(codec)]
         samples += [compaction(codec), compacted(codec, "CompactResponse")]
         samples += [historyChange(codec), compacted(codec, "SetHistoryResponse")]
-        samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec)]
+        samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec), listedChange(codec)]
         samples += [setLinks(codec), dropNext(codec), heal(codec), faultState(codec), faultState(codec), faultless(codec)]
         return samples
     }
