@@ -2,6 +2,7 @@ import ArgumentParser
 import Base
 import Logging
 import Server
+import TLS
 
 extension HostPort: ExpressibleByArgument {
     public init?(argument: String) { self.init(argument.bareAddress) }
@@ -10,6 +11,8 @@ extension HostPort: ExpressibleByArgument {
 extension Logger.Level: @retroactive ExpressibleByArgument {}
 
 extension LogStyle: ExpressibleByArgument {}
+
+extension Password.Scheme: ExpressibleByArgument {}
 
 extension TraceEndpoint: ExpressibleByArgument {
     public init?(argument: String) { self.init(argument) }

@@ -171,8 +171,11 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("With --trace-endpoint: fraction of requests without a traceparent to trace, 0 to 1.", valueName: "share"))
     var traceSample = 0.0
 
-    @OptionGroup var probes: ProbeFlags
-    @OptionGroup var passwords: PasswordFlags
+    @Flag(help: "Fail /readyz while this member is a learner.")
+    var readyzRequiresVoter = false
+
+    @Option(help: ArgumentHelp("Hash for new passwords. etcd can verify only bcrypt.", valueName: "HASH"))
+    var passwordHash = Password.Scheme.scrypt
 
     /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {
@@ -216,7 +219,7 @@ struct Command: ParsableCommand {
         options.name = name
         options.dataDirectory = dataDir
         recovery.apply(to: &options)
-        passwords.apply(to: &options)
+        options.passwordHash = passwordHash
         options.listen = listen[0]
         options.alsoListen = Array(listen.dropFirst())
         options.advertise = advertise
@@ -245,7 +248,7 @@ struct Command: ParsableCommand {
         options.electionTimeout = electionTimeout.interval
         options.watchProgressInterval = watchProgressInterval.interval
         options.enableFaults = enableFaults
-        probes.apply(to: &options)
+        options.readyzRequiresVoter = readyzRequiresVoter
         options.isInsecure = insecure
         (options.auditLog, options.auditsData) = (auditLog, auditData)
         options.http = http
