@@ -111,19 +111,3 @@ struct StoreConverter: @unchecked Sendable {
         return keyspace
     }
 }
-
-/// Logs a long step's progress every few seconds.
-struct ProgressLog {
-    private static let interval = Interval.seconds(3)
-
-    private let log: Logger
-    private var due = Loop.now + Self.interval
-
-    init(_ log: Logger) { self.log = log }
-
-    mutating func note(_ text: @autoclosure () -> String) {
-        guard Loop.now >= due else { return }
-        due = Loop.now + Self.interval
-        log.info("\(text())")
-    }
-}
