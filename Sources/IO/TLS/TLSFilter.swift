@@ -133,7 +133,12 @@ public final class TLSFilter: ByteFilter {
             SSL_set1_host(connection, host)
             swiftwater_tls_name_server(connection, host)
         }
-        let protocols: [UInt8] = [2] + Array("h2".utf8)
+        offer(protocol: "h2")
+    }
+
+    /// Replaces the application protocol that a client offers. Call it before the handshake.
+    public func offer(protocol name: String) {
+        let protocols = [UInt8(name.utf8.count)] + name.utf8
         SSL_set_alpn_protos(connection, protocols, UInt32(protocols.count))
     }
 

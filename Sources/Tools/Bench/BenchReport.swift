@@ -50,24 +50,12 @@ struct BenchReport: Sendable {
         }
         if statistics.failed == 0 { return lines + ["", "no errors"] }
         lines += ["", "\(Self.grouped(statistics.failed)) errors:"]
-        for (error, count) in sortedErrors { lines.append("  \(Self.grouped(count))  \(error)") }
+        for (error, count) in statistics.sortedErrors { lines.append("  \(Self.grouped(count))  \(error)") }
         return lines
     }
 
-    /// The most frequent first.
-    private var sortedErrors: [(String, UInt64)] {
-        statistics.errors.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.map { ($0.key, $0.value) }
-    }
-
     private var json: JSONText {
-        func kind(_ kind: BenchStatistics.Kind) -> JSONText {
-            let latencies: [(String, any JSONValue)] = Self.percentiles.map { ($0.json, Self.microseconds(kind.percentile($0.percent))) }
-            return .of(
-                [
-                    ("count", kind.count), ("ops_per_second", Self.rounded(kind.rate(seconds: seconds))),
-                    ("slowest_second", kind.slowestSecond(seconds: seconds)),
-                ] + latencies + [("max_us", Self.microseconds(kind.longest)), ("mean_us", Self.microseconds(kind.mean))])
-        }
+        func kind(_ kind: BenchStatistics.Kind) -> JSONText { Self.json(kind, seconds: seconds) }
         return .of([
             ("clients", settings.clients), ("inflight", settings.inflight), ("value_size", settings.valueSize),
             ("keys", settings.keys), ("read_share", settings.reads), ("seconds", Self.rounded(seconds)), ("connected", connected),
@@ -75,11 +63,20 @@ struct BenchReport: Sendable {
             ("slowest_second", statistics.all.slowestSecond(seconds: seconds)), ("reads", kind(statistics.reads)),
             ("writes", kind(statistics.writes)),
             ("events", kind(statistics.events)), ("per_second", statistics.all.perSecond), ("repeated", statistics.repeated),
-            ("errors", statistics.failed), ("errors_by_kind", JSONText.of(sortedErrors.map { ($0.0, $0.1) })),
+            ("errors", statistics.failed), ("errors_by_kind", JSONText.of(statistics.sortedErrors.map { ($0.0, $0.1) })),
         ])
     }
 
-    private static func rounded(_ number: Double) -> Double { (number * 100).rounded() / 100 }
+    static func json(_ kind: BenchStatistics.Kind, seconds: Double) -> JSONText {
+        let latencies: [(String, any JSONValue)] = Self.percentiles.map { ($0.json, Self.microseconds(kind.percentile($0.percent))) }
+        return .of(
+            [
+                ("count", kind.count), ("ops_per_second", Self.rounded(kind.rate(seconds: seconds))),
+                ("slowest_second", kind.slowestSecond(seconds: seconds)),
+            ] + latencies + [("max_us", Self.microseconds(kind.longest)), ("mean_us", Self.microseconds(kind.mean))])
+    }
+
+    static func rounded(_ number: Double) -> Double { (number * 100).rounded() / 100 }
 
     private static func microseconds(_ interval: Interval) -> Double { Double(interval.nanoseconds / 100) / 10 }
 

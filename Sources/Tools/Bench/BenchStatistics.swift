@@ -61,6 +61,8 @@ struct BenchStatistics: Sendable {
 
     var succeeded: UInt64 { reads.count + writes.count }
     var failed: UInt64 { errors.values.reduce(0, +) }
+    /// The most frequent first.
+    var sortedErrors: [(String, UInt64)] { errors.sorted { ($1.value, $0.key) < ($0.value, $1.key) }.map { ($0.key, $0.value) } }
     /// Reads and writes together.
     var all: Kind {
         var all = reads

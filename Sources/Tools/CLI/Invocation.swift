@@ -1,8 +1,6 @@
 import ArgumentParser
 import Base
-import Client
 import Glibc
-import Wire
 
 /// `swiftwater up …`
 struct UpArguments: ParsableCommand {
@@ -33,45 +31,6 @@ struct UpArguments: ParsableCommand {
     var enableFaults = false
     @Argument(parsing: .postTerminator, help: "A first request, sent once there is a leader: swiftwater up -- set greeting hello")
     var command: [String] = []
-}
-
-/// `swiftwater bench …`
-struct BenchArguments: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "swiftwater bench",
-        abstract: "Measure a cluster's throughput and latency.",
-        discussion: """
-            Each client is one connection, assigned to the endpoints round-robin; list every member in --endpoints to load them all. \
-            Clients keep a fixed number of requests in flight and choose keys at random from \
-            bench/000000000, bench/000000001 … Latency is measured from request to response. \
-            Exits with 2 if no request succeeds.
-            """)
-
-    @Option(help: "Number of connections.") var clients = 10
-    @Option(help: "Requests in flight on each connection.") var inflight = 10
-    @Option(help: "Value size in bytes.") var valueSize = 256
-    @Option(help: "Number of distinct keys.") var keys = 1000
-    @Option(help: "Fraction of reads, 0.0 to 1.0; the rest are writes.") var reads = 0.5
-    @Option(help: ArgumentHelp("Read consistency: linearizable, lease or local.", valueName: "C"))
-    var consistency = "linearizable"
-    @Option(help: "Duration in seconds.") var seconds = 10.0
-    @Option(help: "Number of client threads.") var threads = 1
-    @Flag(help: "Write every key before measuring.") var fill = false
-    @Flag(help: "Retry unapplied requests at the next endpoint, counting the time as latency rather than an error.")
-    var follow = false
-    @Flag(help: "Watch at the next endpoint, and report the delay from each write's response to its event.")
-    var watch = false
-    @Option(help: "Random seed for choosing keys.") var seed: UInt64 = 1
-
-    /// The settings that these arguments make, for the endpoints given.
-    func settings(_ endpoints: [Endpoint], timeout: Interval) throws(UsageError) -> BenchSettings {
-        let settings = BenchSettings(
-            endpoints: endpoints, clients: clients, inflight: inflight, valueSize: valueSize, keys: keys, reads: reads,
-            consistency: try Wire.Consistency(named: consistency), seconds: seconds, threads: threads, fill: fill, timeout: timeout,
-            seed: seed, follows: follow, watches: watch)
-        try settings.check()
-        return settings
-    }
 }
 
 /// A tool's subcommand, in any letter case.

@@ -160,8 +160,13 @@ public struct Program: Sendable {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
         options.credentials = try credentials(connection)
         options.token = try token(connection)
+        return Client(endpoints: try cluster(connection, options), options: options)
+    }
+
+    /// The endpoints that the user named, or else all members of the default cluster.
+    func cluster(_ connection: Grammar.Connection, _ options: ClientOptions) throws(UsageError) -> [Endpoint] {
         let named = connection.endpoints == nil ? try environmentEndpoints()?.endpoints : connection.endpoints
-        return Client(endpoints: named ?? Self.defaultCluster(options), options: options)
+        return named ?? Self.defaultCluster(options)
     }
 
     /// The members of the default endpoint's cluster. If that member is down, they are looked for on the ports that `up` assigns.
@@ -201,6 +206,9 @@ protocol Tool: ParsableCommand {
     /// Whether a terminal shows a moving bar while the tool is silent.
     static var showsActivity: Bool { get }
 
+    /// Whether the tool handles `--user` itself.
+    var signsInItself: Bool { get }
+
     /// A chance to accept another tool's word order.
     static func rearranged(_ words: [String]) -> [String]
 
@@ -209,6 +217,8 @@ protocol Tool: ParsableCommand {
 
 extension Tool {
     static var showsActivity: Bool { false }
+
+    var signsInItself: Bool { false }
 
     static func rearranged(_ words: [String]) -> [String] { words }
 
@@ -223,7 +233,7 @@ extension Tool {
             words[place] = name.lowercased() + words[place].dropFirst(name.count)
         }
         guard let arguments = try read(rearranged(words)) else { return Printed(lines: help) }
-        if let failure = try program.signIn(&connection) { return failure }
+        if !arguments.signsInItself, let failure = try program.signIn(&connection) { return failure }
         return try StatusLine.during(showsActivity ? configuration.commandName : nil) { () throws(UsageError) in
             try arguments.run(in: program, connection)
         }
@@ -261,18 +271,6 @@ extension UpArguments: Tool {
             case .request(let request) = try Grammar(.commandLine).parse(words: words).command
         else { throw UsageError("up runs a request, such as set or get: run '\(command[0])' in another terminal") }
         return request
-    }
-}
-
-extension BenchArguments: Tool {
-    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
-        var settings = try settings(try program.endpoints(connection), timeout: connection.timeout ?? .seconds(5))
-        settings.token = try program.token(connection)
-        settings.credentials = try program.credentials(connection)
-        let report = blocking { [settings] in
-            await Bench(settings: settings).run(progress: StatusLine.show)
-        }
-        return report.printed(connection.output ?? .text)
     }
 }
 

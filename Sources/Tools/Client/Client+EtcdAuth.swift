@@ -57,7 +57,7 @@ extension Client {
 
 // Some of etcd's calls give these errors the code UNKNOWN, so the text counts too.
 extension Status {
-    fileprivate var wantsToken: Bool {
+    package var wantsToken: Bool {
         code == .unauthenticated
             || ["user name is empty", "invalid auth token", "revision of auth store is old", "revision in header is old"].contains(
                 where: message.hasSuffix)

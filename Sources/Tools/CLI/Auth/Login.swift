@@ -77,11 +77,8 @@ extension Program {
 
     /// Obeys `--user NAME[:PASSWORD]`. Gives what to print when that fails.
     func signIn(_ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
-        if let user = connection.user, let password = connection.password { return try signIn(user, password, &connection) }
-        guard let parts = connection.user?.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) else {
-            return nil
-        }
-        return try signIn(parts[0], parts.count > 1 ? parts[1] : try readPassword(of: parts[0]), &connection)
+        guard let login = try connection.login() else { return nil }
+        return try signIn(login.user, login.password, &connection)
     }
 
     fileprivate func signIn(_ name: String, _ password: String, _ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
@@ -91,6 +88,16 @@ extension Program {
         guard answer.code == .done else { return answer }
         connection.token = String(decoding: answer.output, as: UTF8.self)
         return nil
+    }
+}
+
+extension Grammar.Connection {
+    /// The user of `--user`. Asks for the password if none was given.
+    func login() throws(UsageError) -> EtcdLogin? {
+        guard let user else { return nil }
+        if let password { return EtcdLogin(user: user, password: password) }
+        let parts = user.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+        return EtcdLogin(user: parts[0], password: parts.count > 1 ? parts[1] : try readPassword(of: parts[0]))
     }
 }
 

@@ -272,7 +272,8 @@ extension CommandReference {
                 "Each member is a separate process with a dashboard. Reuse the directory to restart the cluster."
             ]),
         CommandReference(
-            name: "bench", chapter: .tools, synopsis: ["[--clients C] [--inflight M] [--reads 0.0…1.0] [--seconds S] …"],
+            name: "bench", chapter: .tools,
+            synopsis: ["[--clients C] [--inflight M] [--reads 0.0…1.0] [--seconds S] …", "--workload kubernetes [--keys N] [--rate R] …"],
             summary: "measure throughput and latency"),
         CommandReference(
             name: "simulate", chapter: .tools, synopsis: ["[--seed N | --seeds A..B] [--members M] [--faults F,…] [--duration 120s] …"],
