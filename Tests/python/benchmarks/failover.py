@@ -183,7 +183,7 @@ def main():
     parser.add_argument("--median", type=float, help="the limit in ms: 60 for kill, else 800")
     parser.add_argument("--worst", type=float, help="the limit in ms: 400 for kill, else 2500")
     parser.add_argument("flags", nargs="*", help="for the members, behind --")
-    chosen = parser.parse_args()
+    chosen = parser.parse_intermixed_args()
     if chosen.fault == "cut" and (os.geteuid() != 0 or not shutil.which("ip")):
         sys.exit("failover: --fault cut needs root and `ip` (iproute2)")
     median, worst = LIMITS[chosen.fault]

@@ -19,7 +19,7 @@ import grpc
 import httpx
 from google.protobuf import json_format
 
-from bench_vs_etcd import field
+from raw_protobuf import field
 from cluster import Cluster, generate_stubs
 from etcd_hostile import WATCH, Streams, framed, peak_mib
 from etcd_services import SECONDS, Store, Watches, election_pb2, lock_pb2, rpc, stubs

@@ -18,7 +18,7 @@ import time
 
 import grpc
 
-from bench_vs_etcd import field
+from raw_protobuf import field
 from etcd_stores import ETCDCTL, Etcd, leader_of, wait_until_ready
 from expect import equal, eventually, true
 from moving_clients import EVERYTHING, FORGOTTEN_LEASE, LONG_LEASE, SHORT_LEASE, Client, Keeper, Move, Moved, Watcher, Writer, refuses_writes, rpc, services

@@ -18,7 +18,7 @@ import time
 import grpc
 import httpx
 
-from bench_vs_etcd import field
+from raw_protobuf import field
 from cluster import Cluster
 from etcd_services import Store, Watches, election_pb2, lock_pb2, rpc
 from etcd_stores import wait_until_ready

@@ -16,7 +16,7 @@ import sys
 
 import grpc
 
-from bench_vs_etcd import field, parse
+from raw_protobuf import field, parse
 from cluster import Cluster, generate_stubs
 from etcd_hostile import framed, peak_mib, turns, wait_for_headers
 from etcd_stores import wait_until_ready

@@ -1,0 +1,1 @@
+"""What the benchmarks share: clusters of either store, load generators, meters and tables."""
