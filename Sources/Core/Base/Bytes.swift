@@ -57,18 +57,19 @@ public struct Bytes: @unchecked Sendable {
     }
 
     /// Bytes written once by `body` into memory of `capacity` bytes; it returns how many it wrote.
+    /// `prepending` may later claim `headroom` more bytes.
     @inlinable
     public init<E: Error>(
-        capacity: Int, initializingWith body: (UnsafeMutableRawBufferPointer) throws(E) -> Int
+        capacity: Int, headroom: Int = 0, initializingWith body: (UnsafeMutableRawBufferPointer) throws(E) -> Int
     ) throws(E) {
         guard capacity > 0 else {
             self.init()
             return
         }
-        let storage = ByteStorage.allocate(capacity: capacity, headroom: 0)
-        let count = try body(UnsafeMutableRawBufferPointer(start: storage.base, count: capacity))
+        let storage = ByteStorage.allocate(capacity: capacity + headroom, headroom: headroom)
+        let count = try body(UnsafeMutableRawBufferPointer(start: storage.base + headroom, count: capacity))
         precondition(count >= 0 && count <= capacity, "more bytes were written than there was room for")
-        self.init(storage: storage, start: 0, length: UInt32(count))
+        self.init(storage: storage, start: UInt32(headroom), length: UInt32(count))
     }
 
     @inlinable public var count: Int { Int(length) }

@@ -46,10 +46,10 @@ extension Wire {
         /// The bytes of a message that was built in the arena, which ends with this call. Whatever the message points
         /// at must still be alive.
         @inline(__always)
-        func pack<M>(_ message: UnsafeMutablePointer<M>) -> Bytes {
+        func pack<M>(_ message: UnsafeMutablePointer<M>, headroom: Int = 0) -> Bytes {
             defer { arena.reset() }
             let base = UnsafeRawPointer(message).assumingMemoryBound(to: ProtobufCMessage.self)
-            return Bytes(capacity: protobuf_c_message_get_packed_size(base)) { buffer in
+            return Bytes(capacity: protobuf_c_message_get_packed_size(base), headroom: headroom) { buffer in
                 protobuf_c_message_pack(base, buffer.baseAddress!.assumingMemoryBound(to: UInt8.self))
             }
         }

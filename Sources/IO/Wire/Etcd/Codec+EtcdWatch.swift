@@ -52,6 +52,9 @@ extension Wire.Etcd {
 }
 
 extension Wire.Codec {
+    /// Room for the other fields of a response with events. The first watcher then needs no copy of them.
+    private static let watchHeadBytes = 64
+
     public func decodeEtcdWatch(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.Etcd.WatchRequest {
         try unpack(etcdserverpb__watch_request__unpack, "WatchRequest", span) { request throws(Wire.DecodeFailure) in
             switch request.request_union_case {
@@ -87,7 +90,7 @@ extension Wire.Codec {
             }
             let message = arena.make(etcdserverpb__watch_response__init)
             (message.pointee.n_events, message.pointee.events) = build(changes[start..<end].map { build(event: $0) })
-            parts.append(withExtendedLifetime(changes) { pack(message) })
+            parts.append(withExtendedLifetime(changes) { pack(message, headroom: Self.watchHeadBytes) })
             start = end
         }
         return parts
@@ -109,7 +112,7 @@ extension Wire.Codec {
     }
 
     /// `events`: of `encodeEtcdEvents`.
-    public func encode(_ response: Wire.Etcd.WatchResponse, events: some Sequence<Bytes> = []) -> Bytes {
+    public func encode(_ response: Wire.Etcd.WatchResponse, events: [Bytes] = []) -> Bytes {
         let message = arena.make(etcdserverpb__watch_response__init)
         message.pointee.header = build(response.header)
         message.pointee.watch_id = response.id
@@ -119,7 +122,9 @@ extension Wire.Codec {
         message.pointee.cancel_reason = arena.copy(response.reason)
         message.pointee.fragment = response.isFragment ? 1 : 0
         // Messages that stand behind each other are one: the events have the highest number of all fields.
-        return events.reduce(pack(message)) { $0.appending($1) }
+        let head = pack(message)
+        guard events.count == 1 else { return events.reduce(head) { $0.appending($1) } }
+        return events[0].prepending(head.count) { room in head.withUnsafeBytes { room.copyMemory(from: $0) } }
     }
 }
 
