@@ -14,10 +14,10 @@ struct EtcdListTests {
             }
         }
         let codec = Wire.Codec()
-        let byHand = codec.encodeEtcdRange(entries[...])
+        let byHand = Wire.Etcd.encodeRangePart(entries[...])
         // The same message, behind a tag and its length.
         let byLibrary = codec.encodeEtcdRangeStream(entries)
         #expect(byLibrary[1 + varintLength(UInt64(byHand.count))..<byLibrary.count] == byHand)
-        #expect(codec.sizeInEtcdRange(entries) == byHand.count)
+        #expect(Wire.Etcd.sizeInRange(entries) == byHand.count)
     }
 }

@@ -87,6 +87,9 @@ final class EtcdKV {
                 guard let value else { return call.reply(codec.encodeEtcdRange([], header)) }
                 let entry = KeyEntry(key: key, value: value, created: created, modified: modified, version: version, lease: lease)
                 call.reply(codec.encodeEtcdRange(entry, header))
+            case (.single(.range(let query)), .single(.range(let page))) where query.content == .values && outcome.isWorthStreaming:
+                let found = FoundRange(page: page, revision: outcome.revision)
+                call.reply(EtcdRangeMessage(found, header, codec), holding: found.heldBytes + found.size)
             case (_, .single(.range(let page))) where !outcome.hasTooManyLists:
                 call.reply(codec.encodeEtcdRange(page.entries[...], count: page.count, hasMore: page.hasMore, header))
             case (.single(.range(let query)), _):
@@ -134,6 +137,8 @@ extension Outcome {
     fileprivate static let mostListBytes = 4 << 20
 
     fileprivate var hasTooManyLists: Bool { operationResult?.listBytes ?? 0 > Self.mostListBytes }
+    /// Measuring a list takes as long as encoding it.
+    fileprivate var isWorthStreaming: Bool { size > 4 * EtcdRangeMessage.pieceBytes && operationResult?.listBytes == 0 }
     fileprivate var hasWritten: Bool { operationResult?.changesKeys == true }
 
     private var operationResult: OperationResult? {

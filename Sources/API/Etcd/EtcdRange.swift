@@ -6,22 +6,21 @@ import Wire
 
 /// The answer to a large Range, made as its client reads it.
 struct EtcdRangeMessage: MessageSource {
-    private static let pieceBytes = 64 << 10
+    /// A piece stays in the processor's cache until it is sent. A whole page of large values would not.
+    static let pieceBytes = 64 << 10
 
     let count: Int
     private var head: Bytes?
     private let found: FoundRange
-    private let codec: Wire.Codec
 
     init(_ found: FoundRange, _ header: Wire.Etcd.Header, _ codec: Wire.Codec) {
         let head = codec.encodeEtcdRange([], count: found.page.count, hasMore: found.page.hasMore, header)
         count = head.count + found.size
         self.head = head
         self.found = found
-        self.codec = codec
     }
 
-    mutating func next() -> Bytes { head.take() ?? codec.encodeEtcdRange(found.takeNext(Self.pieceBytes)) }
+    mutating func next() -> Bytes { head.take() ?? Wire.Etcd.encodeRangePart(found.takeNext(Self.pieceBytes)) }
 }
 
 extension Call {

@@ -6,8 +6,8 @@ public import Keyspace
 // What etcd's KV service answers.
 extension Wire.Codec {
     /// The answer to Range without its keys.
-    func encodeEtcdRangeHead(count: UInt64, hasMore: Bool, _ header: Wire.Etcd.Header?) -> Bytes {
-        pack(build([], count: count, hasMore: hasMore, header.map { build($0) }))
+    func encodeEtcdRangeHead(count: UInt64, hasMore: Bool, _ header: Wire.Etcd.Header) -> Bytes {
+        pack(build([], count: count, hasMore: hasMore, build(header)))
     }
 
     /// The answer to a Range of one key.

@@ -4,12 +4,19 @@ public import Keyspace
 // The keys in the answer to Range are written by hand: protobuf-c walks a message's descriptor three times for each of them, which took
 // a seventh of the time of a long list (docs/internals/decisions/runtime.md).
 extension Wire.Codec {
-    /// The answer to Range; or a part of it: parts of a message may stand behind each other.
-    public func encodeEtcdRange(
-        _ entries: ArraySlice<KeyEntry>, count: UInt64 = 0, hasMore: Bool = false, _ header: Wire.Etcd.Header? = nil
-    ) -> Bytes {
-        let head = encodeEtcdRangeHead(count: count, hasMore: hasMore, header)
-        return entries.withUnsafeBufferPointer { entries in
+    /// The answer to Range.
+    public func encodeEtcdRange(_ entries: ArraySlice<KeyEntry>, count: UInt64 = 0, hasMore: Bool = false, _ header: Wire.Etcd.Header)
+        -> Bytes
+    {
+        Wire.Etcd.encodeRangePart(entries, after: encodeEtcdRangeHead(count: count, hasMore: hasMore, header))
+    }
+}
+
+// These need no codec, so any thread may call them.
+extension Wire.Etcd {
+    /// Some keys of a Range response. Concatenated parts form one message.
+    public static func encodeRangePart(_ entries: ArraySlice<KeyEntry>, after head: Bytes = Bytes()) -> Bytes {
+        entries.withUnsafeBufferPointer { entries in
             var room = head.count
             for place in entries.indices { room += entries[place].key.count + entries[place].value.size + 32 }
             var writer = ByteWriter(capacity: room)
@@ -20,7 +27,7 @@ extension Wire.Codec {
     }
 
     /// How many bytes keys take in the answer to Range.
-    public func sizeInEtcdRange(_ entries: [KeyEntry]) -> Int {
+    public static func sizeInRange(_ entries: [KeyEntry]) -> Int {
         entries.withUnsafeBufferPointer { entries in
             entries.indices.reduce(0) { $0 + size(ofBytes: entries[$1].etcdSize(valueBytes: entries[$1].value.forEtcd.count)) }
         }

@@ -13,15 +13,16 @@ public final class FoundRange: @unchecked Sendable {
     /// How many of its entries were handed out.
     private var taken = 0
 
-    init(page: KeyPage, revision: UInt64, copiedBytes: Int = 0) {
+    public init(page: KeyPage, revision: UInt64, copiedBytes: Int = 0) {
         (self.page, self.revision) = (page, revision)
         heldBytes = page.entries.capacity * MemoryLayout<KeyEntry>.stride + copiedBytes
-        size = Wire.Codec().sizeInEtcdRange(page.entries)
+        size = Wire.Etcd.sizeInRange(page.entries)
     }
 
     /// To let go of the entries takes as long as it took to find them: not on the loop.
     deinit {
-        if !page.entries.isEmpty { Task.detached(priority: .background) { [page] in withExtendedLifetime(page) {} } }
+        guard page.entries.count > Outcome.keysCeiling || size > Outcome.resultCeiling else { return }
+        Task.detached(priority: .background) { [page] in withExtendedLifetime(page) {} }
     }
 
     static func search(_ keyspace: FrozenKeyspace, _ query: RangeQuery) -> Result<FoundRange, OperationFailure> {
