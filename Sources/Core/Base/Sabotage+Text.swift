@@ -21,7 +21,7 @@ extension Sabotage {
         case .singleNotDurable: 17
         case .lateCompletion: 19
         case .olderSnapshotInstalled: 20
-        case .snapshotDropsLog, .gapAfterRestart: 21
+        case .snapshotDropsLog, .gapAfterRestart, .uncommittedReplayed: 21
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
         case .pledgeIgnored: 33
@@ -89,6 +89,7 @@ extension Sabotage {
         case .removedLeaderStays: "a leader goes on leading when its removal is committed"
         case .configurationNotRolledBack: "a configuration stays in force when its entry is cut off"
         case .snapshotDropsLog: "a restart drops the entries that follow the snapshot"
+        case .uncommittedReplayed: "a restart applies entries that are not known to be committed"
         case .olderSnapshotInstalled: "a stale snapshot replaces newer entries"
         case .gapAfterRestart: "a restart appends after a snapshot to a log that ends before it"
         case .snapshotNotSynced: "a snapshot gets its name before it is synced"
@@ -188,6 +189,7 @@ extension Sabotage {
         case .removedLeaderCountsItself, .removedLeaderStays: "dissertation 4.2.2"
         case .configurationNotRolledBack: "dissertation 4.1"
         case .snapshotDropsLog: "RedisRaft, issue 43; dissertation figure 5.3"
+        case .uncommittedReplayed: "dissertation 3.8"
         case .olderSnapshotInstalled: "etcd, issue 18055; dissertation figure 5.3"
         case .gapAfterRestart: "RedisRaft, issue 43; dissertation 5.1"
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot: "etcd, issue 17780; dissertation 5.1"

@@ -78,6 +78,7 @@
 
     // Snapshots
     case snapshotDropsLog = "snapshot-drops-log"
+    case uncommittedReplayed = "uncommitted-replayed"
     case olderSnapshotInstalled = "older-snapshot-installed"
     case gapAfterRestart = "gap-after-restart"
     case snapshotNotSynced = "snapshot-not-synced"

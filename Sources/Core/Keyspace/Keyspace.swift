@@ -14,6 +14,9 @@ public struct Keyspace: ~Copyable {
 
     public init() {}
 
+    /// Only for reading: it shares the history's memory with the keyspace that was frozen.
+    package init(viewing frozen: FrozenKeyspace) { contents = frozen.contents }
+
     /// How many entries have changed a key so far.
     public var revision: UInt64 { contents.revision }
     /// The last entry applied.

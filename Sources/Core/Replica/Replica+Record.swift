@@ -82,7 +82,7 @@ extension Replica {
     /// Begins to fill `record`, which the caller empties between steps.
     /// - Parameter history: how much of the past is kept, the same on all members.
     package mutating func startRecord(_ history: HistoryLimits = HistoryLimits()) {
-        record = StepRecord()
+        record = record ?? StepRecord()
         core.keyspace.beginHistory(within: history)
         core.keyspace.startDigest()
     }

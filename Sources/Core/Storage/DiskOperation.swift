@@ -115,4 +115,10 @@ public protocol DirectoryImage {
     func read(_ file: DiskFile, offset: Int, count: Int) throws(DiskError) -> Bytes
     /// Does the steps in order. Recovery syncs what it found before anyone relies on it, and takes a torn tail away.
     func perform(_ steps: [DiskStep]) throws(DiskError)
+    /// A hint that these files are read next, in this order and front to back. It changes no result.
+    func willRead(_ files: [(file: DiskFile, size: Int)])
+}
+
+extension DirectoryImage {
+    public func willRead(_ files: [(file: DiskFile, size: Int)]) {}
 }

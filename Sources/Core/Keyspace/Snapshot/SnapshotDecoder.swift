@@ -16,7 +16,9 @@ public struct SnapshotDecoder: ~Copyable {
     public private(set) var checksum: UInt32 = 0
     private var kind: SnapshotFormat.ChunkKind?
     /// A record that goes on.
-    private var partial = Bytes()
+    private var partial: [Bytes] = []
+    /// Of the chunks that `partial` keeps in memory, with their heads.
+    private var partialBytes = 0
     private var isContinued = false
     private var sessions: [Session] = []
     private var builder = MapBuilder()
@@ -118,13 +120,14 @@ public struct SnapshotDecoder: ~Copyable {
         kind = next
         checksum = sum
         isContinued = chunk[7] == 1
-        let payload = chunk[SnapshotFormat.chunkHeadBytes..<chunk.count]
+        partial.append(chunk[SnapshotFormat.chunkHeadBytes..<chunk.count])
         if isContinued {
-            guard partial.count <= Value.sizeCeiling else { throw damaged("truncated record") }
-            partial = partial.appending(payload)
+            guard partialBytes <= Value.sizeCeiling + Value.sizeCeiling / 64 else { throw damaged("truncated record") }
+            partialBytes += chunk.count
         } else {
-            let records = partial.isEmpty ? payload : partial.appending(payload)
-            partial = Bytes()
+            let records = Bytes(joining: partial)
+            partial.removeAll(keepingCapacity: true)
+            partialBytes = 0
             do { try read(records, next, format: Int(version)) } catch {
                 throw damaged("its content cannot be read: \(error)")
             }

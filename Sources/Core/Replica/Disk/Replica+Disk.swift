@@ -93,7 +93,7 @@ extension Replica {
             effects.released = core.keyspace.frozen()
             let (isDigested, history) = (core.keyspace.digested != nil, core.keyspace.historyLimits)
             core.keyspace = installed
-            snapshotter.noteRestored(core)
+            snapshotter.noteRestored(core.keyspace)
             core.successionRecord.begin(at: point)
             writes.giveUpCovered(by: point, &core, into: &effects)
             if isDigested {

@@ -14,16 +14,15 @@ extension Replica {
     ///     there is a snapshot, which holds a later one.
     ///   - seed: fresh at each start.
     ///   - log: made from `recovered`, too.
+    ///   - restorer: the one that `Storage.recover` was given, if any.
     public init(
         _ recovered: borrowing Recovered, group number: UInt64 = 0, on log: borrowing WriteAheadLog, from directory: some DirectoryImage,
         first: Configuration, seed: UInt64,
         parameters: Parameters = Parameters(), storageLimits: StorageLimits = StorageLimits(),
-        limits: ReplicaLimits = ReplicaLimits(), now: Instant
+        limits: ReplicaLimits = ReplicaLimits(), restorer: Restorer = Restorer(), now: Instant
     ) throws(RecoveryFailure) {
         let group = recovered.groups[Int(number)]
-        var keyspace = Keyspace()
-        var point: SnapshotPoint?
-        if let header = group.snapshot { point = try Self.load(header, of: number, from: directory, into: &keyspace) }
+        let point = try restorer.finish(group, from: directory, limits: limits)
         let covered = point?.index ?? 0
         let restored = RestoredState(
             identity: recovered.identity.member, cluster: recovered.identity.cluster, group: number, seed: seed, now: now,
@@ -38,9 +37,15 @@ extension Replica {
         self.init(
             raft: Raft(restored, parameters: parameters), firstIndex: group.firstIndex,
             storage: Storage(recovered, group: number, on: log, limits: storageLimits), limits: limits, now: now)
-        core.keyspace = keyspace
-        snapshotter.noteRestored(core)
-        if let point { core.successionRecord.begin(at: point) }
+        swap(&snapshotter, &restorer.snapshotter)
+        if let mark = restorer.mark.take() {
+            core.keyspace = Keyspace(viewing: mark.store)
+            core.successionRecord = mark.succession
+            snapshotter.noteApplied(mark.entry, core)
+        }
+        core.keyspace = exchange(&restorer.keyspace, with: Keyspace())
+        core.successionRecord = restorer.succession
+        record = restorer.record
         core.successionRecord.recovered = (group.termStarts, core.raft.commitIndex)
     }
 

@@ -66,8 +66,10 @@ struct Snapshotter: ~Copyable {
     mutating func demand() { isSnapshotDemanded = true }
 
     /// The store was just loaded from a snapshot.
-    mutating func noteRestored(_ core: borrowing ReplicaCore) {
-        (keysInSnapshot, pastInSnapshot, effortInSnapshot) = (core.keyspace.count, core.keyspace.pastBytes, core.effort)
+    mutating func noteRestored(_ keyspace: borrowing Keyspace) {
+        (keysInSnapshot, pastInSnapshot, effortInSnapshot) = (
+            keyspace.count, keyspace.pastBytes, keyspace.work + keyspace.bytesWritten / 256
+        )
     }
 
     mutating func noteApplied(_ entry: Entry, _ core: borrowing ReplicaCore) {

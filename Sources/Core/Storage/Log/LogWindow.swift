@@ -21,8 +21,10 @@ struct LogWindow<Image: DirectoryImage> {
         let end = min(offset + count, size)
         guard offset < end else { return Bytes() }
         if offset < start || end > start + window.count {
+            // Windows end at multiples of their size, so few of them span two of the blocks that are read ahead.
+            let boundary = min(size, (offset / Self.windowBytes + 1) * Self.windowBytes)
             do {
-                window = try image.read(file, offset: offset, count: max(end - offset, min(Self.windowBytes, size - offset)))
+                window = try image.read(file, offset: offset, count: max(end, boundary) - offset)
             } catch {
                 throw .disk(error)
             }

@@ -61,6 +61,7 @@ struct LogReader<Image: DirectoryImage> {
     }
 
     mutating func read() throws(RecoveryFailure) {
+        directory.willRead(found.dropFirst(superfluous).map { (.segment($0.segment.number), $0.segment.size) })
         for found in found.dropFirst(superfluous) {
             if let damage = found.damage {
                 widenGap(Gap(damage.file, at: damage.offset, damage.reason, .damaged("later segments exist")))

@@ -20,8 +20,11 @@ struct LogScan {
     private(set) var positions: Positions
     private(set) var spans = Deque<SegmentSpan>()
     private var tailSize = 0
+    /// Gets the entries that leave the tail.
+    private var replay: ReplayQueue
 
-    init(group: UInt64, covered: Index, limits: StorageLimits) {
+    init(group: UInt64, covered: Index, limits: StorageLimits, replayer: (any LogReplayer)? = nil) {
+        replay = ReplayQueue(for: replayer, limits: limits)
         self.group = group
         self.covered = covered
         tailBytes = limits.tailBytes
@@ -57,6 +60,7 @@ struct LogScan {
         for entry in entries { try add(entry) }
         positions.note(header, at: offset, supersedes: supersedes)
         spans.note(header)
+        replay.release(through: header.committed)
     }
 
     private mutating func add(_ entry: Entry) throws(RecordFault) {
@@ -73,7 +77,11 @@ struct LogScan {
         lastIndex = entry.index
         tail.append(entry)
         tailSize += entry.packed.count
-        while tailSize > tailBytes, tail.count > 1 { tailSize -= tail.removeFirst().packed.count }
+        while tailSize > tailBytes, tail.count > 1 {
+            let oldest = tail.removeFirst()
+            tailSize -= oldest.packed.count
+            if oldest.index > covered { replay.append(oldest) }
+        }
     }
 
     /// Nothing that was read counts: the log goes on with the next frame, or else behind the snapshot.
@@ -98,6 +106,7 @@ struct LogScan {
     }
 
     private mutating func truncate(from index: Index) {
+        replay.truncate(from: index)
         termStarts.removeAll { $0.index >= index }
         configurations.removeAll { $0.index >= index }
         while let last = tail.last, last.index >= index {

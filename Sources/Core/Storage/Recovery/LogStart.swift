@@ -64,9 +64,10 @@ extension Storage {
         _ take: (Bytes) throws(E) -> Void
     ) throws(SnapshotReadFailure<E>) {
         let file = DiskFile.snapshot(snapshot.index.rawValue).of(group)
+        directory.willRead([(file, SnapshotHeader.contentStart + snapshot.length)])
         var offset = 0
         while offset < snapshot.length {
-            let count = min(pieceBytes, snapshot.length - offset)
+            let count = min(pieceBytes - (SnapshotHeader.contentStart + offset) % pieceBytes, snapshot.length - offset)
             let piece: Bytes
             do {
                 piece = try directory.read(file, offset: SnapshotHeader.contentStart + offset, count: count)

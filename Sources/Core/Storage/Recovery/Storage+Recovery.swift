@@ -9,12 +9,17 @@ extension Storage {
     ///
     /// `salt` is a random number, which the directory keeps if it has none yet (`StateSlot.salt`).
     public static func recover(
-        from directory: some DirectoryImage, limits: StorageLimits = StorageLimits(), salt: UInt32 = 0
+        from directory: some DirectoryImage, limits: StorageLimits = StorageLimits(), salt: UInt32 = 0, replayer: (any LogReplayer)? = nil
     ) throws(RecoveryFailure) -> Recovery {
-        guard let (recovered, healing) = try RecoveryReader(directory, limits, salt: salt).read() else { return .blank }
+        guard let (recovered, healing) = try RecoveryReader(directory, limits, salt: salt).read(replayer) else { return .blank }
         do { try directory.perform(healing.repairs) } catch { throw .disk(error) }
         do { try directory.perform(healing.copies) } catch { if !error.isFull { throw .disk(error) } }
         return .member(recovered)
+    }
+
+    /// The member that a directory belongs to, without reading its log. Nil if there is none.
+    public static func identity(in directory: some DirectoryImage) throws(RecoveryFailure) -> Identity? {
+        try RecoveryReader(directory, StorageLimits()).readIdentity()
     }
 
     /// What makes a blank directory a member's: run it, then `recover`. The identity comes last: without one there
@@ -99,7 +104,7 @@ struct RecoveryReader<Image: DirectoryImage> {
     }
 
     /// The member and what is to be done before it may start; nil when there is none.
-    func read() throws(RecoveryFailure) -> (Recovered, Healing)? {
+    func read(_ replayer: (any LogReplayer)? = nil) throws(RecoveryFailure) -> (Recovered, Healing)? {
         guard let identity = try readIdentity() else { return nil }
         // One that is missing between others is missed, and so is the first.
         let last = files.lazy.filter { $0.file.kind == .state }.map(\.file.group).max() ?? 0
@@ -111,7 +116,10 @@ struct RecoveryReader<Image: DirectoryImage> {
         var log = LogReader(
             directory, member: identity.member, segments: segments,
             superfluous: found.count == 1 ? try superfluous(of: segments, member: identity.member, behind: covered[0]) : 0,
-            scans: found.indices.map { LogScan(group: found[$0].group, covered: covered[$0], limits: limits) }, healing: healing)
+            scans: found.indices.map {
+                LogScan(group: found[$0].group, covered: covered[$0], limits: limits, replayer: $0 == 0 ? replayer : nil)
+            }, healing: healing)
+        replayer?.begin(after: found[0].snapshot, in: directory)
         try log.read()
         if let witness = try readStateWitness(of: identity.member), witness.sequence > log.sequence {
             throw .damaged(

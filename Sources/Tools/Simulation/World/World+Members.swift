@@ -23,8 +23,10 @@ extension World {
     func start(_ member: SimulatedMember, isRepaired: Bool = false) {
         guard member.life == .down else { return }
         let recovery: Recovery
+        // Without one, the running member replays the whole log, as after `--force-new-cluster`.
+        let restorer = member.incarnation % 3 == 0 ? nil : Restorer(recording: plan.history)
         do throws(RecoveryFailure) {
-            recovery = try Storage.recover(from: member.disk, limits: plan.storageLimits)
+            recovery = try Storage.recover(from: member.disk, limits: plan.storageLimits, replayer: restorer)
         } catch {
             if isRepaired, error.isDamage { return report("repair", member, "is repaired and cannot start: \(error)") }
             return refuseStart(member, error)
@@ -58,14 +60,14 @@ extension World {
         }
         member.peers = MemberSet()
         guard recovered.bootstrap != nil else { return findCluster(member, recovered.identity) }
-        run(recovered, member)
+        run(recovered, member, restorer)
     }
 
     /// The member knows its cluster.
-    func run(_ recovered: consuming Recovered, _ member: SimulatedMember) {
+    func run(_ recovered: consuming Recovered, _ member: SimulatedMember, _ restorer: Restorer? = nil) {
         note(member.number, turningPoint: true, "starts with term \(recovered.hardState.term), log through \(recovered.lastIndex)")
         do throws(RecoveryFailure) {
-            let process = try makeNode(recovered, member)
+            let process = try makeNode(recovered, member, restorer ?? Restorer())
             member.process = process
             oracle.decayed.remove(member.number)
             arm(member, process)
@@ -76,7 +78,7 @@ extension World {
     }
 
     private func makeNode(
-        _ recovered: consuming Recovered, _ member: SimulatedMember
+        _ recovered: consuming Recovered, _ member: SimulatedMember, _ restorer: Restorer
     ) throws(RecoveryFailure) -> SimulatedMember.Process {
         let identity = recovered.identity
         var limits = plan.replicaLimits
@@ -93,7 +95,7 @@ extension World {
         let log = WriteAheadLog(recovered, limits: plan.storageLimits, now: member.clock.instant(at: now))
         var replica = try Replica(
             recovered, on: log, from: member.disk, first: recovered.bootstrap ?? Configuration(members: []), seed: member.dice.next(),
-            parameters: parameters, storageLimits: plan.storageLimits, limits: limits,
+            parameters: parameters, storageLimits: plan.storageLimits, limits: limits, restorer: restorer,
             now: member.clock.instant(at: now))
         replica.startRecord(plan.history)
         replica.isWatched = sink != nil

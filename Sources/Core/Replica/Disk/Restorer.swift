@@ -1,0 +1,87 @@
+@_spi(Sabotage) import Base
+import Consensus
+import Keyspace
+import LogFormat
+import Storage
+
+/// Rebuilds a store at a start: from the snapshot, and from the committed entries that `Storage.recover` hands over. One `Replica` then
+/// takes the store, and applies the rest of the log. Blocking; only one thread at a time uses it.
+public final class Restorer: LogReplayer {
+    /// The store as of a snapshot mark. The other members have that snapshot, so this one must still write it.
+    struct Mark {
+        let entry: Entry
+        let store: FrozenKeyspace
+        let succession: SuccessionRecord
+    }
+
+    var keyspace = Keyspace()
+    var snapshotter = Snapshotter()
+    var mark: Mark?
+    private(set) var succession = SuccessionRecord()
+    private(set) var record: StepRecord?
+
+    private let recordedHistory: HistoryLimits?
+    private var header: SnapshotHeader?
+    private var loaded: Result<SnapshotPoint?, RecoveryFailure>?
+    private var lastReplayed: LogPosition?
+
+    public init() { recordedHistory = nil }
+
+    /// See `Replica.startRecord`.
+    package init(recording history: HistoryLimits) { recordedHistory = history }
+
+    public func begin(after snapshot: SnapshotHeader?, in directory: some DirectoryImage) { load(snapshot, of: 0, from: directory) }
+
+    public func replay(_ entries: [Entry]) {
+        guard case .success = loaded else { return }
+        for first in stride(from: 0, to: entries.count, by: Keyspace.touchAhead) {
+            let group = entries[first..<min(first + Keyspace.touchAhead, entries.count)]
+            keyspace.touch(group)
+            for entry in group {
+                // All later entries then fail as out of order. The replica meets this one again, and reports it.
+                do { _ = try keyspace.apply(entry, wantsResult: false) } catch { return }
+                noteApplied(entry)
+            }
+        }
+    }
+
+    private func noteApplied(_ entry: Entry) {
+        lastReplayed = entry.position
+        record?.note(entry, keyspace)
+        succession.note(entry)
+        while keyspace.hasWaste { keyspace.sweep() }
+        if entry.isSnapshotMark { mark = Mark(entry: entry, store: keyspace.frozen(), succession: succession) }
+    }
+
+    /// Returns the snapshot under the store. Starts over from the snapshot unless `group` confirms all that was replayed.
+    @discardableResult
+    public func finish(
+        _ group: RecoveredGroup, from directory: some DirectoryImage, limits: ReplicaLimits = ReplicaLimits()
+    ) throws(RecoveryFailure) -> SnapshotPoint? {
+        let isConfirmed = lastReplayed.map { last in
+            last.index <= group.committed && group.runs.last { $0.first <= last.index }?.term == last.term
+                || limits.sabotage == .uncommittedReplayed
+        }
+        if loaded == nil || header != group.snapshot || isConfirmed == false { load(group.snapshot, of: group.group, from: directory) }
+        return try loaded?.get()
+    }
+
+    private func load(_ snapshot: SnapshotHeader?, of group: UInt64, from directory: some DirectoryImage) {
+        keyspace = Keyspace()
+        (header, loaded, succession, mark, lastReplayed) = (snapshot, .success(nil), SuccessionRecord(), nil, nil)
+        if let snapshot {
+            do {
+                let point = try Replica.load(snapshot, of: group, from: directory, into: &keyspace)
+                succession.begin(at: point)
+                loaded = .success(point)
+            } catch {
+                loaded = .failure(error)
+            }
+        }
+        snapshotter.noteRestored(keyspace)
+        guard let recordedHistory else { return }
+        record = StepRecord()
+        keyspace.beginHistory(within: recordedHistory)
+        keyspace.startDigest()
+    }
+}
