@@ -53,6 +53,7 @@ actor Life {
     private let failureCode: Int32?
     private var signals: [SignalWatcher] = []
     private var member: Member?
+    private var reporter: StartReporter?
     private var isStopping = false
 
     /// The contract: a signal ends the process within five seconds, come what may.
@@ -80,6 +81,7 @@ actor Life {
                 NativeServices.register(on: methods)
                 EtcdServices.register(on: methods, for: store)
             }
+            reporter = StartReporter(startup.progress, on: loop)
             let member = try await startup.start { failure in
                 // An fsync that failed must not be tried again, by anybody: the process ends here and now.
                 log.critical("\(failure)")
@@ -105,7 +107,7 @@ actor Life {
         guard !isStopping else { return }
         // Tools that start etcd wait for this phrase.
         log.notice("ready to serve client requests")
-        do { try Systemd.notifyReady() } catch { log.warning("cannot report readiness to NOTIFY_SOCKET \(error)") }
+        do { try reporter.take()?.reportReady() } catch { log.warning("cannot report readiness to NOTIFY_SOCKET \(error)") }
     }
 
     private func stopWhenRemoved(_ member: Member) async {
@@ -126,7 +128,12 @@ actor Life {
         timer.start(after: Self.patience)
         // That timer cannot fire while the loop waits for the thread of a hung disk. SIGALRM then ends the process.
         alarm(5)
-        guard let member else { end(0) }
+        guard let member else {
+            log.info("stopped while starting")
+            lines.flush(within: Self.lastWords)
+            // Other threads are still at work, so no exit handler may run. A start survives a crash at any point.
+            _exit(0)
+        }
         Task { await stop(member) }
     }
 

@@ -8,10 +8,10 @@ enum Systemd {
         init(_ path: String, _ code: Int32) { description = "\(path): \(String(cString: strerror(code)))" }
     }
 
-    /// See sd_notify(3). Does nothing unless a service manager waits.
-    static func notifyReady() throws(Failure) {
+    /// See sd_notify(3). Does nothing unless a service manager listens. Without `waits`, it fails if the socket is full.
+    static func notify(_ message: String, waits: Bool = true) throws(Failure) {
         guard let path = getenv("NOTIFY_SOCKET").map({ String(cString: $0) }), !path.isEmpty else { return }
-        close(try open(path, type: SOCK_DGRAM, sending: "READY=1"))
+        close(try open(path, type: SOCK_DGRAM, sending: message, waits: waits))
     }
 
     /// A descriptor for lines that begin with `<PRIORITY>`. See sd_journal_stream_fd(3).
@@ -22,7 +22,7 @@ enum Systemd {
     }
 
     /// A path that begins with @ is in the abstract namespace.
-    private static func open(_ path: String, type: __socket_type, sending message: String) throws(Failure) -> Int32 {
+    private static func open(_ path: String, type: __socket_type, sending message: String, waits: Bool = true) throws(Failure) -> Int32 {
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
         let name = path.hasPrefix("@") ? [0] + Array(path.utf8.dropFirst()) : Array(path.utf8)
@@ -34,7 +34,7 @@ enum Systemd {
         let result = withUnsafePointer(to: address) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { connect(descriptor, $0, length) }
         }
-        guard result == 0, send(descriptor, message, message.utf8.count, Int32(MSG_NOSIGNAL)) >= 0 else {
+        guard result == 0, send(descriptor, message, message.utf8.count, Int32(MSG_NOSIGNAL | (waits ? 0 : MSG_DONTWAIT))) >= 0 else {
             defer { close(descriptor) }
             throw Failure(path, errno)
         }

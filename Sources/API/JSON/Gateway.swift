@@ -18,6 +18,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
     private var services: Services?
     private var responder: Responder?
     private var isRepairing = false
+    private var progress: StartProgress?
 
     public init(_ options: GatewayOptions, log: Logger) {
         access = options.access
@@ -33,6 +34,8 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
     }
 
     public func noteRepair() { isRepairing = true }
+
+    public func follow(_ progress: StartProgress) { self.progress = progress }
 
     public func serve(_ services: Services) { self.services = services }
 
@@ -89,12 +92,12 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
     }
 
     private var whyNotStarted: String {
-        isRepairing
-            ? "this member is repairing its damaged data directory" : "this member is loading its data, or waiting for the other members"
+        "this member is \(isRepairing ? "repairing its damaged data directory" : progress?.phase.name ?? "starting")"
     }
 
     private func condition() -> Probes.Condition {
-        services.map(Probes.Condition.init) ?? Probes.Condition(notStarted: whyNotStarted, isRepairing: isRepairing)
+        services.map(Probes.Condition.init)
+            ?? Probes.Condition(notStarted: whyNotStarted, isRepairing: isRepairing, isLoading: progress?.phase.isWaiting == false)
     }
 }
 

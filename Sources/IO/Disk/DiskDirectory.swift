@@ -6,7 +6,7 @@ import Storage
 /// A data directory of the real disk, held by this process alone.
 public final class RealDirectory: DirectoryImage, Sendable {
     public let executor: DiskExecutor
-    private let descriptor: DiskExecutor.Descriptor
+    let descriptor: DiskExecutor.Descriptor
 
     /// Why a data directory cannot be used.
     public enum Failure: Error, Equatable, CustomStringConvertible {

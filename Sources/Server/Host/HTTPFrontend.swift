@@ -18,6 +18,8 @@ public protocol HTTPFrontend: AnyObject, Sendable {
     func attach(to server: GRPCServer, options: MemberOptions) throws(NetworkError) -> UInt16?
     /// The start has begun to repair the data directory. This may come before `attach`.
     func noteRepair()
+    /// Until `serve`, probes take their reasons from `progress`.
+    func follow(_ progress: StartProgress)
     func serve(_ services: Services)
     /// Whether a client has given up a request since the last turn.
     func takeAbandoned() -> Bool

@@ -9,7 +9,7 @@ import Storage
 extension Startup {
     /// `--force-new-cluster` acts at the first start that has it. Left in a unit file, it would otherwise split the regrown cluster at this
     /// member's next restart. `recovered` is nil during a repair.
-    func forceNewClusterIfAsked(_ recovered: Recovered?, in directory: RealDirectory) throws(StartFailure) -> Recovered? {
+    func forceNewClusterIfAsked(_ recovered: Recovered?, in directory: RealDirectory) async throws(StartFailure) -> Recovered? {
         let marker = MarkerFile("forced-new-cluster", in: options.dataDirectory)
         guard options.recovery.forcesNewCluster else {
             try StartFailure.catching { try marker.remove() }
@@ -26,7 +26,7 @@ extension Startup {
                     + "rescues what is readable (docs/operate/recovery.md)")
         }
         let cluster = ClusterID(UInt64.random(in: 1 ... .max))
-        let forced = try StartFailure.catching { try ForcedCluster.force(recovered, in: directory, as: cluster) }
+        let forced = try await reading(directory) { try ForcedCluster.force(recovered, in: $0, as: cluster) }
         try StartFailure.catching { try marker.write() }
         if forced != nil { log.noteForced(cluster) }
         return forced ?? recovered

@@ -15,7 +15,7 @@ import Wire
 // mistake: with a forgotten flag, or with a wrong address in it.
 extension Startup {
     /// Leaves an empty cluster when the flags name another.
-    func leaveEmptyCluster(_ recovered: Recovered, in directory: RealDirectory) throws(StartFailure) -> Recovered {
+    func leaveEmptyCluster(_ recovered: Recovered, in directory: RealDirectory) async throws(StartFailure) -> Recovered {
         guard options.membership.start == .all, let mistake = mistake(in: recovered) else { return recovered }
         log.notice("\(mistake). This member holds no data, so it is joining the cluster that the flag names")
         var identity = recovered.identity
@@ -29,7 +29,7 @@ extension Startup {
         } catch {
             throw .recovery(error)
         }
-        return try change(try recover(directory), in: directory) { $0.write(token: 1, identity: identity) }
+        return try change(try await recover(directory), in: directory) { $0.write(token: 1, identity: identity) }
     }
 
     /// Why the member's cluster is not the one that the operator meant; nil when the member must stay in it.
@@ -44,14 +44,16 @@ extension Startup {
     }
 
     /// Takes over a changed `--name`. The leader then publishes it, unless another member has it.
-    func adoptName(_ recovered: Recovered, in directory: RealDirectory) throws(StartFailure) -> Recovered {
+    func adoptName(_ recovered: Recovered, in directory: RealDirectory) async throws(StartFailure) -> Recovered {
         var identity = recovered.identity
         guard let name = options.name, name != identity.name else { return recovered }
         log.warning("renaming the member in \(options.dataDirectory) from '\(identity.name)' to '\(name)'")
         identity.name = name
         // A pledge was made under the old name.
         if recovered.bootstrap == nil { identity.cluster = 0 }
-        return try change(recovered, in: directory) { $0.write(token: 1, identity: identity) }
+        return try await reading(directory) { [identity] files in
+            try Storage.rewrite(recovered, in: files) { $0.write(token: 1, identity: identity) }
+        }
     }
 
     /// Says where the flags differ from the cluster that the member belongs to.
@@ -85,6 +87,7 @@ extension Startup {
         for blank: Recovered, in directory: RealDirectory, at address: HostPort, _ server: GRPCServer, _ faults: Faults?
     ) async throws(StartFailure) -> Recovered {
         var recovered = blank
+        progress.wait(for: "the other members")
         bootstrap = makeSearch(blank.identity, at: address)
         serveHello(on: server, faults)
         var probeAt = options.recovery.convertsEtcdData || options.listeners.hasPeerListener ? loop.now : .never

@@ -13,12 +13,12 @@ import Wire
 // A start that finds damage: `Repair` decides, and this carries its calls.
 extension Startup {
     /// Throws `failure`, or a graver one, when no other member can help.
-    func beginRepair(after failure: StartFailure, in directory: RealDirectory) throws(StartFailure) -> Identity {
+    func beginRepair(after failure: StartFailure, in directory: RealDirectory) async throws(StartFailure) -> Identity {
         guard case .recovery(let damage) = failure else { throw failure }
-        let repair: Repair
-        do { repair = try Repair(damage, in: directory, now: loop.now) } catch { throw .recovery(error) }
+        let files = MeteredDirectory(directory) { [progress] in progress.enter("repairing the data directory", bytes: $0) }
+        let repair = try await offLoop { try Repair(damage, in: files, now: Loop.now) }
         try checkName(of: repair.identity)
-        self.repair = repair
+        self.repair = RepairRunner(repair, on: loop)
         http?.noteRepair()
         log.error(
             "the data directory is damaged: this member will not vote or serve until it has repaired it. Check the disk",
@@ -27,19 +27,27 @@ extension Startup {
     }
 
     func finishRepair(on server: GRPCServer) async throws(StartFailure) {
+        guard let repair else { return }
         serveRemains(on: server)
+        repair.onQuestion = { [self] in ask($0, as: repair.identity) }
         var told: String?
-        while repair?.result == nil {
-            let obstacle = repair?.obstacle
+        var latest = (phase: progress.phase, at: loop.now)
+        while repair.state.result == nil {
+            let obstacle = repair.state.obstacle
             if let obstacle, obstacle != told { log.warning("the repair is blocked: \(obstacle)") }
             told = obstacle
             server.unknownMethod = Status(.unavailable, "this member is repairing its damaged disk\(obstacle.map { ": " + $0 } ?? "")")
-            askForRepair()
+            if progress.phase != latest.phase { latest = (progress.phase, loop.now) }
+            if repair.isIdle {
+                if loop.now - latest.at >= .seconds(1) { progress.wait(for: "the other members, to repair the data directory") }
+                repair.run(.tick)
+            }
             await pause()
         }
         server.withdraw(.fetch)
         server.withdraw(.hello)
-        guard let result = repair.take()?.result else { return }
+        self.repair.take()?.stop()
+        guard let result = repair.state.result else { return }
         let report: Repair.Report
         do { report = try result.get() } catch { throw .recovery(error) }
         log.notice(
@@ -50,24 +58,19 @@ extension Startup {
             ])
     }
 
-    private func askForRepair() {
-        guard let identity = repair?.identity else { return }
-        for question in repair?.questions(now: loop.now) ?? [] {
-            let header = Header(cluster: identity.cluster, from: identity.member, to: question.peer.id)
-            OneCall.fetch(question.fetch, header, on: loop, at: question.peer.address, named: question.peer.name, by: options) {
-                answer in
-                self.assumeIsolated { startup in
-                    startup.repair?.heard(answer, to: question.call, now: startup.loop.now)
-                    startup.askForRepair()
-                }
-            }
+    private func ask(_ question: Repair.Question, as identity: Identity) {
+        let header = Header(cluster: identity.cluster, from: identity.member, to: question.peer.id)
+        OneCall.fetch(question.fetch, header, on: loop, at: question.peer.address, named: question.peer.name, by: options) { answer in
+            self.assumeIsolated { $0.repair?.run(.heard(answer, to: question)) }
         }
     }
 
     private func serveRemains(on server: GRPCServer) {
         server.register(reading: Wire.Path.raftHello) { [self, unowned server] call, span throws(Wire.DecodeFailure) in
             let hello = try Wire.Codec().decodeHello(span)
-            if hello.cluster == repair?.identity.cluster, let configuration = hello.configuration { repair?.learn(configuration) }
+            if let repair, repair.hasRoom, hello.cluster == repair.identity.cluster, let configuration = hello.configuration {
+                repair.run(.learn(configuration))
+            }
             call.fail(server.unknownMethod)
         }
         server.register(reading: Wire.Path.raftFetch) { [self] call, span throws(Wire.DecodeFailure) in
@@ -80,12 +83,15 @@ extension Startup {
     }
 
     private func answer(_ fetch: Fetch, to call: ServerCall) {
-        guard fetch.isAllowed(to: call, in: repair?.configuration) else { return call.fail(.noMember) }
-        do {
-            guard let answer = try repair?.answer(fetch) else { return call.fail(Status(.unavailable, "this member is starting")) }
-            call.reply(Wire.Codec().encode(answer))
-        } catch {
-            call.fail(Status(.unavailable, error.description))
+        guard fetch.isAllowed(to: call, in: repair?.state.configuration) else { return call.fail(.noMember) }
+        let busy = Status(.unavailable, "this member is starting")
+        guard let repair, repair.hasRoom else { return call.fail(busy) }
+        repair.run(.answer(fetch)) {
+            switch $0 {
+            case .success(let answer): call.reply(Wire.Codec().encode(answer))
+            case .failure(let error): call.fail(Status(.unavailable, error.description))
+            case nil: call.fail(busy)
+            }
         }
     }
 

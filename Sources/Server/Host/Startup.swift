@@ -27,8 +27,13 @@ public actor Startup {
     /// While the member looks for its cluster.
     var bootstrap: (any ClusterSearch)?
     /// While it repairs its directory.
-    var repair: Repair?
+    var repair: RepairRunner?
     private var wasDamaged = false
+    public nonisolated let progress: StartProgress
+    /// See `offLoop`.
+    let holdsLoopUntil = Loop.now + .milliseconds(200)
+    /// The store that the last recovery has built.
+    private var restorer: Restorer?
 
     /// `apis` registers the services for clients. Without `http`, clients that speak HTTP/1.1 are turned away.
     public init(
@@ -38,6 +43,7 @@ public actor Startup {
         self.loop = loop
         self.options = options
         self.log = log
+        progress = StartProgress(log: log)
     }
 
     /// Starts the member. `onFailure` is called at most once, on the loop's thread, when it cannot go on: the process
@@ -48,34 +54,42 @@ public actor Startup {
         let directory = try open(options.dataDirectory)
         options.recordExemption(log: log)
         let record = ConversionRecord(directory, at: options.dataDirectory)
-        let converts = try record.isConversionDue(isAllowed: options.recovery.convertsEtcdData, log: log)
+        let converts = try await offLoop { [options, log] in
+            try record.isConversionDue(isAllowed: options.recovery.convertsEtcdData, log: log)
+        }
         var (recovered, identity): (Recovered?, Identity) = (nil, Identity(member: 0, name: options.name ?? "n1"))
-        if !converts { (recovered, identity) = try openMember(in: directory) }
-        try options.checkCertificate(of: identity.name)
+        if !converts { (recovered, identity) = try await identify(directory) }
+        try options.checkCertificate(of: options.name ?? identity.name)
         for problem in options.certificateProblems { log.warning("\(problem)") }
-        if !converts, identity.configuration.isEmpty { try options.checkFirstAddress(of: identity.name) }
         let server = GRPCServer(loop: loop, options: serverOptions())
         server.unknownMethod = Status(.unavailable, "this member is starting")
         server.whileNotReady { path in
-            let isEtcdData = ["KV", "Lease"].contains { path.hasPrefix("/etcdserverpb.\($0)/") }
+            let isEtcdData = ["KV", "Lease", "Auth", "Cluster"].contains { path.hasPrefix("/etcdserverpb.\($0)/") }
             return isEtcdData ? EtcdStatus.noConnection : nil
         }
         let health = HealthService(on: server)
         registerReflection(on: server)
-        let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
-        let address = try listen(server, identity)
+        try Listeners(server, log: log).open(&options)
+        http?.follow(progress)
         try attachHTTP(to: server)
+        if !converts, recovered == nil {
+            (recovered, identity) = try await openMember(in: directory)
+            if identity.configuration.isEmpty { try options.checkFirstAddress(of: identity.name) }
+        }
+        let faults = options.enableFaults ? enableFaults(on: server, identity, recovered?.bootstrap) : nil
+        let address = address(of: identity)
         if converts {
             try await convert(record, at: address, on: server)
-            recovered = try openMember(in: directory).recovered
+            recovered = try await openMember(in: directory).recovered
         }
-        recovered = try forceNewClusterIfAsked(recovered, in: directory)
+        recovered = try await forceNewClusterIfAsked(recovered, in: directory)
         if let blank = recovered, blank.bootstrap == nil {
             recovered = try await findCluster(for: blank, in: directory, at: address, server, faults)
         }
         var node = try await makeNode(recovered, repairingOn: server, directory, at: address)
         prepareMembership(of: &node, at: address)
         node.announcements = try record.claims()
+        progress.wait(for: "a leader, or catching up with it")
         try await refuseCopy(node.hello(to: 0))
         let started = StartedMember(
             loop: loop, directory: directory, server: server, http: http, health: health, faults: faults, audit: audit,
@@ -95,46 +109,58 @@ public actor Startup {
         }
     }
 
+    /// Reads little, so that the listeners open before the store is loaded. Makes a blank directory a member's.
+    private func identify(_ directory: RealDirectory) async throws(StartFailure) -> (new: Recovered?, identity: Identity) {
+        if let identity = try await offLoop({ try Storage.identity(in: directory) }) {
+            try checkName(of: identity)
+            return (nil, identity)
+        }
+        let new = try await makeMember(in: directory)
+        return (new, new.identity)
+    }
+
+    private func makeMember(in directory: RealDirectory) async throws(StartFailure) -> Recovered {
+        if !options.recovery.convertsEtcdData { try checkIsEmpty(directory) }
+        let identity = Identity(member: MemberID(UInt64.random(in: 1 ... .max)), name: options.name ?? "n1")
+        // Before the directory gets a name that may be the mistake.
+        try options.checkFirstAddress(of: identity.name)
+        let recovered = try await offLoop { try Storage.make(identity, in: directory, salt: .random(in: 1 ... .max)) }
+        log.info("new member \(identity.name) in \(options.dataDirectory)", metadata: ["id": "\(identity.member)"])
+        return recovered
+    }
+
     /// `recovered` is nil if the directory is damaged, and its repair has begun.
-    private func openMember(in directory: RealDirectory) throws(StartFailure) -> (recovered: Recovered?, identity: Identity) {
+    private func openMember(in directory: RealDirectory) async throws(StartFailure) -> (recovered: Recovered?, identity: Identity) {
         do {
-            let found = try leaveEmptyCluster(try recover(directory), in: directory)
+            let found = try await leaveEmptyCluster(try await recover(directory), in: directory)
             return (found, found.identity)
         } catch {
-            return (nil, try beginRepair(after: error, in: directory))
+            return (nil, try await beginRepair(after: error, in: directory))
         }
     }
 
-    func recover(_ directory: RealDirectory) throws(StartFailure) -> Recovered {
-        let salt = UInt32.random(in: 1 ... .max)
-        let found: Recovery
-        do { found = try Storage.recover(from: directory, salt: salt) } catch { throw .recovery(error) }
-        switch found {
-        case .member(let recovered):
-            try checkName(of: recovered.identity)
-            if let cut = recovered.cut {
-                log.notice("truncated the end of the log, which was never acknowledged", metadata: ["at": "\(cut.file.name):\(cut.offset)"])
-            }
-            for damage in recovered.harmless {
-                wasDamaged = true
-                log.warning(
-                    "the disk has damaged data that this member does not need; starting anyway. Check the disk",
-                    metadata: ["at": "\(damage.file.name):\(damage.offset)", "found": "\(damage.reason)"])
-            }
-            log.info(
-                "found \(recovered.identity.name) in \(options.dataDirectory)",
-                metadata: ["last_index": "\(recovered.lastIndex)", "term": "\(recovered.hardState.term)"])
-            return try adoptName(recovered, in: directory)
-        case .blank:
-            if !options.recovery.convertsEtcdData { try checkIsEmpty(directory) }
-            let identity = Identity(member: MemberID(UInt64.random(in: 1 ... .max)), name: options.name ?? "n1")
-            // Before the directory gets a name that may be the mistake.
-            try options.checkFirstAddress(of: identity.name)
-            let recovered: Recovered
-            do { recovered = try Storage.make(identity, in: directory, salt: salt) } catch { throw .recovery(error) }
-            log.info("new member \(identity.name) in \(options.dataDirectory)", metadata: ["id": "\(identity.member)"])
-            return recovered
+    func recover(_ directory: RealDirectory) async throws(StartFailure) -> Recovered {
+        // Forcing loads the snapshot by itself, and two stores may not fit.
+        let (found, restorer) = try await reading(directory) { [isForced = options.recovery.forcesNewCluster] files in
+            let restorer = isForced ? nil : Restorer()
+            return (try Storage.recover(from: files, salt: .random(in: 1 ... .max), replayer: restorer), restorer)
         }
+        self.restorer = restorer
+        guard case .member(let recovered) = found else { return try await makeMember(in: directory) }
+        try checkName(of: recovered.identity)
+        if let cut = recovered.cut {
+            log.notice("truncated the end of the log, which was never acknowledged", metadata: ["at": "\(cut.file.name):\(cut.offset)"])
+        }
+        for damage in recovered.harmless {
+            wasDamaged = true
+            log.warning(
+                "the disk has damaged data that this member does not need; starting anyway. Check the disk",
+                metadata: ["at": "\(damage.file.name):\(damage.offset)", "found": "\(damage.reason)"])
+        }
+        log.info(
+            "found \(recovered.identity.name) in \(options.dataDirectory)",
+            metadata: ["last_index": "\(recovered.lastIndex)", "term": "\(recovered.hardState.term)"])
+        return try await adoptName(recovered, in: directory)
     }
 
     func checkName(of identity: Identity) throws(StartFailure) {
@@ -177,8 +203,7 @@ public actor Startup {
 
     // MARK: The others
 
-    private func listen(_ server: GRPCServer, _ identity: Identity) throws(StartFailure) -> HostPort {
-        try Listeners(server, log: log).open(&options)
+    private func address(of identity: Identity) -> HostPort {
         let listed = options.initialCluster.first { $0.name == identity.name }?.address
         let advertised = options.peerURLs(of: identity.name).first.flatMap(HostPort.init(url:))
         return options.advertise ?? (identity.configuration.isEmpty ? listed : nil) ?? advertised ?? options.listen
@@ -250,16 +275,21 @@ public actor Startup {
         _ recovered: Recovered?, repairingOn server: GRPCServer, _ directory: RealDirectory, at address: HostPort
     ) async throws(StartFailure) -> Node {
         if let recovered {
-            do { return try makeNode(recovered, directory, at: address) } catch { _ = try beginRepair(after: error, in: directory) }
+            do { return try await makeNode(recovered, directory, at: address) } catch {
+                _ = try await beginRepair(after: error, in: directory)
+            }
         }
         wasDamaged = true
         try await finishRepair(on: server)
-        return try makeNode(try recover(directory), directory, at: address)
+        return try await makeNode(try await recover(directory), directory, at: address)
     }
 
-    private func makeNode(_ recovered: Recovered, _ directory: RealDirectory, at address: HostPort) throws(StartFailure) -> Node {
+    private func makeNode(_ recovered: Recovered, _ directory: RealDirectory, at address: HostPort) async throws(StartFailure) -> Node {
+        let restorer = restorer.take() ?? Restorer()
+        // First, so that Raft's timeouts count from the end of the loading.
+        _ = try await reading(directory) { try restorer.finish(recovered.groups[0], from: $0) }
         let writeAheadLog = WriteAheadLog(recovered, now: loop.now)
-        let replica = try makeReplica(recovered, on: writeAheadLog, directory)
+        let replica = try makeReplica(recovered, on: writeAheadLog, directory, restorer)
         compareFlags(of: recovered.identity.member, with: replica.configuration)
         let reached = reachedAt(address, replica.configuration[recovered.identity.member])
         return Node(
@@ -269,14 +299,15 @@ public actor Startup {
     }
 
     private func makeReplica(
-        _ recovered: Recovered, on log: borrowing WriteAheadLog, _ directory: RealDirectory
+        _ recovered: Recovered, on log: borrowing WriteAheadLog, _ directory: RealDirectory, _ restorer: Restorer
     ) throws(StartFailure) -> Replica {
         var parameters = options.parameters
         parameters.nonce = .random(in: 1..<1 << 40)
         do {
             return try Replica(
                 recovered, on: log, from: directory, first: recovered.bootstrap ?? Configuration(members: []),
-                seed: .random(in: .min ... .max), parameters: parameters, limits: options.fittedReplicaLimits, now: loop.now)
+                seed: .random(in: .min ... .max), parameters: parameters, limits: options.fittedReplicaLimits, restorer: restorer,
+                now: loop.now)
         } catch {
             throw .recovery(error)
         }

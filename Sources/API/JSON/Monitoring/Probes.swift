@@ -16,6 +16,8 @@ enum Probes {
         var requiresVoter = false
         var hasSpaceAlarm = false
         var isRepairing = false
+        /// It is busy with its own data, and has not looked for a leader yet.
+        var isLoading = false
 
         init(of services: Services) {
             let (report, cluster) = (services.telemetry.report(), services.store.cluster)
@@ -24,8 +26,8 @@ enum Probes {
             requiresVoter = services.store.options.readyzRequiresVoter
         }
 
-        init(notStarted reason: String, isRepairing: Bool) {
-            (whyNotStarted, whyNotReady, self.isRepairing) = (reason, reason, isRepairing)
+        init(notStarted reason: String, isRepairing: Bool, isLoading: Bool) {
+            (whyNotStarted, whyNotReady, self.isRepairing, self.isLoading) = (reason, reason, isRepairing, isLoading)
         }
     }
 
@@ -72,7 +74,7 @@ enum Probes {
         }
         let isSerializable = asked.values(of: "serializable").first == "true"
         if condition.hasSpaceAlarm, !asked.values(of: "exclude").contains("NOSPACE") { return unhealthy("ALARM NOSPACE") }
-        if !isSerializable, !condition.hasLeader { return unhealthy("RAFT NO LEADER") }
+        if !isSerializable, !condition.hasLeader, !condition.isLoading { return unhealthy("RAFT NO LEADER") }
         // On a metrics listener this is older kubeadm's liveness probe, which must not restart a starting member.
         let whyNotLive = listener == .metrics ? nil : condition.whyNotStarted
         if let reason = isSerializable ? whyNotLive : condition.whyNotReady { return unhealthy("RANGE ERROR:\(reason)") }

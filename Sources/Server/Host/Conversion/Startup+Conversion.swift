@@ -16,7 +16,8 @@ extension Startup {
     /// Returns when the directory holds the converted store, or this member is to join with an empty one.
     func convert(_ record: ConversionRecord, at address: HostPort, on server: GRPCServer) async throws(StartFailure) {
         server.unknownMethod = Status(.unavailable, "this member is converting etcd's data, or waiting for the other members to start")
-        let converter = try await StoreConverter.open(record, options: options, log: log)
+        progress.enter("reading etcd's log")
+        let converter = try await StoreConverter.open(record, options: options, progress: progress, log: log)
         let (own, membership, cluster) = (converter.copy, converter.source.membership, converter.source.log.cluster)
         log.info(
             "found etcd's data in \(record.folder.path)",
@@ -49,6 +50,7 @@ extension Startup {
 
     /// Asks every peer once. Returns what this member is waiting for, or nil when it is done.
     private func tryConversion(_ converter: StoreConverter, _ hello: Hello) async throws(StartFailure) -> String? {
+        progress.wait(for: "the other members, to convert etcd's data")
         let (own, membership, cluster) = (converter.copy, converter.source.membership, converter.source.log.cluster)
         let known = membership.members.filter { $0.id != own.member }.flatMap(\.peerURLs)
         // The flags may name peers that a lagging log does not.
@@ -123,7 +125,7 @@ extension Startup {
             try record.begin()
             return try FirstSnapshot(of: identity, at: base, state, in: record.directory)
         }
-        var (chain, progress) = (SnapshotChain(), ProgressLog(log))
+        var chain = SnapshotChain()
         while !chain.isAtEnd {
             guard case .snapshot(let piece)? = await fetch(.snapshot(base.index, offset: chain.offset), header, at: endpoint) else {
                 return false
@@ -132,7 +134,7 @@ extension Startup {
             guard !chunks.isEmpty else { return false }
             try converter.checkFits(storeBytes: chain.offset)
             try StartFailure.catching { try snapshot.append(chunks) }
-            progress.note("downloading the converted store: \(chain.offset >> 20) MiB")
+            progress.enter("downloading the converted store", bytes: chain.offset)
         }
         try StartFailure.catching { try snapshot.finish() }
         log.notice("downloaded etcd's converted data from \(endpoint). \(record.folder.path) is unchanged, and will not receive new writes")

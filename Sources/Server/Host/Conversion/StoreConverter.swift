@@ -14,13 +14,16 @@ struct StoreConverter: @unchecked Sendable {
     let source: StoppedEtcd
     let record: ConversionRecord
     private let options: MemberOptions
+    private let progress: StartProgress
     private let log: Logger
 
     @concurrent
-    static func open(_ record: ConversionRecord, options: MemberOptions, log: Logger) async throws(StartFailure) -> StoreConverter {
+    static func open(
+        _ record: ConversionRecord, options: MemberOptions, progress: StartProgress, log: Logger
+    ) async throws(StartFailure) -> StoreConverter {
         let source = try StartFailure.catching { try StoppedEtcd(record.folder, maxLearners: options.membership.maxLearners) }
         if source.log.hasTornTail { log.notice("ignoring an interrupted write at the end of etcd's log, which was never acknowledged") }
-        return StoreConverter(source: source, record: record, options: options, log: log)
+        return StoreConverter(source: source, record: record, options: options, progress: progress, log: log)
     }
 
     var copy: EtcdCopy {
@@ -65,10 +68,9 @@ struct StoreConverter: @unchecked Sendable {
                 chunkBytes: SnapshotFormat.chunkBytes, succession: succession)
             try record.begin()
             let snapshot = try FirstSnapshot(of: identity, at: base, HardState(term: base.term), in: record.directory)
-            var progress = ProgressLog(log)
             while let chunk = encoder.next() {
                 try snapshot.append(chunk)
-                progress.note("writing the converted store: \(encoder.byteCount >> 20) MiB")
+                progress.enter("writing the converted store", bytes: Int(encoder.byteCount))
             }
             try snapshot.finish()
             try commit(origin.map { .converted($0) } ?? .holds(copy))
@@ -86,14 +88,14 @@ struct StoreConverter: @unchecked Sendable {
     }
 
     private func load(quota: Int, nowMs: UInt64) throws -> Keyspace {
-        var (progress, size) = (ProgressLog(log), 0)
+        var size = 0
         func note(storeBytes: Int) throws(EtcdFileError) {
             size = max(size, storeBytes)
             do { try checkFits(storeBytes: size) } catch { throw EtcdFileError("\(error)", code: .diskError) }
         }
         var file = try EtcdFile(BoltFile(source.databasePath), quota: quota, nowMs: nowMs) { (step) throws(EtcdFileError) in
             try note(storeBytes: step.storeBytes)
-            progress.note("reading etcd's database: \(step.bytes >> 20) of at most \(step.total >> 20) MiB")
+            progress.enter("reading etcd's database", bytes: Int(clamping: step.bytes), of: Int(clamping: step.total))
         }
         for warning in file.warnings { log.warning("\(warning)") }
         var keyspace = Keyspace()
@@ -101,7 +103,7 @@ struct StoreConverter: @unchecked Sendable {
         let settings = LogReplay.Settings(electionTimeout: options.electionTimeout) { Password.hash($0, as: .bcrypt) }
         try source.replay(onto: &keyspace, settings) { (index, space) throws(EtcdFileError) in
             try note(storeBytes: space.usedBytes + space.historyBytes)
-            progress.note("replaying etcd's log: entry \(index) of \(source.log.lastIndex)")
+            progress.enter("replaying etcd's log: entry \(index) of \(source.log.lastIndex)")
         }
         if size >= min(options.ownQuota, options.memory.quota) {
             log.warning(

@@ -1,0 +1,84 @@
+import Base
+import Consensus
+import DequeModule
+import EventLoop
+import LogFormat
+import Node
+import Storage
+
+/// Runs a `Repair` on a thread of its own, because one step may copy a whole snapshot. Confined to the loop.
+final class RepairRunner {
+    enum Step: Sendable {
+        case tick
+        case heard(Fetched?, to: Repair.Question)
+        case learn(PlacedConfiguration)
+        case answer(Fetch)
+    }
+
+    typealias Answer = Result<Fetched, DiskError>
+
+    /// The repair after a step.
+    struct State: Sendable {
+        var configuration: Configuration
+        var obstacle: String?
+        var result: Result<Repair.Report, RecoveryFailure>?
+        fileprivate var questions: [Repair.Question] = []
+        fileprivate var answer: Answer?
+    }
+
+    /// Only the worker uses it.
+    private final class Owner: @unchecked Sendable {
+        private var repair: Repair
+
+        init(_ repair: Repair) { self.repair = repair }
+
+        func run(_ step: Step) -> State {
+            var answer: Answer?
+            switch step {
+            case .tick: break
+            case .heard(let fetched, let question): repair.heard(fetched, to: question.call, now: Loop.now)
+            case .learn(let configuration): repair.learn(configuration)
+            case .answer(let fetch) where repair.result == nil:
+                do { answer = .success(try repair.answer(fetch)) } catch { answer = .failure(error) }
+            case .answer: break
+            }
+            let questions = repair.questions(now: Loop.now)
+            return State(
+                configuration: repair.configuration, obstacle: repair.obstacle, result: repair.result, questions: questions, answer: answer)
+        }
+    }
+
+    /// Peers' requests are refused while this many steps wait. The repair's own steps are bounded by its questions.
+    private static let maxWaiting = 16
+
+    let identity: Identity
+    private(set) var state: State
+    var onQuestion: ((Repair.Question) -> Void)?
+    private var worker: WorkerThread<Step, State>!
+    /// One for each step under way.
+    private var completions = Deque<(Answer?) -> Void>()
+
+    init(_ repair: Repair, on loop: Loop) {
+        (identity, state) = (repair.identity, State(configuration: repair.configuration))
+        let owner = Owner(repair)
+        worker = WorkerThread(loop, name: "repair", capacity: .max, work: { owner.run($0) }, onOutcomes: { [self] in $0.forEach(finish) })
+    }
+
+    var isIdle: Bool { completions.isEmpty }
+    var hasRoom: Bool { completions.count < Self.maxWaiting }
+
+    func run(_ step: Step, then completion: @escaping (Answer?) -> Void = { _ in }) {
+        if worker.submit(step) { completions.append(completion) } else { completion(nil) }
+    }
+
+    func stop() {
+        onQuestion = nil
+        worker.stop()
+    }
+
+    private func finish(_ next: State) {
+        state = next
+        completions.removeFirst()(next.answer)
+        for question in next.questions { onQuestion?(question) }
+    }
+}

@@ -1,0 +1,36 @@
+import Logging
+import Synchronization
+
+/// What a starting member is doing, for its log, its probes and its service manager. Any thread may use it.
+public final class StartProgress: Sendable {
+    public struct Phase: Sendable, Equatable, CustomStringConvertible {
+        /// Completes "this member is …".
+        public let name: String
+        /// It depends on other members, and may last for ever.
+        public var isWaiting = false
+        /// Nil if the work is not measured.
+        public var bytes: Int?
+        var total: Int?
+
+        public var description: String { bytes.map { ProgressLog.text(name, bytes: $0, of: total) } ?? name }
+    }
+
+    private let current = Mutex(Phase(name: "starting"))
+    private let lines: Mutex<ProgressLog>
+
+    init(log: Logger) { lines = Mutex(ProgressLog(log)) }
+
+    public var phase: Phase { current.withLock { $0 } }
+
+    func enter(_ name: String, bytes: Int? = nil, of total: Int? = nil) {
+        current.withLock { $0 = Phase(name: name, bytes: bytes, total: total) }
+    }
+
+    func wait(for what: String) { current.withLock { $0 = Phase(name: "waiting for \(what)", isWaiting: true) } }
+
+    /// For a timer, so that a stalled start is logged too. A wait logs its own reasons.
+    public func logIfDue() {
+        let phase = phase
+        if !phase.isWaiting { lines.withLock { $0.note(phase.description) } }
+    }
+}
