@@ -122,7 +122,8 @@ def statuses(members):
 
 def settled_leader(members):
     """Waits until all follow one leader and have what it has; gives its place."""
-    while True:
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
         seen = list(statuses(members))
         commits = [status.commit_index for _, status in seen]
         leaders = [place for place, status in seen if status.role == members[0].cluster_pb.ROLE_LEADER]
@@ -130,6 +131,7 @@ def settled_leader(members):
         if agreed and len(leaders) == 1 and max(commits) - min(commits) < 200:
             return leaders[0]
         time.sleep(0.05)
+    sys.exit("the members did not agree on a leader within a minute; check the flags after --")
 
 
 def gap_after(began, writers, fault):
