@@ -15,7 +15,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from .rig.base import GIB, MIB, RequestFailure, note, require, wait_for
+from .rig.base import GIB, MIB, Failure, RequestFailure, note, require, wait_for
 from .rig.cluster import Member, Swiftwater
 from .rig.dataset import Dataset
 from .rig.options import add_number, byte_size
@@ -58,7 +58,8 @@ class Monitor:
         """Returns the resident memory of the largest process, which may be a tool."""
         for process in self.rig.processes:
             for line in process.new_log_lines():
-                note(f"  {process.log.stem}: {line}")
+                if " audit {" not in line:
+                    note(f"  {process.log.stem}: {line}")
             # The kernel's high-water mark also covers the time between samples.
             self.rig.expect(process.memory("VmHWM") <= self.memory, f"{process.log.stem} exceeded --memory")
         for process in [member.process for member in self.cluster.members]:
@@ -125,18 +126,23 @@ class Scenario:
 
     def snapshot(self) -> None:
         """One that begins and ends under load, on every member."""
+        def is_writing() -> bool:
+            return any(member.snapshots("new") for member in self.cluster.members)
+
         def is_done() -> bool:
-            is_writing = any(member.snapshots("new") for member in self.cluster.members)
-            if all(max(member.snapshots(), default=0) > start for member in self.cluster.members):
+            return all(max(member.snapshots(), default=0) > start for member in self.cluster.members)
+
+        def request() -> bool:
+            if is_writing() or is_done():
                 return True
-            if not is_writing:
-                self.cluster.leader().etcd("Maintenance/Defragment")
+            self.cluster.leader().etcd("Maintenance/Defragment")
             return False
 
         leader = self.cluster.leader()
         start = leader.status().raftIndex
-        self.witnesses.write(lambda request: wait_for("a write", lambda: leader.send(request), self.timeout))
-        self.wait("a snapshot", is_done)
+        self.witnesses.write(lambda transaction: wait_for("a write", lambda: leader.send(transaction), self.timeout))
+        # A snapshot from the preload may have to end first.
+        self.wait("a snapshot", lambda: wait_for("a snapshot to begin", request, 20, 0.5) and is_done())
 
     def restart(self) -> None:
         """The leader's death causes an election. Its return must not cause another."""
@@ -195,7 +201,12 @@ class Scenario:
             phases["Replace a member"] = self.replace
         for name, work in (phases | {"Verify": self.verify}).items():
             self.workload.process.require_running()
-            monitor.measure(name, work)
+            try:
+                monitor.measure(name, work)
+            except Failure as failure:
+                # A large run is expensive to repeat, so try the remaining phases.
+                self.rig.expect(False, f"{name}: {failure}")
+            self.cluster.require_running()
             self.check_term(name)
         if self.backup_file.exists():
             monitor.measure("Restore and start", self.restore)

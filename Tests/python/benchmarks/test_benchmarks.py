@@ -1,0 +1,43 @@
+"""scripts/bench at a tiny size. Nothing here judges speed."""
+
+import json
+import os
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+from cluster import ROOT
+
+PROGRAMS = os.environ.get("SWIFTWATER_BIN_DIR", ROOT / ".build/release")
+
+
+@pytest.fixture
+def directory():
+    """Not under /tmp, which may be in memory."""
+    (ROOT / ".build").mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=ROOT / ".build") as name:
+        yield Path(name)
+
+
+def headline(directory, *words):
+    command = [ROOT / "scripts/bench-vs-etcd", "--programs", PROGRAMS, "--data-dir", directory, "--speeds", "full", "--rounds", "1"]
+    return subprocess.run([*command, "--seconds", "0.5", "--keys", "200", *words], capture_output=True, text=True)
+
+
+def test_the_headline_measures_both_stores_and_leaves_no_data(directory):
+    done = headline(directory, "--json", directory / "results.json")
+    assert done.returncode == 0, done.stderr
+    results = json.loads((directory / "results.json").read_text())
+    assert f"| Measure | etcd {results['machine']['versions']['etcd']} | Swiftwater | Ratio |" in done.stdout
+    for store in ("etcd", "swiftwater"):
+        assert all(results["table"]["full"][store][name] > 0 for name in ("rate", "p99_ms", "watch_p99_ms", "cpu_us", "resident_mib"))
+    assert os.listdir(directory) == ["results.json"]
+
+
+def test_a_member_that_exits_fails_the_run_and_leaves_only_logs(directory, monkeypatch):
+    monkeypatch.setenv("SWIFTWATER_QUOTA", "plenty")
+    done = headline(directory, "--stores", "swiftwater")
+    assert done.returncode == 1
+    assert "swiftwater-n1 exited with 64" in done.stderr
+    assert {path.suffix for path in directory.glob("*/*")} == {".log", ".out"}
