@@ -12,6 +12,7 @@ import VirtualDisk
     private let limits = {
         var limits = StorageLimits()
         (limits.segmentBytes, limits.leastSegmentBytes) = (24 << 10, 24 << 10)
+        limits.readBytes = 4 << 10
         return limits
     }()
 
@@ -32,10 +33,13 @@ import VirtualDisk
 
     /// Lets the first member repair for ten seconds. The others answer from their disks; members without one are silent.
     /// The `hung` member says what it holds, but sends none of it.
-    private func repair(_ own: some DirectoryImage, _ others: VirtualDisk..., hung: MemberID? = nil) throws -> Repair {
+    private func repair(_ own: some DirectoryImage, _ others: VirtualDisk..., hung: MemberID? = nil, afterScan: () -> Void = {}) throws
+        -> Repair
+    {
         let failure = RecoveryFailure.damaged(Damage(.segment(1), at: 0, ""))
         var repair = try Repair(failure, in: own, storageLimits: limits, now: .zero)
         var others = try others.map { try Repair(failure, in: $0, storageLimits: limits, now: .zero) }
+        afterScan()
         for now in (0..<100).map({ Instant.zero + .milliseconds(100 * $0) }) {
             for question in repair.questions(now: now) {
                 let hangs = question.peer.id == hung && question.fetch.isForData
@@ -58,6 +62,34 @@ import VirtualDisk
         let done = try repair(
             own, disk(2, [1, 1, 2, 2], committed: 4, damaged: [1, 2, 4]), disk(3, [1, 1, 2, 2], committed: 4, damaged: [3]))
         #expect(try done.result?.get().fetchedEntries == 2 && terms(on: own) == [1, 1, 2, 2])
+    }
+
+    @Test("An entry that is damaged during the repair is fetched, or reported as lost", arguments: [true, false])
+    func damagedMeanwhile(othersHaveIt: Bool) throws {
+        let own = try disk(1, [1, 1, 1], committed: 3, damaged: [2])
+        let others = try [2, 3].map { try disk($0, [1, 1, 1], committed: 3, damaged: othersHaveIt ? [] : [1]) }
+        let done = try repair(own, others[0], others[1]) {
+            own.damage(.segment(1)) { $0[Format.framesStart + Format.frameHeaderBytes + 2] ^= 1 }
+        }
+        #expect(terms(on: own) == (othersHaveIt ? [1, 1, 1] : nil))
+        if !othersHaveIt { #expect(done.result == .failure(.lost(Loss(entries: [1...1], behind: nil, snapshots: [], isAlone: false)))) }
+    }
+
+    @Test("A repaired log that is longer than a segment can be repaired again")
+    func longSegment() throws {
+        let disks = try [1, 2, 3].map { try disk($0, [1], committed: 1) }
+        let data = Bytes(repeatElement(7, count: 900))
+        for disk in disks {
+            var remains = try #require(try Remains(disk, limits: limits))
+            var draft = try remains.draftLog(behind: .start)
+            for index: UInt64 in 1...200 { try draft.append(Entry(term: 1, index: Index(index), kind: .command, timeMs: 1, data: data)) }
+            try remains.replaceLog(with: draft)
+        }
+        let segment = try #require(try disks[0].list().max { $0.size < $1.size })
+        disks[0].damage(segment.file) { $0[Format.framesStart + 30 * 4096 + 500] ^= 1 }
+        #expect(terms(on: disks[0]) == nil)
+        #expect(try repair(disks[0], disks[1], disks[2]).result?.get().fetchedEntries == 1)
+        #expect(terms(on: disks[0])?.count == 200)
     }
 
     @Test("A member whose disk hangs does not block the repair", arguments: [2, 3] as [MemberID])
@@ -122,7 +154,7 @@ import VirtualDisk
         #expect(terms(on: own) == [1, 1, 1])
     }
 
-    @Test("A power failure at any step of a repair loses no entry that only this member holds", arguments: 0..<14)
+    @Test("A power failure at any step of a repair loses no entry that only this member holds", arguments: 0..<16)
     func interrupted(steps: Int) throws {
         let own = try disk(1, [1, 1, 1], committed: 3, damaged: [2])
         let others = try [2, 3].map { try disk($0, [1, 1, 1], committed: 3, damaged: [1, 3]) }

@@ -70,7 +70,7 @@ package final class VirtualDisk: DirectoryImage {
         case .write(let file, var offset, let slices):
             let target = try open(file)
             for slice in slices {
-                if case .snapshotDraft = file.kind, offset + slice.count > target.current.count {
+                if file.isDraft, offset + slice.count > target.current.count {
                     guard used + slice.count <= capacity else {
                         throw DiskError(call: "pwrite", file: file, code: 28, message: "No space", isFull: true)
                     }

@@ -13,11 +13,12 @@ extension Repair {
         var usesOwnChunks: Bool
         /// The members whose copy of the next chunk is damaged, too.
         var tried: [MemberID] = []
-        var entries: [Entry] = []
+        /// Begun once the snapshot is whole.
+        var log: LogDraft?
 
         /// The next entry, and the last one of its term.
         var wanted: (first: LogPosition, last: Index)? {
-            let index = plan.base.index.advanced(by: entries.count + 1)
+            let index = (log?.end ?? plan.base).index.next
             return plan.stretches.first { $0.last >= index }.map { (LogPosition(index: index, term: $0.term), $0.last) }
         }
     }
@@ -46,7 +47,7 @@ extension Repair {
             case .entries(let entries) where copy.chain == nil && !entries.isEmpty:
                 for entry in entries {
                     guard entry.position == copy.wanted?.first else { return endRound("\(peer.name)'s log has changed") }
-                    copy.entries.append(entry)
+                    try copy.log?.append(entry)
                 }
                 report.fetchedEntries += entries.count
             default:
@@ -67,7 +68,7 @@ extension Repair {
             lacksRoom = true
             let holders = answers.count { $0.peer.isVoter && $0.holdings.activity != .repairing && $0.holdings.end >= own.end }
             if holders >= configuration.quorum, try remains.discardData() {
-                own.snapshots = []
+                (own.snapshots, own.stretches) = ([], [])
                 return endRound("the disk is full: discarding the local copies, because a running quorum has all of this member's data")
             }
             let isSafe = answers.contains { $0.holdings.activity != .repairing && $0.holdings.committed >= plan.base.index }
@@ -101,23 +102,27 @@ extension Repair {
             phase = .copying(copy)
             return ask(source.peer, .snapshot(base.index, offset: offset))
         }
+        if copy.log == nil {
+            own.snapshots.removeAll { $0.index < base.index }
+            copy.log = try remains.draftLog(behind: base)
+        }
         while let (first, last) = copy.wanted {
             let found = ownEntries(from: first, through: last)
-            copy.entries += found
+            for entry in found { try copy.log?.append(entry) }
             guard found.isEmpty else { continue }
             guard let source = answers.first(where: { $0.holdings.stretches.contains { $0.contains(first) } }) else {
-                preconditionFailure("a plan names an entry that nobody offered")
+                return endRound("entry \(first.index) was damaged during the repair")
             }
             let nextOwn = own.stretches.first { $0.term == first.term && $0.first > first.index }?.first
             phase = .copying(copy)
             return ask(source.peer, .entries(from: first, through: min(last, nextOwn?.previous ?? last)))
         }
-        try remains.replaceLog(behind: base, with: copy.entries)
+        if let log = copy.log { try remains.replaceLog(with: log) }
         report.lastIndex = copy.plan.end.index
         result = .success(report)
     }
 
-    private func ownEntries(from first: LogPosition, through last: Index) -> [Entry] {
+    private mutating func ownEntries(from first: LogPosition, through last: Index) -> [Entry] {
         var first = first
         if sabotage == .repairIgnoresTerm, let other = own.stretches.first(where: { $0.first...$0.last ~= first.index }) {
             first.term = other.term

@@ -112,7 +112,7 @@ public struct Repair {
         case .holdings(let configuration):
             learn(configuration)
             return .holdings(own)
-        case .entries(let first, let last): return .entries(remains.log.entries(from: first, through: last, maxBytes: Fetch.pieceBytes))
+        case .entries(let first, let last): return .entries(remains.log.entries(from: first, through: last))
         case .snapshot(let index, let offset): return .snapshot(try remains.readSnapshot(index, offset: offset))
         }
     }
@@ -122,6 +122,7 @@ public struct Repair {
     /// The calls to make now. Each must be answered by `heard`.
     public mutating func questions(now: Instant) -> [Question] {
         self.now = now
+        if result == nil, remains.log.isStale, case .pausing = phase { scanAgain() }
         if result == nil, case .pausing(let until) = phase, now >= until {
             (phase, answers, unusableSnapshots) = (.asking, [], [])
             for peer in peers { ask(peer, .holdings(own.configuration)) }
@@ -132,6 +133,11 @@ public struct Repair {
         }
         defer { unsent = [] }
         return unsent
+    }
+
+    private mutating func scanAgain() {
+        do { try remains.scanLogAgain() } catch { result = .failure(error) }
+        own.stretches = remains.log.stretches.suffix(Holdings.maxStretches)
     }
 
     /// `answer` is nil when the call failed.
@@ -201,8 +207,9 @@ public struct Repair {
     /// This member's committed entries that another member went on without.
     private func replaced(by other: Holdings) -> ClosedRange<Index>? {
         let hint = remains.commitHint
+        var log = remains.log
         let begunTwice = other.succession.starts.first { start in
-            let own = remains.log.entries(from: LogPosition(index: start.index, term: start.term), through: min(start.index, hint.index))
+            let own = log.entries(from: LogPosition(index: start.index, term: start.term), through: min(start.index, hint.index))
             return own.contains { Succession.Start($0) != start }
         }
         return begunTwice.map { $0.index...hint.index } ?? other.replaced(ofCommitted: hint.index) { _ in hint.term }

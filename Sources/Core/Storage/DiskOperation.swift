@@ -33,7 +33,7 @@ public enum DiskStep: Sendable, Equatable {
     /// or changes metadata. A file that is already there is written over in place. When it fails the file is removed
     /// again, so that it does not hold the last space of a full disk.
     case create(DiskFile, size: Int)
-    /// Writes `slices` one after the other, all of them, from `offset` on. A snapshot's draft grows by what is written
+    /// Writes `slices` one after the other, all of them, from `offset` on. A draft grows by what is written
     /// behind its end; no other file is ever written there.
     case write(DiskFile, offset: Int, slices: [Bytes])
     /// Takes away what a draft has behind its first `size` bytes: it was another file once.

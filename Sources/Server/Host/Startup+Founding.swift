@@ -25,7 +25,7 @@ extension Startup {
         // After a crash between the two steps the cluster is still empty, and the next start leaves it.
         do throws(RecoveryFailure) {
             var remains = try Remains(directory)
-            do { try remains?.replaceLog(behind: .start, with: []) } catch { throw .disk(error) }
+            do { try remains?.emptyLog() } catch { throw .disk(error) }
         } catch {
             throw .recovery(error)
         }

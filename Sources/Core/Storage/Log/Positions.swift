@@ -15,7 +15,10 @@ struct Positions: Sendable {
         /// The first index of the frame that stands there.
         var index: Index
         var segment: UInt32
-        var offset: UInt32
+        /// Frames start at sectors. A repair writes the whole log as one segment, which may exceed 4 GiB.
+        var sector: UInt32
+
+        var offset: Int { Int(sector) * Format.sectorBytes }
     }
 
     private(set) var points: [Point] = []
@@ -42,7 +45,7 @@ struct Positions: Sendable {
             cuts.append(frame.firstIndex)
         }
         if supersedes || points.isEmpty || sincePoint >= spacing {
-            points.append(Point(index: frame.firstIndex, segment: UInt32(frame.segment), offset: UInt32(offset)))
+            points.append(Point(index: frame.firstIndex, segment: UInt32(frame.segment), sector: UInt32(offset / Format.sectorBytes)))
             sincePoint = 0
             if points.count > limit { thinOut() }
         }
@@ -60,7 +63,7 @@ struct Positions: Sendable {
     mutating func forget(before segment: UInt64, first: Index) {
         points.removeAll { $0.segment < segment }
         guard first < points.first?.index ?? Index(.max) else { return }
-        points.insert(Point(index: first, segment: UInt32(segment), offset: UInt32(Format.framesStart)), at: 0)
+        points.insert(Point(index: first, segment: UInt32(segment), sector: UInt32(Format.framesStart / Format.sectorBytes)), at: 0)
         cuts.removeAll { $0 <= first }
     }
 

@@ -2,11 +2,13 @@ import Base
 import Consensus
 import LogFormat
 
-/// Every whole entry in the segments of a damaged log, superseded ones included, in memory. The order of the files does not matter
+/// Every whole entry in the segments of a damaged log, superseded ones included. The order of the files does not matter
 /// here: index and term name an entry, and each record names the one before it.
 public struct LogRemains {
-    /// Invariant: ascending by position.
-    private var records: [EntryRecord] = []
+    private var index = RecordIndex()
+    private var newestConfiguration: (position: LogPosition, value: Configuration?)?
+    /// The disk has lost an entry since the scan.
+    public private(set) var isStale = false
     public private(set) var stretches: [Stretch] = []
     /// The highest commit index that a frame or a witness tells, with the last term of that frame.
     private(set) var commitHint = LogPosition.start
@@ -20,23 +22,23 @@ public struct LogRemains {
     /// The log fell quiet after that frame.
     public var isEndWitnessed: Bool { witnessed == lastFrame?.sequence }
 
+    private let directory: any DirectoryImage
+    private let limits: StorageLimits
     private let member: MemberID
     private let salt: UInt32
     private var lastFrame: FrameHeader?
     private var witnessed: UInt64 = 0
 
     init(_ reader: RecoveryReader<some DirectoryImage>, member: MemberID, salt: UInt32) throws(RecoveryFailure) {
+        (directory, limits) = (reader.directory, reader.limits)
         self.member = member
         self.salt = salt
         stateWitness = try reader.readStateWitness(of: member)
         if let stateWitness { note(stateWitness) }
-        for segment in reader.segments {
-            try scan(try reader.bytes(.segment(segment.number), 0, segment.size), of: segment.number)
-        }
+        for segment in reader.segments { try scan(segment, reader) }
         if stateWitness == nil || witnessed > lastFrame?.sequence ?? 0 { end = nil }
-        records.sort { $0.entry.position < $1.entry.position }
-        stretches = Stretch.merging(
-            records.map { Stretch(term: $0.entry.term, first: $0.entry.index, last: $0.entry.index, previousTerm: $0.previousTerm) })
+        index.sort()
+        stretches = Stretch.merging(index.extents.map(\.stretch))
     }
 
     /// No frame that this log tells of has a higher sequence.
@@ -44,22 +46,36 @@ public struct LogRemains {
 
     /// The newest configuration among the entries.
     public var configuration: PlacedConfiguration? {
-        guard let entry = records.last(where: { $0.entry.kind == .configuration })?.entry else { return nil }
-        return entry.configuration.map { PlacedConfiguration(index: entry.index, configuration: $0) }
+        guard case let (position, configuration?)? = newestConfiguration else { return nil }
+        return PlacedConfiguration(index: position.index, configuration: configuration)
     }
 
-    /// Consecutive entries of one term, as many as are whole and fit into `maxBytes`. The first one always fits.
-    public func entries(from first: LogPosition, through last: Index, maxBytes: Int = .max) -> [Entry] {
-        var found: [Entry] = []
-        var (next, room) = (first, maxBytes)
-        // An entry that was written twice is there twice.
-        for record in records[records.partition(at: first, by: \.entry.position)...] where record.entry.position >= next {
-            room -= record.entry.packed.count
-            guard record.entry.position == next, next.index <= last, room >= 0 || found.isEmpty else { break }
-            found.append(record.entry)
+    /// Reads some consecutive entries of one term: about `StorageLimits.readBytes`, or one larger entry. Empty if `first` is not intact.
+    public mutating func entries(from first: LogPosition, through last: Index) -> [Entry] {
+        guard first.index <= last, let extent = index.extent(holding: first) else { return [] }
+        var (entries, next) = ([Entry](), first)
+        func take(_ entry: Entry) {
+            guard entry.position == next, next.index <= last else { return }
+            entries.append(entry)
             next.index = next.index.next
         }
-        return found
+        var scan = records(extent.offsets, of: extent.segment)
+        // If a read fails, the next full scan reports the error.
+        while let (found, _) = try? scan.next() {
+            if case .record(let record) = found { take(record.entry) }
+            if case .frame(_, let entries) = found { entries.forEach(take) }
+        }
+        if entries.isEmpty { isStale = true }
+        return entries
+    }
+
+    /// The segments were removed.
+    mutating func forgetEntries() { (index, stretches, isStale) = (RecordIndex(), [], false) }
+
+    /// Finds out which entries are still intact. What the first scan learned about the log's end remains true.
+    mutating func scanAgain(_ directory: some DirectoryImage) throws(RecoveryFailure) {
+        let fresh = try LogRemains(try RecoveryReader(directory, limits), member: member, salt: salt)
+        (index, stretches, isStale) = (fresh.index, fresh.stretches, false)
     }
 
     // MARK: Scanning
@@ -71,8 +87,13 @@ public struct LogRemains {
         if witness.committed > commitHint.index { commitHint = LogPosition(index: witness.committed, term: witness.lastTerm) }
     }
 
-    /// Looks for a frame's header at each sector, and for a record at each byte that belongs to no other record.
-    private mutating func scan(_ bytes: Bytes, of segment: UInt64) throws(RecoveryFailure) {
+    private func records(_ offsets: Range<Int>, of segment: UInt64) -> RecordScan {
+        RecordScan(offsets, of: segment, in: directory, member: member, salt: salt, reach: limits.segmentBytes)
+    }
+
+    private mutating func scan(_ file: OpenSegment, _ reader: RecoveryReader<some DirectoryImage>) throws(RecoveryFailure) {
+        let segment = file.number
+        let bytes = try reader.bytes(.segment(segment), 0, Format.framesStart)
         let head = try? SegmentHeader(decoding: bytes)
         if let head, head.member != member {
             throw .damaged(.segment(segment), at: 0, "it belongs to member \(head.member), and this is \(member)")
@@ -80,36 +101,30 @@ public struct LogRemains {
         for turn: UInt64 in [0, 1] {
             if let witness = try? Witness(decoding: bytes.sector(at: Witness.place(turn: turn)), member: member) { note(witness) }
         }
-        var offset = Format.framesStart
-        var frameEnd = offset
-        while offset < bytes.count {
-            let isSectorStart = offset.isMultiple(of: Format.sectorBytes)
-            if isSectorStart, bytes.isBlankSector(at: offset) {
-                offset += Format.sectorBytes
-            } else if isSectorStart, let header = try frameHeader(in: bytes.sector(at: offset), of: segment) {
-                frameEnd = offset + header.extent
-                if header.sequence > newestWitness?.sequence ?? 0 { newestWitness = Witness(header, at: offset) }
-                if header.format == 1 { takeFormat1(header, bytes[offset..<bytes.count]) }
-                note(header, isLast: frameEnd == head?.size || bytes.isBlankSector(at: frameEnd))
-                offset += header.format == 1 ? header.extent : Format.frameHeaderBytes
-            } else if bytes[offset] != 0, let (record, next) = EntryRecord.find(at: offset, in: bytes, salt: salt) {
-                records.append(record)
-                if offset >= frameEnd { end = nil }
-                offset = next
-            } else {
-                offset += 1
+        var scan = records(Format.framesStart..<max(Format.framesStart, file.size), of: segment)
+        var frameEnd = Format.framesStart
+        func next() throws(RecoveryFailure) -> (found: RecordScan.Found, offsets: Range<Int>)? {
+            do { return try scan.next() } catch { throw .disk(error) }
+        }
+        while let (found, offsets) = try next() {
+            switch found {
+            case .newerFormat(let version): throw .newerFormat(.segment(segment), version: version)
+            case .frame(let header, let entries):
+                frameEnd = offsets.lowerBound + header.extent
+                if header.sequence > newestWitness?.sequence ?? 0 { newestWitness = Witness(header, at: offsets.lowerBound) }
+                takeFormat1(entries, of: header, at: offsets)
+                note(header, isLast: frameEnd == head?.size || scan.isBlankSector(at: frameEnd))
+            case .record(let record):
+                note(record, in: segment, at: offsets)
+                if offsets.lowerBound >= frameEnd { end = nil }
             }
         }
     }
 
-    private func frameHeader(in sector: Bytes, of segment: UInt64) throws(RecoveryFailure) -> FrameHeader? {
-        do {
-            let header = try FrameHeader(decoding: sector, member: member)
-            return header.segment == segment ? header : nil
-        } catch {
-            if case .newerFormat(let version) = error { throw .newerFormat(.segment(segment), version: version) }
-            return nil
-        }
+    private mutating func note(_ record: EntryRecord, in segment: UInt64, at offsets: Range<Int>) {
+        index.add(record, in: segment, at: offsets, maxBytes: limits.readBytes)
+        guard record.entry.kind == .configuration, record.entry.position >= newestConfiguration?.position ?? .start else { return }
+        newestConfiguration = (record.entry.position, record.entry.configuration)
     }
 
     private mutating func note(_ header: FrameHeader, isLast: Bool) {
@@ -119,16 +134,15 @@ public struct LogRemains {
     }
 
     /// Format 1 has one checksum for a whole frame, and only earlier frames tell which entry precedes its first one.
-    private mutating func takeFormat1(_ header: FrameHeader, _ frame: Bytes) {
-        guard Frame.payloadMatches(header, frame), let entries = try? Frame.entries(header, frame) else { return }
+    private mutating func takeFormat1(_ entries: [Entry], of header: FrameHeader, at offsets: Range<Int>) {
         var previousTerm: Term? = header.firstIndex == 1 ? 0 : nil
         if let lastFrame, lastFrame.sequence + 1 == header.sequence, lastFrame.count > 0, lastFrame.lastIndex.next == header.firstIndex {
             previousTerm = lastFrame.lastTerm
-        } else if let earlier = records.last?.entry, earlier.term == entries.first?.term, earlier.index < header.firstIndex {
+        } else if let earlier = index.extents.last?.stretch.end, earlier.term == entries.first?.term, earlier.index < header.firstIndex {
             previousTerm = earlier.term
         }
         for entry in entries {
-            if let previousTerm { records.append(EntryRecord(entry, previousTerm: previousTerm)) }
+            if let previousTerm { note(EntryRecord(entry, previousTerm: previousTerm), in: header.segment, at: offsets) }
             previousTerm = entry.term
         }
     }
@@ -136,6 +150,4 @@ public struct LogRemains {
 
 extension Bytes {
     fileprivate func sector(at offset: Int) -> Bytes { self[min(offset, count)..<min(offset + Format.sectorBytes, count)] }
-
-    fileprivate func isBlankSector(at offset: Int) -> Bool { offset < count && sector(at: offset).withUnsafeBytes { isBlank($0) } }
 }

@@ -9,7 +9,7 @@ import LogFormat
 public struct Remains {
     public let identity: Identity
     public let bootstrap: Configuration?
-    public let log: LogRemains
+    public var log: LogRemains
     /// Ascending. The header is nil when it is damaged, or when the file has another length.
     public private(set) var snapshots: [(index: Index, header: SnapshotHeader?)]
 
@@ -53,6 +53,8 @@ public struct Remains {
             .snapshot(index.rawValue), offset: SnapshotHeader.contentStart + offset, count: Fetch.pieceBytes)
     }
 
+    public mutating func scanLogAgain() throws(RecoveryFailure) { try log.scanAgain(directory) }
+
     // MARK: Writing
 
     /// Adds checked content to the draft of a snapshot. Offset 0 begins the draft.
@@ -71,26 +73,25 @@ public struct Remains {
         snapshots.insert((position.index, header), at: snapshots.count { $0.index < position.index })
     }
 
-    /// Leaves nothing in the directory but the snapshot at `base` and these entries behind it. They go into one segment of any size,
-    /// so that one rename brings them all.
-    public mutating func replaceLog(behind base: LogPosition, with entries: [Entry]) throws(DiskError) {
-        try enter(entries.last?.term ?? 0)
-        let number = nextSegment
-        let frames = frames(of: entries, behind: base, in: number)
+    /// The snapshot at `base` is intact, so older ones make room.
+    public mutating func draftLog(behind base: LogPosition) throws(DiskError) -> LogDraft {
         try makeRoom(keepingSnapshotsFrom: base.index)
-        let used = frames.reduce(Format.framesStart) { $0 + $1.bytes.count }
-        let size = (used + min(limits.leastSegmentBytes, limits.segmentBytes) / 2) / Format.blockBytes * Format.blockBytes
-        let last = frames[frames.count - 1]
-        let draft = DiskFile.segmentDraft(number)
-        var steps: [DiskStep] = [
-            .create(draft, size: size), .write(draft, offset: Format.framesStart, slices: frames.map(\.bytes)),
-            .write(draft, offset: 0, slices: [SegmentHeader(segment: number, member: identity.member, size: size).encode()]),
-            .sync(draft), .rename(draft, to: .segment(number)), .syncDirectory,
-        ]
-        steps += StateFile.steps(renewing: .state, state, Witness(last.header, at: used - last.bytes.count))
+        return try LogDraft(
+            behind: base, in: directory, segment: nextSegment, after: log.sequence, member: identity.member, salt: state.salt,
+            committed: commitHint.index, limits: limits)
+    }
+
+    public mutating func emptyLog() throws(DiskError) { try replaceLog(with: try draftLog(behind: .start)) }
+
+    /// Leaves nothing in the directory but this log and the snapshot before it.
+    public mutating func replaceLog(with draft: consuming LogDraft) throws(DiskError) {
+        let base = draft.base
+        try enter(draft.end.term)
+        var steps = StateFile.steps(renewing: .state, state, try draft.finish())
         steps += segments.map { .remove(.segment($0)) }
         steps += snapshots.filter { $0.index > base.index }.map { .remove(.snapshot($0.index.rawValue)) }
         try directory.perform(steps + [.syncDirectory])
+        log.forgetEntries()
     }
 
     public mutating func makeRoom(keepingSnapshotsFrom oldest: Index) throws(DiskError) {
@@ -104,30 +105,9 @@ public struct Remains {
         try directory.perform(try removalOfDrafts() + StateFile.steps(renewing: .state, state, witness))
         try directory.perform(segments.reversed().map { .remove(.segment($0)) } + [.syncDirectory])
         segments = []
+        log.forgetEntries()
         try makeRoom(keepingSnapshotsFrom: .last)
         return true
-    }
-
-    /// At least one. The first says that the log begins anew.
-    private func frames(of entries: [Entry], behind base: LogPosition, in segment: UInt64) -> [(bytes: Bytes, header: FrameHeader)] {
-        var frames: [(bytes: Bytes, header: FrameHeader)] = []
-        let committed = commitHint.index
-        var (rest, previous) = (entries[...], base)
-        repeat {
-            var (count, bytes) = (0, 0)
-            for entry in rest {
-                guard count == 0 || bytes + Frame.size(of: entry) <= min(limits.readBytes, limits.maxFrameBytes) else { break }
-                (count, bytes) = (count + 1, bytes + Frame.size(of: entry))
-            }
-            frames.append(
-                Frame.encode(
-                    segment: segment, sequence: log.sequence + 1 + UInt64(frames.count), firstIndex: previous.index.next,
-                    entries: Array(rest.prefix(count)), payloadBytes: bytes, member: identity.member, restarts: frames.isEmpty,
-                    previousTerm: previous.term, committed: committed, salt: state.salt))
-            previous = rest.prefix(count).last?.position ?? previous
-            rest.removeFirst(count)
-        } while !rest.isEmpty
-        return frames
     }
 
     /// A term is durable before any entry of it.

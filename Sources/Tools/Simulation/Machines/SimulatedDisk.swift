@@ -8,7 +8,7 @@ import Storage
 final class SimulatedDisk: DirectoryImage {
     final class File {
         @exclusivity(unchecked) fileprivate(set) var bytes: UnsafeMutableRawBufferPointer
-        /// A snapshot's draft: it gets longer as it is written.
+        /// A draft: it gets longer as it is written.
         @exclusivity(unchecked) fileprivate var grows = false
         /// Nothing of it was ever synced.
         @exclusivity(unchecked) fileprivate var isNew = true
@@ -163,7 +163,7 @@ final class SimulatedDisk: DirectoryImage {
             guard let moved = names[file] else {
                 throw DiskError(call: "rename", file: file, code: 2, message: "No such file", isFull: false)
             }
-            if case .snapshotDraft = target { moved.grows = true }
+            moved.grows = target.isDraft
             change(.put(target, moved))
             change(.remove(file))
         case .remove(let file):
@@ -190,7 +190,7 @@ final class SimulatedDisk: DirectoryImage {
             throw DiskError(call: "fallocate", file: file, code: 28, message: "No space", isFull: true)
         }
         let created = File(size: size)
-        if case .snapshotDraft = file { created.grows = true }
+        created.grows = file.isDraft
         dirty.append(created)
         change(.put(file, created))
     }
