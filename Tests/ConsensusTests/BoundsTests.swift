@@ -198,6 +198,22 @@ import Testing
         #expect(member.raft.entries(from: 41, through: 42, maxBytes: 1) == nil)
     }
 
+    @Test("a long tail also forgets unapplied entries, once they are committed and durable")
+    func unappliedTail() {
+        var parameters = Parameters()
+        parameters.maxUnappliedBytes = 2_000
+        let cluster = leader(parameters)
+        var forgetsUnapplied = false
+        cluster.observer = { member in
+            let (view, forgotten) = (member.raft.view, member.raft.firstIndexInMemory.previous)
+            #expect(forgotten <= min(view.commitIndex, view.durableIndex))
+            if forgotten > view.appliedIndex { forgetsUnapplied = true }
+        }
+        cluster.propose(cluster.members[0], Array(repeating: String(repeating: "a", count: 200), count: 40))
+        cluster.settle()
+        #expect(forgetsUnapplied)
+    }
+
     @Test("the log's time begins as a wall clock and goes on as a monotonic one, in steps of a minute at most")
     func time() {
         var clock = LogClock(0, now: .zero)

@@ -46,6 +46,10 @@ public struct Parameters: Sendable, Equatable {
     /// What is not yet durable or not yet applied is kept beyond it.
     public var tailBytes = 8 << 20
 
+    /// Beyond this, committed and durable entries leave the tail before they are applied, and are read back from disk. A member that
+    /// catches up may receive gigabytes faster than it applies them.
+    public var maxUnappliedBytes = 32 << 20
+
     /// A leader refuses proposals while this many packed bytes wait for their commit.
     public var maxUncommittedBytes = 64 << 20
 

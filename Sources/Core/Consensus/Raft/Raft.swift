@@ -168,6 +168,7 @@ public struct Raft: ~Copyable {
         if role != before.role { effects.roleChanged = role }
         effects.leaderChanged = leader != before.leader || hardState.term != before.hardState.term
         tail.trim(through: min(appliedIndex, durability.durableIndex), keeping: parameters.tailBytes)
+        tail.trim(through: min(commitIndex, durability.durableIndex), keeping: parameters.maxUnappliedBytes)
         do {
             try checkStep(since: before)
             try checkState()
