@@ -29,8 +29,9 @@ enum Process {
 
     /// Replaces this process by a new start of the same program, under the same process id. Returns only when that fails.
     static func startAgain() {
-        guard let program = realpath("/proc/self/exe", nil) else { return }
-        execv(program, CommandLine.unsafeArgv)
+        if let program = realpath("/proc/self/exe", nil) { execv(program, CommandLine.unsafeArgv) }
+        // An upgrade may have replaced the file.
+        execv("/proc/self/exe", CommandLine.unsafeArgv)
     }
 
     /// `startAgain` bypasses a link, so the kernel names the process after the link's target, and `pgrep etcd` would miss it.
@@ -84,8 +85,12 @@ actor Life {
             reporter = StartReporter(startup.progress, on: loop)
             let member = try await startup.start { failure in
                 // An fsync that failed must not be tried again, by anybody: the process ends here and now.
-                log.critical("\(failure)")
-                if failure.isRepairable { log.notice("restarting to repair the damage from the other members") }
+                if case .mustReload = failure {
+                    log.notice("\(failure)")
+                } else {
+                    log.critical("\(failure)")
+                    if failure.isRepairable { log.notice("restarting to repair the damage from the other members") }
+                }
                 lines.flush(within: Self.lastWords)
                 if failure.isRepairable { Process.startAgain() }
                 _exit(failureCode ?? failure.exitCode)

@@ -1,12 +1,46 @@
 import Base
 import Consensus
 import Keyspace
-import Replica
 import Testing
 import VirtualDisk
 
+@testable import Replica
+
 @Suite("Members that catch up")
 struct CatchUpTests {
+    /// Overwrites 100 keys, which count as 26 KB.
+    private func write(_ count: Int, to cluster: VirtualCluster) {
+        let leader = cluster.electLeader().number
+        for number in 0..<count {
+            cluster.write(.set(key: Bytes(utf8: "key \(number % 100)"), value: .data(Bytes(repeatElement(7, count: 60)))), at: leader)
+            if number % 10 == 9 { cluster.run(for: .milliseconds(10)) }
+        }
+    }
+
+    @Test("a follower restarts to load a snapshot only if both stores do not fit", arguments: [1_000, 60_000, 400_000])
+    func reload(installBytes: Int) {
+        let cluster = VirtualCluster(3)
+        for member in cluster.members {
+            (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.keptEntries) = (6_000, 0, 5)
+            member.limits.installBytes = installBytes
+            cluster.restart(member.number, losing: .nothing)
+        }
+        write(100, to: cluster)
+        let leader = cluster.electLeader()
+        let follower = cluster[leader.number % 3 + 1]
+        cluster.isolate(follower.number)
+        cluster.run(for: .seconds(12))
+        write(600, to: cluster)
+        cluster.run(for: .seconds(2))
+        cluster.heal()
+        cluster.run(for: .seconds(3))
+        #expect(follower.failure?.description == (installBytes < 400_000 ? ReplicaFailure.mustReload.description : nil))
+        if !follower.isUp { cluster.restart(follower.number) }
+        cluster.run(for: .seconds(3))
+        let digests = cluster.members.map { $0.replica!.replica.digestOfEverything() }
+        #expect(Set(digests).count == 1 && cluster.snapshotReplies.count { $0 == .installed } == 1)
+    }
+
     @Test("a newcomer behind a slow link catches up though writes go on: the log is kept for it", arguments: [false, true])
     func slowLink(isNew: Bool) throws {
         let cluster = VirtualCluster(3, newcomers: 1)

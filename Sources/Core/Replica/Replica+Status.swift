@@ -93,6 +93,9 @@ extension Replica {
     // MARK: Documented in the parts
 
     public var snapshotBytes: Int { core.snapshotBytes }
+    /// Nil unless a leader's snapshot is arriving.
+    public var receivedSnapshotBytes: Int? { installer.receivedBytes }
+    public var knownCommit: Index { core.raft.knownCommit }
     public var isDiskFull: Bool { room.isDiskFull(core) }
     public var isLeftBehind: Bool { room.isLeftBehind(core) }
     public var isWarmingUp: Bool { applier.isWarmingUp }

@@ -80,6 +80,10 @@ public struct Replica: ~Copyable {
         hear(log, into: &effects)
         if exchange(&turn.hasLongEntryRun, with: false) { finishLongEntry(into: &effects) }
         if effects.failure != nil { return }
+        if installer.reloadAt != .never {
+            guard core.now < installer.reloadAt else { return effects.failure = .mustReload }
+            turn.messages.clear()
+        }
         features.note(&turn.greetings)
         core.hearPeers(&turn)
         if case .some = turn.snapshotWork, let work = turn.snapshotWork.take() { snapshotter.finish(work, &core) }
@@ -147,6 +151,7 @@ public struct Replica: ~Copyable {
         next = min(next, features.deadline(core))
         next = min(next, ticker.due(core) ?? .never)
         next = min(next, compactor.deadline)
+        next = min(next, installer.reloadAt)
         next = min(next, snapshotter.deadline(core))
         return min(next, scrubber.deadline)
     }

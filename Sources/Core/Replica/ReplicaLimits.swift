@@ -94,6 +94,10 @@ public struct ReplicaLimits: Sendable {
     public var suspicionPause = Interval.seconds(2)
     /// A snapshot stays on the disk for so long after a damaged member has asked for a piece of it.
     public var lendingPatience = Interval.seconds(5)
+    /// Memory for the store and a leader's snapshot together. A member that would need more restarts to load the snapshot.
+    public var installBytes = Int.max
+    /// Before that restart, so that the answer to the last piece reaches the leader.
+    public var reloadPause = Interval.milliseconds(100)
     /// What this member accepts when it leads.
     public var keyspace = Limits()
     /// The largest store that this member can hold. Nil: it has no limit, and proposes no `StoreSettings` when it leads.

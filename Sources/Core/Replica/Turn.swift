@@ -85,6 +85,8 @@ public struct ReplicaEffects: Sendable {
     public var isContradicted = false
     /// A state that a snapshot or a long entry has replaced, to be let go of on another thread (`FrozenKeyspace.dismantled`).
     public var released: FrozenKeyspace?
+    /// A snapshot that will not be installed, to be freed on another thread too.
+    public var abandonedStore: IncomingStore?
     /// The member must stop, and its process with it.
     public var failure: ReplicaFailure?
 
@@ -104,6 +106,7 @@ public struct ReplicaEffects: Sendable {
         fetched.clear()
         isContradicted = false
         if case .some = released { released = nil }
+        abandonedStore = nil
         failure = nil
     }
 }
@@ -117,11 +120,13 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
     case forked(ClosedRange<Index>)
     /// A quorum of voters agrees on another store at this index. The member's snapshots must go before it starts again.
     case diverged(at: Index)
+    /// Not a fault: a leader's snapshot is on disk, and does not fit in memory beside the current store.
+    case mustReload
 
     /// Whether a new start mends it.
     public var isRepairable: Bool {
         switch self {
-        case .storage(.damaged), .diverged: true
+        case .storage(.damaged), .diverged, .mustReload: true
         case .storage(.disk), .unapplicable, .forked: false
         }
     }
@@ -129,6 +134,7 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
     public var description: String {
         switch self {
         case .storage(let failure): failure.description
+        case .mustReload: "restarting to load the leader's snapshot, because --memory is too small to hold it beside the current store"
         case .forked(let entries): RecoveryFailure.forked(entries).description
         case .diverged(let index): "this member's store differs from the majority's at entry \(index): check this machine's memory"
         case .unapplicable(.unknownKind(let index, _)): "a later version of swiftwaterd wrote entry \(index): start that version"

@@ -34,6 +34,7 @@ extension MemberOptions {
         if ownQuota > memory.quota { limits.compaction.storeBytes = memory.quota }
         limits.maxRequestBytes = buffer(16, atMost: limits.maxRequestBytes)
         limits.keyspace.valueSize = maxValueSize ?? maxRequestSize ?? limits.keyspace.valueSize
+        limits.installBytes = memory.bytes / 8 * 5
         limits.keyspace.requestSize = maxRequestSize
         limits.keyspace.width = maxTransactionOperations
         limits.keyspace.operations = etcdLimits.steps

@@ -34,6 +34,7 @@ final class Threads {
             precondition(taken, "the replica hands out one long entry at a time")
         }
         if case .some = effects.released, let released = effects.released.take() { loop.letGo(of: released) }
+        if effects.abandonedStore != nil { loop.letGo(of: effects.abandonedStore.take()) }
     }
 
     func stop() {

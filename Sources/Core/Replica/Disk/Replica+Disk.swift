@@ -79,6 +79,7 @@ extension Replica {
 
     /// The disk has a snapshot, this member's own or another's.
     private mutating func snapshotIsDurable(_ index: Index, into effects: inout ReplicaEffects) {
+        if installer.planReload(of: index, core, into: &effects) { return }
         if !snapshotter.noteDurable(index, &core) { finishInstalling(index, into: &effects) }
         scrubber.noteNewSnapshot(core, into: &effects)
         sender.removeOldSnapshots(&core)

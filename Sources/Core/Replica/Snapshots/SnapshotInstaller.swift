@@ -6,8 +6,11 @@ import Storage
 
 /// Snapshots from a leader (dissertation 5.3): checked and written as they come, and put in the place of the state when they
 /// are durable; until then everything stays as it was.
+///
+/// If memory is too small for both stores, the snapshot is only checked and written, and the process restarts to load it. To Raft and
+/// to the disk, that is a crash just after the snapshot became durable.
 struct SnapshotInstaller: ~Copyable {
-    /// A snapshot on its way in. Its content is in `incomingDecoder`, and when all of it is in, in `incomingKeyspace`.
+    /// A snapshot on its way in. Its content is in `store`.
     struct Incoming {
         var senderTerm: Term
         let index: Index
@@ -32,9 +35,13 @@ struct SnapshotInstaller: ~Copyable {
     private var incoming: Incoming?
     /// No leader's snapshot is taken in before this instant.
     var installsFrom = Instant.zero
-    private var incomingDecoder: SnapshotDecoder?
-    private var incomingKeyspace: Keyspace?
+    private var store: IncomingStore?
+    /// The snapshot that proved too large to build beside the current store.
+    private var oversized: Index = 0
+    /// When the process restarts. Until then it ignores its peers, or the leader would send the snapshot again.
+    private(set) var reloadAt = Instant.never
 
+    var receivedBytes: Int? { incoming?.received }
     var incomingIndex: Index? { if case .some = incoming { incoming?.index } else { nil } }
 
     mutating func take(
@@ -65,13 +72,17 @@ struct SnapshotInstaller: ~Copyable {
             if current.point != nil { return .wait }
             giveUp("a newer snapshot arrived", &core, into: &effects)
         }
+        if incoming?.point == nil, let store, store.isBuilt, !fits(store.bytes + chunk.data.count, core) {
+            oversized = chunk.index
+            giveUp("the transfer starts over", &core, into: &effects)
+        }
         if incoming == nil {
             // What found no space is not written again and again as fast as it comes.
             guard core.now >= room.snapshotRetryAt else { return .refused("the disk is full") }
             guard chunk.offset == 0 else { return .next(offset: 0) }
             guard snapshotter.yieldToLeader(&core) else { return .wait }
             incoming = Incoming(chunk)
-            incomingDecoder = SnapshotDecoder()
+            store = IncomingStore(isBuilt: chunk.index != oversized && fits(0, core))
             core.storage.beginSnapshot(index: chunk.index, term: chunk.indexTerm)
         }
         guard let current = incoming else { return .next(offset: 0) }
@@ -83,6 +94,12 @@ struct SnapshotInstaller: ~Copyable {
         }
         guard chunk.offset == current.received else { return .next(offset: current.received) }
         return takeIn(chunk, &core, into: &effects)
+    }
+
+    /// A restart frees only the current store, so a member with a small one never restarts.
+    private func fits(_ incomingBytes: Int, _ core: borrowing ReplicaCore) -> Bool {
+        let own = core.keyspace.space.usedBytes + core.keyspace.space.historyBytes
+        return own + incomingBytes <= core.limits.installBytes || own <= core.limits.installBytes / 16
     }
 
     private mutating func takeIn(_ chunk: SnapshotChunk, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) -> SnapshotReply
@@ -113,21 +130,18 @@ struct SnapshotInstaller: ~Copyable {
     private mutating func decodeLastPiece() {
         guard hasUndecodedPiece, let current = incoming, current.fault == nil else { return }
         incoming.update { $0.undecoded = Bytes() }
-        do throws(SnapshotFault) { try incomingDecoder?.feed(current.undecoded) } catch { incoming.update { $0.fault = error } }
+        do throws(SnapshotFault) { try store?.feed(current.undecoded) } catch { incoming.update { $0.fault = error } }
     }
 
     /// What came in must be what was announced.
     private mutating func complete() throws(SnapshotFault) {
-        guard let current = incoming, let head = incomingDecoder?.head, head.index == current.index,
-            head.term == current.term, var decoder = incomingDecoder.take()
-        else {
+        guard let current = incoming, let head = try store?.finish(), head.index == current.index, head.term == current.term else {
             throw .damaged(at: 0, "it is not the snapshot that was announced")
         }
         let configuration: Configuration
         do { configuration = try Configuration(decoding: head.configuration) } catch {
             throw .damaged(at: 0, "its configuration cannot be read")
         }
-        incomingKeyspace = try decoder.finish()
         let point = SnapshotPoint(
             index: head.index, term: head.term,
             configuration: PlacedConfiguration(index: head.configurationIndex, configuration: configuration),
@@ -158,8 +172,7 @@ struct SnapshotInstaller: ~Copyable {
             effects.snapshotReplies.append(SnapshotReply(call: call, result: .refused(reason)))
         }
         incoming = nil
-        incomingDecoder = nil
-        incomingKeyspace = nil
+        effects.abandonedStore = store.take()
         core.storage.abandonSnapshot()
     }
 
@@ -169,9 +182,18 @@ struct SnapshotInstaller: ~Copyable {
         return InstalledSnapshot(point: point, senderTerm: current.senderTerm)
     }
 
+    /// The snapshot at this index is durable. Returns true if only a restart can load it.
+    mutating func planReload(of index: Index, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) -> Bool {
+        guard arrived(index) != nil, store?.isBuilt == false else { return false }
+        if let call = incoming?.call { effects.snapshotReplies.append(SnapshotReply(call: call, result: .installed)) }
+        incoming.update { $0.call = nil }
+        reloadAt = core.now + core.limits.reloadPause
+        return true
+    }
+
     /// Tells the leader that its snapshot is durable, and hands over the store that it holds.
     mutating func finish(into effects: inout ReplicaEffects) -> Keyspace? {
         if let call = incoming.take()?.call { effects.snapshotReplies.append(SnapshotReply(call: call, result: .installed)) }
-        return incomingKeyspace.take()
+        return store.take()?.takeKeyspace()
     }
 }

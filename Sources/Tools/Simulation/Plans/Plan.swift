@@ -73,6 +73,8 @@ public struct Plan: Sendable {
         nodeLimits.scheduler.allowancePercent = seed.isMultiple(of: 3) ? 200 : 40
         parameters = .small(&random)
         parameters.keepsBrokenLaws = true
+        // Members that are short of memory.
+        if seed % 8 == 7 { (replicaLimits.installBytes, parameters.maxUnappliedBytes) = (4 << 10, 1 << 10) }
         history = .small(&random)
         faults = []
         drawFaults()

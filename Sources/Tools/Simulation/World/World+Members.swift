@@ -250,6 +250,7 @@ extension World {
     /// The replica says that it cannot go on: its disk failed. Somebody starts it again a little later.
     private func exit(_ member: SimulatedMember, _ failure: ReplicaFailure) {
         note(member.number, turningPoint: true, "ends: \(failure)")
+        if case .mustReload = failure { return crash(member, nil, down: .milliseconds(50)) }
         if case .storage(.damaged) = failure, oracle.mayBeLost.contains(member.number) {
             end(member, resets: true)
             return queue.add(.start, at: now + member.downTime.nanoseconds, member: member.number, incarnation: member.incarnation)
