@@ -37,7 +37,7 @@ extension BackupArguments: Tool {
         // Before anything is written: whom to ask.
         guard from == nil || !allowStale else { throw UsageError("--allow-stale and --from cannot be combined") }
         let client = from == nil ? try client(in: program, connection) : nil
-        let isPiped = file == "-"
+        let isPiped = file == "-" || file == "/dev/stdout"
         let target: BackupTarget
         do { target = try BackupTarget(path: isPiped ? nil : file, hasSum: allowStale) } catch { return error.printed }
         do throws(Failure) {
@@ -104,6 +104,8 @@ final class BackupTarget: Sendable {
     let bar = ProgressBar()
     /// The file's own name; nil for a pipe.
     private let path: String?
+    /// For errors.
+    private let name: String
     private let descriptor: Int32
     private struct State: ~Copyable {
         var decoder = BackupDecoder(checking: ())
@@ -114,11 +116,18 @@ final class BackupTarget: Sendable {
     /// Standard output, or a file, which has another name until it is whole. `hasSum`: the backup ends with a SHA-256.
     init(path: String?, hasSum: Bool) throws(Failure) {
         if hasSum { state.withLock { $0.decoder.sum = SHA256() } }
-        self.path = path
         guard let path else {
-            descriptor = STDOUT_FILENO
+            (self.path, name, descriptor) = (nil, "standard output", STDOUT_FILENO)
             return
         }
+        // A rename would replace the device or pipe itself.
+        var status = stat()
+        if stat(path, &status) == 0, [S_IFCHR, S_IFIFO].contains(status.st_mode & S_IFMT) {
+            (self.path, name, descriptor) = (nil, path, open(path, O_WRONLY | O_CLOEXEC))
+            guard descriptor >= 0 else { throw Failure("open", on: path) }
+            return
+        }
+        (self.path, name) = (path, Self.draft(path))
         let draft = Self.draft(path)
         descriptor = open(draft, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure("open", on: draft) }
@@ -140,7 +149,7 @@ final class BackupTarget: Sendable {
                 do throws(Failure) {
                     do throws(BackupFault) { try state.decoder.feed(piece.data) } catch { throw Self.damaged(error) }
                     guard write(piece.data.array, to: descriptor) else {
-                        throw Failure("write", on: path.map(Self.draft) ?? "standard output")
+                        throw Failure("write", on: name)
                     }
                 } catch {
                     state.problem = error
