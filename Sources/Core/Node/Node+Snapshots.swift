@@ -37,6 +37,11 @@ struct Transfer {
 
 // A leader sends its snapshot to members that need entries which its log no longer has.
 extension Node {
+    /// How far the snapshot for this member has been sent; nil when none is on its way.
+    public func snapshotProgress(of peer: MemberID) -> (bytes: Int, total: Int)? {
+        transfers.first { $0.send.to == peer }.map { ($0.next, $0.send.length) }
+    }
+
     mutating func carrySnapshots(_ turns: inout [Turn], into effects: inout NodeEffects) {
         for group in effects.groups.indices {
             for send in effects.groups[group].snapshotsToSend { begin(send, of: group, &turns, into: &effects) }

@@ -69,10 +69,12 @@ public actor Member {
         every(.milliseconds(250)) { [grpc, store] in
             grpc.updateHealth()
             store.gate.renewTokensIfDue()
+            store.backups.review()
             store.pinned.review(written: store.engine.node.replica.bytesWritten)
         }
         every(.seconds(1)) { [peers, telemetry] in
             peers.measureRoundTrips()
+            telemetry.logCatchUps()
             telemetry.tracer?.exporter.flush()
         }
         every(.seconds(60)) { [store] in

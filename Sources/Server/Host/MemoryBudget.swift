@@ -48,7 +48,7 @@ public struct MemoryBudget: Sendable, Equatable {
     }
 
     /// Empty when the file cannot be read.
-    private static func lines(of path: String) -> [String] {
+    static func lines(of path: String) -> [String] {
         guard let file = fopen(path, "re") else { return [] }
         defer { fclose(file) }
         var buffer = [UInt8](repeating: 0, count: 16 << 10)

@@ -24,6 +24,7 @@ public final class Telemetry {
     private let server: GRPCServer
     private let disk: DiskRunner
     private let events: EventLog
+    private var catchUps: CatchUpLog
     private var commits = CommitTimer()
     private var applies = Durations()
     private var applied: Index
@@ -35,6 +36,7 @@ public final class Telemetry {
         (self.store, self.peers, self.server, self.disk, self.tracer) = (store, peers, server, disk, tracer)
         (engine, loop, damages) = (store.engine, store.loop, wasDamaged ? 1 : 0)
         (tap, events, applied) = (EventTap(loop), EventLog(store, log: log), engine.node.replica.appliedIndex)
+        catchUps = CatchUpLog(log)
         // Events are built for the log, or for those who watch.
         tap.onChange = { [engine, events] isWatched in
             engine.node.replica.isWatched = isWatched || log.logLevel <= .error
@@ -67,6 +69,8 @@ public final class Telemetry {
             events.note(event)
         }
     }
+
+    func logCatchUps() { catchUps.review(engine) }
 
     // MARK: Requests over HTTP
 

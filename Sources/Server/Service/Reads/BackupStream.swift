@@ -1,6 +1,9 @@
 import Base
 import EventLoop
 import GRPC
+import Logging
+import Node
+import Replica
 import Wire
 
 /// The answer to Backup: one moment of the store, encoded on libuv's pool a piece at a time and sent as fast as the client
@@ -17,12 +20,18 @@ final class BackupStream {
     private let encode: Backups.Encode
     private let impatience: EventLoop.Timer
     private let shuttle = Shuttle()
+    private let log: Logger
+    private let memory: BackupMemory
+    private var progress: ProgressLog
+    private var bytesSent = 0
     /// The pool is using the shuttle.
     private var isEncoding = false
     /// When the last piece was sent, unless the next one is being encoded.
     private var waitsSince = Instant.never
 
-    init(_ call: Call, _ source: any BackupSource, _ encode: @escaping Backups.Encode) {
+    init(_ call: Call, _ source: any BackupSource, _ encode: @escaping Backups.Encode, log: Logger) {
+        (self.log, progress) = (log, ProgressLog(log))
+        memory = BackupMemory(budget: call.store.options.memory.bytes, written: call.store.engine.node.replica.bytesWritten)
         (self.call, self.encode, loop) = (call, encode, call.store.loop)
         shuttle.source = source
         impatience = EventLoop.Timer(loop) { call.fail(Status(.resourceExhausted, "nothing was read for \(Self.patience) seconds")) }
@@ -49,8 +58,23 @@ final class BackupStream {
         guard let next else { return call.finish() }
         impatience.start(after: .seconds(Self.patience))
         waitsSince = loop.now
+        bytesSent += next.piece.data.count
+        progress.note(progressText(next.piece, next.bytesLeft))
         if !next.piece.data.isEmpty { call.send(encode(next.piece, next.bytesLeft)) }
         advance()
+    }
+
+    private func progressText(_ piece: Wire.BackupPiece, _ bytesLeft: Int) -> String {
+        guard bytesSent > 0 else { return "preparing a backup" }
+        guard piece.totalKeys > 0 else { return ProgressLog.text("sending a backup", bytes: bytesSent, of: bytesSent + bytesLeft) }
+        return ProgressLog.text("sending a backup", bytes: bytesSent, of: nil) + ", \(piece.keys) of \(piece.totalKeys) keys"
+    }
+
+    func review() {
+        guard !call.isClosed, memory.isExhausted(written: call.store.engine.node.replica.bytesWritten) else { return }
+        let reason = "backup cancelled: the values overwritten since it began do not fit in --memory. Read it faster, or raise --memory"
+        log.warning("\(reason)")
+        call.fail(Status(.resourceExhausted, reason))
     }
 
     private func release() {

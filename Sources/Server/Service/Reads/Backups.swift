@@ -50,6 +50,9 @@ public final class Backups {
         }
     }
 
+    /// Called several times a second.
+    func review() { for stream in streams { stream.review() } }
+
     private func warnIfEtcdWouldLockOutRoot(_ auth: AuthTable) {
         guard auth.isOn, let hash = auth[user: User.root]?.passwordHash, !hash.isEmpty, Password.bcryptCost(of: hash) == nil else { return }
         log.warning(
@@ -81,7 +84,7 @@ public final class Backups {
             } else {
                 source = NativeBackup(encoder, hasSum: format == .nativeWithSum)
             }
-            let stream = BackupStream(call, source, encode)
+            let stream = BackupStream(call, source, encode, log: log)
             streams.append(stream)
             call.whenEnded { [self] in streams.removeAll { $0 === stream } }
         }
