@@ -18,6 +18,8 @@ struct HandshakeTests {
         func begin() {}
         func send(_ plain: RawSpan) {}
         func endWriting() {}
+        func leaveLoop() {}
+        func join(_ loop: Loop) -> FilterFailure? { nil }
         func receive(_ wire: RawSpan, whileWanted isWanted: () -> Bool, _ take: (RawSpan) -> Void) {
             if wire.byteCount > 0 { work(wire) }
         }

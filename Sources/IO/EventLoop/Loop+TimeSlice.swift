@@ -18,7 +18,7 @@ extension Loop {
 
     /// Brings the next turn as soon as waiting work may run.
     func wakeForSlice() {
-        guard slice.count > 0 else { return }
+        guard slice.count > 0, !slice.isHeld else { return }
         let now = now
         guard !slice.hasWork(at: now) else { return wake() }
         guard !isStopping else { return }

@@ -39,6 +39,11 @@ public final class TimeSlice {
     /// Set by the first read of a turn that did not wait.
     private var inlineReadsEnd: Instant?
 
+    /// The most that one read may take, unless its connection is read first.
+    public var readLimit = Loop.readBufferSize
+    /// While true, no lane runs, and only the connections that are read first are read.
+    public var isHeld = false
+
     public init() {}
 
     public func add(to lane: Lane, for flow: Flow, _ work: @escaping () -> Void) {
@@ -58,7 +63,8 @@ public final class TimeSlice {
     func count(in lane: Lane) -> Int { lanes[lane.rawValue].count }
 
     /// Whether a socket may be read at once: no other read waits, and the lane has time left in this turn.
-    func allowsRead(at now: Instant) -> Bool {
+    public func allowsRead(at now: Instant) -> Bool {
+        guard !isHeld else { return false }
         if let inlineReadsEnd { return now < inlineReadsEnd }
         guard count == 0 || count(in: .read) == 0 else { return false }
         inlineReadsEnd = now + Self.mostPerLane
@@ -72,7 +78,7 @@ public final class TimeSlice {
     /// Ends a turn. Each lane that is ready runs at least one piece of work.
     func run(clock: () -> Instant) {
         let hasRead = inlineReadsEnd.take() != nil
-        guard count > 0 else { return }
+        guard count > 0, !isHeld else { return }
         now = clock()
         let sharing = Lane.allCases.count { isReady($0, at: now) || $0 == .read && hasRead }
         let share = min(Self.mostPerLane, Interval(nanoseconds: Self.length.nanoseconds / UInt64(max(1, sharing))))
@@ -83,6 +89,7 @@ public final class TimeSlice {
                 count -= 1
                 work.run()
                 now = clock()
+                if isHeld { break }
             }
             if lane.rests, now > end { overrun = overrun + (now - end) }
         }

@@ -30,7 +30,7 @@ public final class TLSFilter: ByteFilter {
 
     let connection: OpaquePointer
     public let credentials: Credentials
-    private let buffers: TLSBuffers
+    private var buffers: TLSBuffers
     private let ledger: TLSLedger
     /// The ids of the peer's certificate, and of the authorities above it.
     private var chain: [String] = []
@@ -52,7 +52,7 @@ public final class TLSFilter: ByteFilter {
     private var halfSentNumber: Int? {
         didSet { buffers.halfSent += (halfSentNumber == nil ? 0 : 1) - (oldValue == nil ? 0 : 1) }
     }
-    private unowned let loop: Loop
+    private unowned var loop: Loop
     /// What was to be sent before the two had agreed on keys.
     private var early = Bytes()
     /// What came over the wire and nobody wanted yet.
@@ -108,12 +108,32 @@ public final class TLSFilter: ByteFilter {
         SSL_free(connection)
     }
 
+    private func keepBuffersIfFew() {
+        if buffers.keepers < TLSBuffers.mostKeepers {
+            keepsBuffers = true
+            buffers.keepers += 1
+            swiftwater_tls_keep_buffers(connection)
+        }
+    }
+
+    public func leaveLoop() {
+        if keepsBuffers { buffers.keepers -= 1 }
+        (keepsBuffers, halfSentNumber) = (false, nil)
+        SSL_ctrl(connection, SSL_CTRL_MODE, Int(SSL_MODE_RELEASE_BUFFERS), nil)
+    }
+
+    public func join(_ loop: Loop) -> FilterFailure? {
+        (self.loop, buffers) = (loop, TLSBuffers.shared(on: loop))
+        if isReady { keepBuffersIfFew() }
+        return revocation()
+    }
+
     private func count(_ reason: String) {
-        if !hasFailed { ledger.failures[reason, default: 0] += 1 }
+        if !hasFailed { ledger.countFailure(reason) }
         hasFailed = true
     }
 
-    private var isRevoked: Bool { ledger.revoked[credentials.files]?.isDisjoint(with: chain) == false }
+    private var isRevoked: Bool { ledger.revokes(anyOf: chain, in: credentials.files) }
 
     /// Why the connection must end now; nil while its peer's certificate is good.
     func revocation() -> FilterFailure? { isRevoked ? refuse("is revoked") : nil }
@@ -206,11 +226,7 @@ public final class TLSFilter: ByteFilter {
         if isServer, isHalfSent, halfSentNumber == nil { waitForRest() }
         guard result == 1 else { return }
         isReady = true
-        if buffers.keepers < TLSBuffers.mostKeepers {
-            keepsBuffers = true
-            buffers.keepers += 1
-            swiftwater_tls_keep_buffers(connection)
-        }
+        keepBuffersIfFew()
         guard !early.isEmpty else { return }
         let waiting = early
         early = Bytes()
@@ -221,8 +237,8 @@ public final class TLSFilter: ByteFilter {
     private func waitForRest() {
         buffers.lastHalfSent += 1
         halfSentNumber = buffers.lastHalfSent
-        guard buffers.halfSent > HandshakeLimits.halfSent else { return }
-        let oldest = buffers.lastHalfSent - HandshakeLimits.halfSent / 2
+        guard buffers.halfSent > ledger.mostHalfSent else { return }
+        let oldest = buffers.lastHalfSent - ledger.mostHalfSent / 2
         loop.closeConnections {
             guard let other = $0 as? TLSFilter, let number = other.halfSentNumber, number < oldest else { return nil }
             other.halfSentNumber = nil
@@ -263,9 +279,9 @@ public final class TLSFilter: ByteFilter {
         let (certificate, issuer) = (Certificate(shown, naming: credentials.policy.user), X509_issuer_name_hash(shown))
         var authorities = Array(Certificate.all(in: SSL_get0_verified_chain(connection)).dropFirst())
         if isResumed {
-            authorities = ledger.authorities[credentials.files]?[issuer] ?? []
+            authorities = ledger[authoritiesAbove: issuer, in: credentials.files]
         } else {
-            ledger.authorities[credentials.files, default: [:]][issuer] = authorities
+            ledger[authoritiesAbove: issuer, in: credentials.files] = authorities
         }
         (peer, chain) = (certificate, [certificate.id] + authorities.map(\.id))
         if isServer, certificate.cluster != nil, certificate.cluster != credentials.own?.cluster { return "is for another cluster" }

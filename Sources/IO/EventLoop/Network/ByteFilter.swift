@@ -20,6 +20,10 @@ public protocol ByteFilter: AnyObject {
     func send(_ plain: RawSpan)
     /// Tells the peer that no more will come.
     func endWriting()
+    /// The connection moves to another loop. Called on the old loop, which does not use the filter afterwards.
+    func leaveLoop()
+    /// Called on the new loop. Returns why the connection must close, if it must.
+    func join(_ loop: Loop) -> FilterFailure?
 }
 
 /// Why a filter can make nothing of what the peer sends, for people.

@@ -15,9 +15,12 @@ extension TCPConnection {
     var mayReadNow: Bool { isReadFirst || !waitsForTurn && loop.slice.allowsRead(at: loop.now) }
 
     func waitForTurn() {
+        if loop.slice.isHeld || !waitsForTurn && loop.waitingReads >= Self.mostPolledInVain {
+            isParked = true
+            uv_read_stop(stream)
+        }
         guard !waitsForTurn else { return }
-        (waitsForTurn, isParked) = (true, loop.waitingReads >= Self.mostPolledInVain)
-        if isParked { uv_read_stop(stream) }
+        waitsForTurn = true
         let isGreeting = readCount < Self.greetingReads && bytesRead < Self.greetingBytes
         // A connection has one read waiting at most, so a host's connections can share one line.
         loop.slice.add(to: isGreeting ? .greeting : .read, for: Flow(tenant: flow.tenant, connection: 0)) { [self] in readInTurn() }
@@ -46,7 +49,10 @@ extension TCPConnection {
     public var handshakeWaitedUntil: Instant? { handshakeBytes.isEmpty ? shookHandsAt : loop.turnTime }
 
     /// How many bytes may be read now.
-    var readRoom: Int { filter?.mayBeHandshake == true ? Self.mostHandshakeBytes - handshakeBytes.count : Loop.readBufferSize }
+    var readRoom: Int {
+        guard filter?.mayBeHandshake != true else { return Self.mostHandshakeBytes - handshakeBytes.count }
+        return isReadFirst ? Loop.readBufferSize : min(Loop.readBufferSize, loop.slice.readLimit)
+    }
 
     func putAside(handshake wire: RawSpan) {
         if handshakeBytes.isEmpty { handshakeTurn = loop.slice.addHandshake(for: flow) { [self] in shakeHands() } }

@@ -36,7 +36,7 @@ public final class TCPConnection: Handle {
 
     public let peerAddress: SocketAddress?
     /// The peer's host, and a number that no other connection of this loop has.
-    public let flow: Flow
+    public internal(set) var flow: Flow
     /// Set by the server that accepted the connection. The connection leaves it after `onClose`.
     public var seat: Seat?
 

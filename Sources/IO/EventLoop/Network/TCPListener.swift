@@ -11,6 +11,8 @@ public final class TCPListener {
     public var onAccept: ((TCPConnection) -> Void)?
     /// Called when connections had to wait because the system refused one.
     public var onError: ((NetworkError) -> Void)?
+    /// While this returns false, new connections wait in the kernel.
+    public var mayAccept: (() -> Bool)?
 
     /// Connections that wait in the kernel to be accepted.
     public static let backlog: Int32 = 4096
@@ -96,6 +98,7 @@ public final class TCPListener {
         sockets = []
         onAccept = nil
         onError = nil
+        mayAccept = nil
     }
 }
 
@@ -178,6 +181,7 @@ final class ListeningSocket: Handle {
             guard isUsable, loop.now < end else { return }
             // A listener that was dropped without a word accepts no more.
             guard let listener else { return close() }
+            guard listener.mayAccept?() ?? true else { return rest(for: .milliseconds(1)) }
             var peer: SocketAddress?
             let accepted = acceptOne(&peer)
             if accepted >= 0 {
@@ -194,7 +198,7 @@ final class ListeningSocket: Handle {
             // Out of descriptors or memory (EMFILE, ENFILE, ENOBUFS, ENOMEM), or something nobody expects:
             // asking again at once would keep the loop busy with nothing else.
             default:
-                rest()
+                rest(for: TCPListener.pauseWhenExhausted)
                 listener.onError?(NetworkError(.accept, address, accepted))
                 return
             }
@@ -216,11 +220,11 @@ final class ListeningSocket: Handle {
         return accepted
     }
 
-    private func rest() {
+    private func rest(for time: Interval) {
         guard let poll else { return }
         uv_poll_stop(poll)
         let timer = pause ?? Timer(loop) { [unowned self] in watch() }
-        timer.start(after: TCPListener.pauseWhenExhausted)
+        timer.start(after: time)
         pause = timer
     }
 }

@@ -5,12 +5,10 @@ import Glibc
 /// A plain mutual exclusion for what several threads share. pthread's own, so that ThreadSanitizer sees it.
 ///
 /// Nobody runs foreign code while holding one.
-@usableFromInline
-final class Lock: @unchecked Sendable {
+public final class Lock: @unchecked Sendable {
     @usableFromInline let mutex: UnsafeMutablePointer<pthread_mutex_t>
 
-    @usableFromInline
-    init() {
+    public init() {
         mutex = .allocate(capacity: 1)
         let failure = pthread_mutex_init(mutex, nil)
         precondition(failure == 0, "pthread_mutex_init: \(failure)")
@@ -22,7 +20,7 @@ final class Lock: @unchecked Sendable {
     }
 
     @inlinable @inline(__always)
-    func locked<R>(_ body: () -> R) -> R {
+    public func locked<R>(_ body: () -> R) -> R {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
         return body()
