@@ -48,7 +48,7 @@ struct FailureTests {
 
     @Test("A call in flight fails with UNAVAILABLE when the connection dies; it was sent")
     func dies() async throws {
-        let harness = try await Harness()
+        let harness = try await Harness(ioThreads: 0)
         let channel = await harness.channel()
         async let result = harness.unary(channel, "/t.T/Never", "x")
         #expect(await harness.eventually { await harness.onServer { harness.server.openCallCount } == 1 })
@@ -258,7 +258,7 @@ struct FailureTests {
 
     @Test("A server that goes silent in the middle is found out by pings")
     func silentLater() async throws {
-        let harness = try await Harness()
+        let harness = try await Harness(ioThreads: 0)
         var options = ChannelOptions()
         options.keepaliveInterval = .milliseconds(200)
         options.keepaliveTimeout = .milliseconds(200)

@@ -1,5 +1,6 @@
 import Base
 import EventLoop
+import Glibc
 import Synchronization
 import Testing
 
@@ -15,13 +16,14 @@ final class Harness: @unchecked Sendable {
     let cancelled = Mutex<Int>(0)
     private var channels: [Channel] = []
 
-    init(_ options: ServerOptions = ServerOptions(), register: @escaping @Sendable (GRPCServer) -> Void = { _ in })
+    init(_ options: ServerOptions = ServerOptions(), ioThreads: Int? = nil, register: @escaping @Sendable (GRPCServer) -> Void = { _ in })
         async throws
     {
         serverThread.start()
         clientThread.start()
         var options = options
         options.onEvent = { [log] event in log.add(event) }
+        options.ioThreads = ioThreads ?? getenv("SWIFTWATER_IO_THREADS").flatMap { Int(String(cString: $0)) } ?? 0
         let fixed = options
         try await onServer { [self] in
             let server = GRPCServer(loop: serverThread.loop, options: fixed)

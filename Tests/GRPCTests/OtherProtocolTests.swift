@@ -9,9 +9,9 @@ import Testing
 struct OtherProtocolTests {
     private static let request = "POST / HTTP/1.1\r\nHost: x\r\n\r\n"
 
-    @Test("hands over who does not speak HTTP/2, with all that was said, however it came", arguments: [request.count, 1, 3])
-    func handOver(piece: Int) async throws {
-        let harness = try await Harness()
+    @Test("hands over who does not speak HTTP/2, with all that was said, however it came", arguments: [request.count, 1, 3], [0, 2])
+    func handOver(piece: Int, ioThreads: Int) async throws {
+        let harness = try await Harness(ioThreads: ioThreads)
         let taken = Mutexed("")
         await harness.onServer {
             harness.server.onOtherProtocol = { connection, said, _ in

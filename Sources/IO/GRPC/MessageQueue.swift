@@ -16,6 +16,8 @@ struct MessageQueue {
         case source(any MessageSource)
         /// Small messages with their prefixes, one behind the other: each by itself would take ten times the bytes that are counted.
         case run(Bytes)
+        /// Never appended to: another thread may own its storage.
+        case unframed(Bytes)
     }
 
     private static let smallBytes = 512
@@ -61,7 +63,7 @@ struct MessageQueue {
     /// Queues bytes that get no prefix of their own.
     mutating func append(unframed bytes: Bytes) {
         bufferedBytes += bytes.count
-        if hasCurrent { waiting.append(.run(bytes)) } else { begin(.run(bytes)) }
+        if hasCurrent { waiting.append(.unframed(bytes)) } else { begin(.unframed(bytes)) }
     }
 
     mutating func append(_ message: any MessageSource) {
@@ -112,7 +114,7 @@ struct MessageQueue {
             self.source = source
             length = source.count
             left = length
-        case .run(let bytes):
+        case .run(let bytes), .unframed(let bytes):
             piece = bytes
             prefixWritten = prefixBytes
         }

@@ -6,6 +6,8 @@ public import TLS
 public struct ServerOptions: Sendable {
     /// The limits that all connections share. Each server needs its own.
     public var ledger = Ledger()
+    /// Threads for the sockets, TLS and HTTP/2 framing of clients. Handlers run on the server's loop regardless.
+    public var ioThreads = 0
     /// Longest request message, in bytes, decompressed too; a method may have another limit. A longer one: RESOURCE_EXHAUSTED,
     /// and its bytes are not kept.
     public var maxMessageBytes = 4 << 20
@@ -116,6 +118,8 @@ public struct ConnectionEvent: Sendable, CustomStringConvertible {
         case refused(String)
         /// A channel could not connect.
         case connectFailed(String)
+
+        static let handedOver = closed("not HTTP/2: handed to another protocol handler")
     }
 
     public let peer: String

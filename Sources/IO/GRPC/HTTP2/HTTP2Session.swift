@@ -55,7 +55,9 @@ final class FlushList {
 /// nghttp2 does the framing, HPACK, flow control and stream states; the subclasses do what a server or a client
 /// makes of the frames. Confined to one loop.
 class HTTP2Session {
-    /// Nil once the connection is over.
+    /// False once the connection is over.
+    final private(set) var isOpen = true
+    /// Nil once the connection is over, and where an I/O thread does the framing.
     final private(set) var session: OpaquePointer?
     let peer: String
     final var meter: ByteMeter?
@@ -76,7 +78,7 @@ class HTTP2Session {
     /// The peer has said goodbye, in a frame that nghttp2 does not accept.
     var peerHasLeft = false
     /// Whole bytes received: what tells a living peer from a dead one.
-    final private(set) var bytesReceived: UInt64 = 0
+    final var bytesReceived: UInt64 = 0
     /// The peer's settings have come: it speaks HTTP/2.
     var hasSettings = false
     /// Bytes of messages that wait to go out, on all streams.
@@ -93,6 +95,8 @@ class HTTP2Session {
     final var compresses: Bool { unpackedAt.map { bytesReceived - $0 < 64 << 10 } ?? false }
     /// Whether the peer must wait until work that it began is done.
     var isOverworked: Bool { false }
+    /// Whether input that was read already must wait too. The session marks itself dirty when that ends.
+    var isFull: Bool { false }
 
     init(peer: String, flushList: FlushList) {
         self.peer = peer
@@ -106,6 +110,7 @@ class HTTP2Session {
 
     /// Ends it for good. Never from within `receive` or `nextOutput`: nghttp2 is not re-entrant there.
     func end() {
+        isOpen = false
         guard let session else { return }
         nghttp2_session_del(session)
         self.session = nil
@@ -113,7 +118,7 @@ class HTTP2Session {
 
     /// Has the carrier flush at the end of the turn.
     func markDirty() {
-        guard !isDirty, session != nil else { return }
+        guard !isDirty, isOpen else { return }
         isDirty = true
         flushList.add(self)
     }

@@ -23,6 +23,8 @@ final class SessionLink: SessionCarrier {
     private var reason: ConnectionEvent.Kind?
     /// What was read and not fed yet.
     private var rest = Bytes()
+    /// `rest` has a place in the time slice.
+    private var isRestScheduled = false
     /// Of a connection that was accepted: what the client has said, until it is known what it speaks. Until then nothing is said to it.
     private var opening: Bytes?
     /// Takes over a connection that does not speak HTTP/2, with what its client has said. Nil: such a connection is dropped.
@@ -60,7 +62,7 @@ final class SessionLink: SessionCarrier {
     private func received(_ bytes: RawSpan) {
         guard let said = opening else { return take(bytes) }
         if let (check, rule) = sourceCheck.take() { return hold(Bytes(copying: bytes), for: check, by: rule) }
-        (session as? ServerSession)?.meet(tcp)
+        (session as? ServerFraming)?.meet(tcp)
         let all = said.appending(bytes.byteCount) { room in bytes.withUnsafeBytes { room.copyMemory(from: $0) } }
         switch Self.speaksHTTP2(all) {
         case nil: opening = all
@@ -100,7 +102,7 @@ final class SessionLink: SessionCarrier {
             tcp.onRead = nil
             tcp.onDrain = nil
             tcp.onClose = nil
-            reason = .closed("not HTTP/2: handed to another protocol handler")
+            reason = .handedOver
             closed(.local)
             onOtherProtocol?(tcp, said)
         }
@@ -132,12 +134,13 @@ final class SessionLink: SessionCarrier {
             let piece = bytes[taken..<min(taken + pieceBytes, bytes.count)]
             _ = session.receive(UnsafeRawBufferPointer(rebasing: piece))
             taken += piece.count
-        } while taken < bytes.count && session.failure == nil && tcp.loop.now < end
+        } while taken < bytes.count && session.failure == nil && !session.isFull && tcp.loop.now < end
         return session.failure == nil ? taken : bytes.count
     }
 
     /// Goes on where the time was up. Nothing more is read before all of it was fed.
     private func feedRest() {
+        isRestScheduled = false
         guard tcp.isOpen, reason == nil else { return }
         let taken = rest.withUnsafeBytes { feed($0) }
         rest = rest[taken..<rest.count]
@@ -156,10 +159,14 @@ final class SessionLink: SessionCarrier {
             // One turn may read many times.
             flush()
         }
-        if !rest.isEmpty {
-            tcp.pauseReading()
-            tcp.loop.slice.add(to: .input, for: tcp.flow) { [self] in feedRest() }
-        }
+        if !rest.isEmpty || session.isFull { pause() }
+    }
+
+    private func pause() {
+        tcp.pauseReading()
+        guard !rest.isEmpty, !isRestScheduled, !session.isFull else { return }
+        isRestScheduled = true
+        tcp.loop.slice.add(to: .input, for: tcp.flow) { [self] in feedRest() }
     }
 
     func flush() {
@@ -173,7 +180,7 @@ final class SessionLink: SessionCarrier {
         } else if session.isOver, !isBlocked {
             finish(session.complaint.map { .dropped($0) } ?? .closed("both sides are done"))
         } else if mustWait || !rest.isEmpty {
-            tcp.pauseReading()
+            pause()
         } else {
             tcp.resumeReading()
         }
@@ -185,7 +192,7 @@ final class SessionLink: SessionCarrier {
     }
 
     /// A client reads on however many requests wait: a leader with a long backlog must hear its follower.
-    private var hasManyAnswers: Bool { session.outboundBytes > Self.pauseReadingAbove && session is ServerSession }
+    private var hasManyAnswers: Bool { session.outboundBytes > Self.pauseReadingAbove && session is ServerFraming }
 
     private var hasManyFrames: Bool {
         session.owedAcknowledgements > Self.maxOwedAcknowledgements || session.queuedFrames > Self.maxQueuedFrames

@@ -3,7 +3,7 @@ public import Base
 public import EventLoop
 
 /// A gRPC server over HTTP/2, with TLS or by prior knowledge. Confined to its loop: make it, register methods, and stop
-/// it on the loop's thread; handlers are called there too, straight from the read of the socket.
+/// it on the loop's thread; handlers are called there too, straight from the read of the socket or from an I/O thread's batch.
 ///
 /// Answers are not written when they are given but at the end of the loop's turn, all of a connection in one write.
 public final class GRPCServer: @unchecked Sendable {
@@ -12,7 +12,8 @@ public final class GRPCServer: @unchecked Sendable {
     private let buffer = OutputBuffer()
     private let sources = SourceCheck()
     private var listeners: [TCPListener] = []
-    private var links: [ObjectIdentifier: SessionLink] = [:]
+    private var links: [ObjectIdentifier: any ServerLink] = [:]
+    private var threads: [IOThread] = []
     private var turnEnd: TurnEnd?
     private var deadlineTimer: Timer!
     private var lifeTimer: Timer!
@@ -49,12 +50,16 @@ public final class GRPCServer: @unchecked Sendable {
     }
     private var onDepartures: [() -> Void] = []
 
+    /// Spare and evicted connections at which accepting pauses. `ConnectionTable` lets 64 of them stay open.
+    private static let mostUncounted = 96
+
     public init(loop: Loop, options: ServerOptions = ServerOptions()) {
         self.loop = loop
         core = ServerCore(options: options, slice: loop.slice, now: loop.now)
         deadlineTimer = Timer(loop) { [unowned self] in deadlinesTick() }
         lifeTimer = Timer(loop) { [unowned self] in lifeTick() }
         turnEnd = loop.onTurnEnd { [unowned self] in flush() }
+        threads = (0..<options.ioThreads).map { IOThread(name: "io-\($0 + 1)", for: core, on: loop) }
     }
 
     deinit { turnEnd?.cancel() }
@@ -114,6 +119,10 @@ public final class GRPCServer: @unchecked Sendable {
         listener.onAccept = { [unowned self] tcp in accept(tcp, as: role, security) }
         listener.onError = { [unowned self] error in
             core.options.onEvent?(ConnectionEvent(peer: error.address, kind: .refused("\(error)")))
+        }
+        // An evicted connection keeps its descriptor until its I/O thread gets to close it.
+        if !threads.isEmpty, role.usesIOThreads {
+            listener.mayAccept = { [core] in core.connections.count - core.ledger.used(.connections) < Self.mostUncounted }
         }
         listeners.append(listener)
     }
@@ -182,20 +191,13 @@ public final class GRPCServer: @unchecked Sendable {
         let peer = tcp.peerAddress?.description ?? "local"
         core.now = loop.now
         let seat = core.connections.admit(tcp.flow, at: core.now)
-        tcp.seat = seat
-        let session = ServerSession(core: core, seat: seat, peer: peer)
+        let thread = role.usesIOThreads && security?.sourceRule == nil ? threads.min { $0.connectionCount < $1.connectionCount } : nil
+        let session = ServerSession(core: core, seat: seat, peer: peer, isRelayed: thread != nil)
         (session.role, session.isSecure) = (role, security != nil)
-        let link = SessionLink(tcp: tcp, session: session, buffer: buffer, isAccepted: true)
+        let link: any ServerLink = thread?.adopt(tcp, for: session, security) ?? link(tcp, to: session, security)
         let id = ObjectIdentifier(link)
         links[id] = link
-        link.willReceive = { [unowned(unsafe) self] in
-            core.now = loop.now
-            seat.heardAt = core.now
-        }
-        link.didReceive = { [unowned(unsafe) self] in startDeadlineTimer() }
         if let onOtherProtocol { link.onOtherProtocol = { onOtherProtocol($0, $1, role) } }
-        if let rule = security?.sourceRule { link.sourceCheck = (sources, rule) }
-        if let security { tcp.use(security.filter(on: loop)) }
         link.onClosed = { [unowned self] kind in
             links[id] = nil
             var event = ConnectionEvent(peer: peer, kind: kind)
@@ -208,18 +210,34 @@ public final class GRPCServer: @unchecked Sendable {
         link.start()
     }
 
+    private func link(_ tcp: TCPConnection, to session: ServerSession, _ security: ServerSecurity?) -> SessionLink {
+        let (link, seat) = (SessionLink(tcp: tcp, session: session, buffer: buffer, isAccepted: true), session.seat)
+        tcp.seat = seat
+        link.willReceive = { [unowned(unsafe) self] in
+            core.now = loop.now
+            seat.heardAt = core.now
+        }
+        link.didReceive = { [unowned(unsafe) self] in startDeadlineTimer() }
+        if let rule = security?.sourceRule { link.sourceCheck = (sources, rule) }
+        if let security { tcp.use(security.filter(on: loop)) }
+        return link
+    }
+
     private func flush() {
         core.now = loop.now
         core.advanceUploads()
         // What is left is flushed in the next turn, which a job brings at once.
         if core.flushList.flush() { loop.perform {} }
+        guard !threads.isEmpty else { return }
+        startDeadlineTimer()
+        for thread in threads { thread.flush() }
     }
 
     /// Closes all connections as a broken network would: for tests.
-    func dropConnections() { for link in links.values { link.tcp.reset() } }
+    func dropConnections() { for case let link as SessionLink in links.values { link.tcp.reset() } }
 
     /// Hears no more on any connection, as if the process were stopped: for tests.
-    func ignoreConnections() { for link in links.values { link.tcp.onRead = nil } }
+    func ignoreConnections() { for case let link as SessionLink in links.values { link.tcp.onRead = nil } }
 
     // MARK: Time
 
@@ -241,3 +259,14 @@ public final class GRPCServer: @unchecked Sendable {
         if core.lifeSigns.count == 0 { lifeTimer.stop() }
     }
 }
+
+/// Joins a session to its socket, on this loop or on an I/O thread. `SessionLink` documents each requirement.
+protocol ServerLink: AnyObject {
+    var session: HTTP2Session { get }
+    var onClosed: ((ConnectionEvent.Kind) -> Void)? { get set }
+    var onOtherProtocol: ((TCPConnection, Bytes) -> Void)? { get set }
+    func start()
+    func close(_ reason: ConnectionEvent.Kind)
+}
+
+extension SessionLink: ServerLink {}

@@ -9,6 +9,9 @@ public enum ListenerRole: Sendable {
     case peer
     case metrics
 
+    /// Peers must not wait behind clients, and HTTP/1.1 is served on the server's loop.
+    var usesIOThreads: Bool { self == .shared || self == .client || self == .clientGRPC }
+
     /// Why a method cannot be called here, by anybody.
     func refusal(of policy: MethodPolicy) -> Status? {
         switch self {

@@ -39,7 +39,7 @@ extension ServerSession {
             core.now = core.slice.now
             let stream = longRequests.removeFirst().stream
             if longRequests.isEmpty { markDirty() } else { awaitTurn() }
-            guard session != nil, failure == nil, carrier?.isReset != true, let call = call(stream: stream) else { return }
+            guard isOpen, failure == nil, carrier?.isReset != true, let call = call(stream: stream) else { return }
             if call.inputWaits == .inLongRequests { call.takeHeldPiece() } else { call.dispatchHeldMessage() }
         }
     }

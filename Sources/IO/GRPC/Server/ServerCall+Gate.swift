@@ -25,7 +25,7 @@ extension ServerCall {
             return false
         }
         guard policy.access == .client, let gate = session.core.gate else { return true }
-        caller = request.token.map { session.caller(by: $0.contents) } ?? session.certifiedCaller
+        caller = request.token.map { session.caller(by: $0) } ?? session.certifiedCaller
         if session.access == .stranger { caller = caller.asStranger }
         if gate(self) { return true }
         inputWaits = .atGate

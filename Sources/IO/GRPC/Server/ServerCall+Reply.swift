@@ -15,7 +15,8 @@ extension ServerCall {
     public func reply(_ message: any MessageSource, holding bytes: Int) {
         guard phase == .running else { return }
         if let session, session.failure == nil {
-            outgoing.append(message)
+            queuedBytes += message.count + outgoing.prefixBytes
+            perform(.source(message), session)
             serverMethod?.statistics.sentMessages += 1
             heldBySource = max(bytes, 1)
             countUnread(heldBySource, session)
@@ -40,7 +41,8 @@ extension ServerCall {
     /// Sends the next bytes of the message that `beginMessage` started.
     public func send(part: Bytes) {
         guard !isClosed, !part.isEmpty, let session else { return }
-        outgoing.append(unframed: part)
+        queuedBytes += part.count
+        perform(.part(part), session)
         countUnread(part.count, session)
         didSend(session)
     }
@@ -50,7 +52,6 @@ extension ServerCall {
             isBlocked = true
             session.hasWaitingWriters = true
         }
-        submit(session)
     }
 
     /// The handler keeps so many bytes for messages that it has yet to send: they count as unread answers until the stream is gone.
@@ -85,7 +86,7 @@ extension ServerCall {
     public func fail(_ status: Status, trailers: Metadata = Metadata()) {
         guard phase == .running else { return }
         // In the middle of a message a client looks for no status.
-        account(gone: outgoing.removeWaiting())
+        if queuedBytes > 0, let session { perform(.dropWaiting, session) }
         end(status, trailers)
     }
 
@@ -102,7 +103,7 @@ extension ServerCall {
         endUpload(session)
         session.core.deadlines.cancel(timeout)
         dropOutgoing()
-        session.resetStream(streamID, error)
+        perform(.reset(error), session)
     }
 
     /// Takes no more bytes from this stream than its window allows, until `resumeInput`. Messages whose bytes
@@ -113,37 +114,50 @@ extension ServerCall {
     public func resumeInput() {
         guard isHeldBack else { return }
         isHeldBack = false
-        session?.consumeStream(streamID, heldBackBytes)
+        if heldBackBytes > 0, let session { openWindow(session) }
+    }
+
+    func openWindow(_ session: ServerSession) {
+        perform(.consume(heldBackBytes), session)
         heldBackBytes = 0
     }
 
     // MARK: How it is sent
 
+    @inline(__always)
+    func perform(_ step: StreamStep, _ session: ServerSession) {
+        if let relay = session.relay { relay.send(.stream(streamID, step)) } else { apply(step, session) }
+    }
+
     private func queue(_ message: Bytes) {
         // One that is being closed would only hold it.
         guard let session, session.failure == nil else { return }
-        outgoing.append(message)
+        queuedBytes += message.count + outgoing.prefixBytes
+        perform(.message(message), session)
         serverMethod?.statistics.sentMessages += 1
         countUnread(message.count + outgoing.prefixBytes, session)
     }
 
-    private func dropOutgoing() { account(gone: outgoing.removeAll()) }
+    private func dropOutgoing() { if queuedBytes > 0, let session { perform(.dropAll, session) } }
 
-    /// So many bytes of `outgoing` are sent, or forgotten.
-    func account(gone bytes: Int) {
-        guard bytes > 0, let session else { return }
-        defer { accountSentPart(session) }
+    func account(_ progress: OutputProgress, _ session: ServerSession) {
+        let bytes = progress.sent + progress.dropped
+        guard bytes > 0 else { return }
+        queuedBytes -= bytes
+        movedBytes += UInt64(progress.sent)
+        serverMethod?.statistics.sentBytes += progress.sent
+        defer { account(sentPart: progress.sentPart, session) }
         guard heldBySource > 0 else { return countUnread(-bytes, session) }
-        guard outgoing.isEmpty else { return }
+        guard queuedBytes == 0 else { return }
         countUnread(-heldBySource, session)
         heldBySource = 0
     }
 
     /// A message keeps all its memory until its last byte is sent. The sent part counts, but keeps no other call waiting.
-    private func accountSentPart(_ session: ServerSession) {
-        guard outgoing.sentPart != heldSentPart else { return }
-        session.core.account(unsent: outgoing.sentPart - heldSentPart, of: session)
-        heldSentPart = outgoing.sentPart
+    private func account(sentPart: Int, _ session: ServerSession) {
+        guard sentPart != heldSentPart else { return }
+        session.core.account(unsent: sentPart - heldSentPart, of: session)
+        heldSentPart = sentPart
     }
 
     /// Fails a call from outside its handler, and tells the handler through `onCancel`.
@@ -168,119 +182,19 @@ extension ServerCall {
         endUpload(session)
         session.core.deadlines.cancel(timeout)
         if !status.isOK { self.status = status }
-        if !trailers.isEmpty { self.trailers = trailers }
+        if !status.isOK || !trailers.isEmpty { perform(.status(self.status, trailers), session) }
         outgoing.isEnded = true
-        submit(session)
-    }
-
-    /// Gives nghttp2 something to do about this stream.
-    private func submit(_ session: ServerSession) {
-        if !headersSent {
-            submitHeaders(session)
-        } else if isDeferred {
-            isDeferred = false
-            nghttp2_session_resume_data(session.session, streamID)
-        }
-        session.markDirty()
-    }
-
-    private func submitHeaders(_ session: ServerSession) {
-        headersSent = true
-        if outgoing.isEmpty && outgoing.isEnded, outgoing.isFramed {
-            var list = HeaderList()
-            list.add(":status", "200")
-            list.add("content-type", "application/grpc")
-            addTrailers(to: &list)
-            list.withFields { _ = nghttp2_submit_response(session.session, streamID, $0, $1, nil) }
-            return
-        }
-        if responseMetadata.isEmpty {
-            var source = outgoingSource
-            nghttp2_submit_response(session.session, streamID, session.core.headers, 2, &source)
-            return
-        }
-        var list = HeaderList()
-        list.add(":status", "200")
-        list.add("content-type", "application/grpc")
-        list.add(responseMetadata)
-        submit(list, session)
-    }
-
-    /// Begins the answer with these header fields.
-    func submit(_ list: consuming HeaderList, _ session: ServerSession) {
-        var source = outgoingSource
-        list.withFields { _ = nghttp2_submit_response(session.session, streamID, $0, $1, &source) }
-        session.markDirty()
-    }
-
-    private var outgoingSource: nghttp2_data_provider {
-        nghttp2_data_provider(
-            source: nghttp2_data_source(ptr: Unmanaged.passUnretained(self).toOpaque()), read_callback: serverReadsOutgoing)
-    }
-
-    private func addTrailers(to list: inout HeaderList) {
-        if status.isOK {
-            list.add("grpc-status", "0")
-        } else {
-            list.add("grpc-status", Bytes(utf8: "\(status.code.rawValue)"))
-            if !status.message.isEmpty { list.add("grpc-message", PercentEncoding.encode(status.message)) }
-            if status.code == .unimplemented { list.add("grpc-accept-encoding", "identity,deflate,gzip") }
-        }
-        list.add(trailers)
-    }
-
-    private func submitTrailers(_ session: ServerSession) {
-        if status.isOK && trailers.isEmpty {
-            nghttp2_submit_trailer(session.session, streamID, session.core.okTrailer, 1)
-            return
-        }
-        var list = HeaderList()
-        addTrailers(to: &list)
-        list.withFields { _ = nghttp2_submit_trailer(session.session, streamID, $0, $1) }
+        perform(.end, session)
     }
 
     /// Not gRPC at all: an HTTP status says so best.
-    func refuse(http code: StaticString) {
+    func refuse(http code: Int) {
         guard let session else { return }
         // The stream lives until the client reads this answer.
         releaseInput(session)
         request.removeAll()
         phase = .ended
-        headersSent = true
-        var list = HeaderList()
-        list.add(":status", code)
-        list.withFields { _ = nghttp2_submit_response(session.session, streamID, $0, $1, nil) }
-        session.markDirty()
+        perform(.refuse(status: code), session)
     }
 
-    /// nghttp2 asks for DATA.
-    fileprivate func readOutgoing(_ target: UnsafeMutableRawBufferPointer, _ flags: UnsafeMutablePointer<UInt32>) -> Int {
-        guard let session else { return Int(NGHTTP2_ERR_CALLBACK_FAILURE.rawValue) }
-        let count = outgoing.fill(target)
-        movedBytes += UInt64(count)
-        serverMethod?.statistics.sentBytes += count
-        account(gone: count)
-        guard outgoing.isEmpty else { return count }
-        if outgoing.isEnded, !outgoing.isFramed {
-            flags.pointee |= NGHTTP2_DATA_FLAG_EOF.rawValue
-            return count
-        }
-        if outgoing.isEnded {
-            flags.pointee |= NGHTTP2_DATA_FLAG_EOF.rawValue | NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
-            submitTrailers(session)
-            return count
-        }
-        guard count == 0 else { return count }
-        isDeferred = true
-        return Int(NGHTTP2_ERR_DEFERRED.rawValue)
-    }
-}
-
-private func serverReadsOutgoing(
-    _: OpaquePointer?, _: Int32, _ target: UnsafeMutablePointer<UInt8>?, _ length: Int,
-    _ flags: UnsafeMutablePointer<UInt32>?, _ source: UnsafeMutablePointer<nghttp2_data_source>?,
-    _: UnsafeMutableRawPointer?
-) -> Int {
-    let call = Unmanaged<ServerCall>.fromOpaque(source!.pointee.ptr).takeUnretainedValue()
-    return call.readOutgoing(UnsafeMutableRawBufferPointer(start: target, count: length), flags!)
 }

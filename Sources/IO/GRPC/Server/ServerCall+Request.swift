@@ -1,161 +1,8 @@
 import Admission
 import Base
 import CNGHTTP2
-import Glibc
-
-/// What came in a request's header fields.
-struct RequestHead: ~Copyable {
-    enum Fault { case method, contentType, path, timeout, headerList }
-
-    /// Custom metadata, still in nghttp2's buffers.
-    private var fields: [(name: OpaquePointer, value: OpaquePointer)] = []
-    /// As RFC 9113, 6.5.2 counts: names, values, and 32 for each field.
-    var listBytes = 0
-    /// Memory of the fields. nghttp2 allocates each name and each value apart.
-    var memoryBytes: Int { listBytes + 96 * fields.count }
-    /// `memoryBytes`, once it is accounted for.
-    var keptBytes = 0
-    /// `ServerOptions.maxHeaderListBytes`.
-    var listLimit = 0
-    /// The value of `token` or `authorization`, among `fields`.
-    var token: OpaquePointer?
-    var isPost = false
-    var isGRPC = false
-    var timeout: Interval?
-    var hasBadTimeout = false
-    /// The start of the compression's name; empty for identity.
-    var encoding = ""
-
-    /// No compression has a longer name.
-    static let maxEncodingBytes = 15
-    /// HPACK can name a list of this size in a few bytes, so such a list counts as a compressed message.
-    static let longListBytes = 4 << 10
-
-    mutating func add(_ name: OpaquePointer, _ value: OpaquePointer) {
-        nghttp2_rcbuf_incref(name)
-        nghttp2_rcbuf_incref(value)
-        fields.append((name, value))
-    }
-
-    mutating func removeAll() {
-        for field in fields {
-            nghttp2_rcbuf_decref(field.name)
-            nghttp2_rcbuf_decref(field.value)
-        }
-        fields.removeAll(keepingCapacity: fields.count <= 16)
-        token = nil
-        listBytes = 0
-        keptBytes = 0
-        isPost = false
-        isGRPC = false
-        timeout = nil
-        hasBadTimeout = false
-        if !encoding.isEmpty { encoding = "" }
-    }
-
-    private func find(_ name: String) -> UnsafeRawBufferPointer? {
-        var name = name
-        return name.withUTF8 { wanted in
-            fields.last { field in
-                let name = field.name.contents
-                return name.count == wanted.count && name.elementsEqual(wanted)
-            }?.value.contents
-        }
-    }
-
-    /// Nil also for a value that is not ASCII: gRPC does not allow it, and `String` is slow to decode and to compare it.
-    func text(_ name: String) -> String? {
-        guard let value = find(name), value.allSatisfy({ $0 < 0x80 }) else { return nil }
-        return String(decoding: value, as: UTF8.self)
-    }
-
-    func bytes(_ name: String) -> Bytes? {
-        guard let value = find(name) else { return nil }
-        var metadata = Metadata()
-        metadata.addReceived(name: name, value: value)
-        return metadata.bytes(name)
-    }
-
-    func forEach(_ body: (_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) -> Void) {
-        for field in fields { body(field.name.contents, field.value.contents) }
-    }
-
-    var metadata: Metadata {
-        var metadata = Metadata()
-        for field in fields where field.name.contents.first != UInt8(ascii: ":") {
-            metadata.addReceived(name: String(decoding: field.name.contents, as: UTF8.self), value: field.value.contents)
-        }
-        return metadata
-    }
-}
-
-extension OpaquePointer {
-    /// The bytes of a `nghttp2_rcbuf`: there as long as it is held.
-    var contents: UnsafeRawBufferPointer {
-        let text = nghttp2_rcbuf_get_buf(self)
-        return UnsafeRawBufferPointer(start: text.base, count: text.len)
-    }
-}
-
-extension UnsafeRawBufferPointer {
-    func equals(_ text: StaticString) -> Bool {
-        guard count == text.utf8CodeUnitCount, let baseAddress else { return count == 0 && text.utf8CodeUnitCount == 0 }
-        return memcmp(baseAddress, text.utf8Start, count) == 0
-    }
-
-    func hasPrefix(_ text: StaticString) -> Bool {
-        count >= text.utf8CodeUnitCount
-            && UnsafeRawBufferPointer(rebasing: self[..<text.utf8CodeUnitCount]).equals(text)
-    }
-}
 
 extension ServerCall {
-    /// Takes a header field. False when the list is out of all proportion: see `maxHeaderListBytes`.
-    func headerReceived(_ name: OpaquePointer, _ value: OpaquePointer) -> Bool {
-        let nameBytes = name.contents
-        let valueBytes = value.contents
-        let limit = request.listLimit
-        request.listBytes += nameBytes.count + valueBytes.count + 32
-        if request.listBytes > RequestHead.longListBytes, let session { session.unpackedAt = session.bytesReceived }
-        guard request.listBytes <= limit else { return request.listBytes <= 16 * limit }
-        syntax.take(name: nameBytes, value: valueBytes)
-        switch nameBytes.count {
-        case 2 where nameBytes.equals("te"): break
-        case 5 where nameBytes.equals(":path"):
-            // A second path makes the request malformed, and must not start a second call.
-            guard serverMethod == nil else { break }
-            serverMethod = session?.method(at: valueBytes)
-            serverMethod?.statistics.started += 1
-            if serverMethod == nil { request.add(name, value) }
-        case 7 where nameBytes.equals(":method"):
-            request.isPost = valueBytes.equals("POST")
-            request.add(name, value)
-        case 7 where nameBytes.equals(":scheme"): break
-        case 10 where nameBytes.equals(":authority"): request.add(name, value)
-        case 12 where nameBytes.equals("content-type"):
-            request.isGRPC = Self.isGRPC(valueBytes)
-            if !request.isGRPC { request.add(name, value) }
-        case 12 where nameBytes.equals("grpc-timeout"):
-            request.timeout = Timeout.parse(valueBytes)
-            request.hasBadTimeout = request.timeout == nil
-        case 13 where nameBytes.equals("grpc-encoding"):
-            if valueBytes.equals("identity") { break }
-            request.encoding = String(decoding: valueBytes.prefix(RequestHead.maxEncodingBytes), as: UTF8.self)
-        case 5 where nameBytes.equals("token"), 13 where nameBytes.equals("authorization"):
-            request.add(name, value)
-            if !valueBytes.isEmpty { request.token = value }
-        case 20 where nameBytes.equals("grpc-accept-encoding"): break
-        default: request.add(name, value)
-        }
-        return true
-    }
-
-    /// "application/grpc", with a subtype or parameters or without (gRPC over HTTP/2, "Content-Type").
-    private static func isGRPC(_ value: UnsafeRawBufferPointer) -> Bool {
-        guard value.hasPrefix("application/grpc") else { return false }
-        return value.count == 16 || value[16] == UInt8(ascii: "+") || value[16] == UInt8(ascii: ";")
-    }
-
     /// The header block is whole: judges it and starts the handler of a stream.
     func headersReceived(isLast: Bool) {
         guard let session else { return }
@@ -165,7 +12,7 @@ extension ServerCall {
         guard isTooLong || syntax.hasValidHead && (!isLast || syntax.hasWholeBody) else { return rejectMalformed() }
         guard request.isPost, request.isGRPC else {
             // Who calls one of gRPC's methods in another way is told so.
-            guard serverMethod == nil, let handler = session.core.onWebRequest else { return refuse(http: request.isPost ? "415" : "405") }
+            guard serverMethod == nil, let handler = session.core.onWebRequest else { return refuse(http: request.isPost ? 415 : 405) }
             widenWindow()
             return beginWeb(handler, isLast: isLast)
         }
@@ -205,7 +52,7 @@ extension ServerCall {
     /// A malformed request is a stream error (RFC 9113, 8.1.1).
     func rejectMalformed() {
         guard phase == .opening || phase == .running, let session else { return }
-        session.noteComplaint("a malformed request on stream \(streamID)")
+        session.perform(.complain("a malformed request on stream \(streamID)"))
         reset(NGHTTP2_PROTOCOL_ERROR)
         tellCancelled()
         // The stream lives until the client reads the reset.
@@ -226,6 +73,12 @@ extension ServerCall {
         serverMethod?.statistics.receivedBytes += bytes.count
         if !syntax.take(bodyBytes: bytes.count) { rejectMalformed() }
         take(bytes, isLastFrame: isLastFrame, session)
+        guard session.relay == nil else {
+            // The I/O thread has opened the connection's window. A few bytes of the stream's are not worth waking it.
+            if !isLastFrame { heldBackBytes += bytes.count }
+            if !isHeldBack, heldBackBytes > session.core.initialWindowBytes / 16 { openWindow(session) }
+            return
+        }
         // The handler may have ended the call; the bytes were taken all the same.
         session.consume(bytes.count, stream: id, isHeldBack: isHeldBack)
         if isHeldBack { heldBackBytes += bytes.count }

@@ -1,5 +1,4 @@
 import Base
-import CNGHTTP2
 import DequeModule
 
 /// One share of a connection's unread responses, and the calls that wait until it has room.
@@ -36,7 +35,7 @@ extension ServerCall {
         if hasRoom { return true }
         let bytes = bytes()
         if lane == .bulk, bytes <= Self.writableLimit { move(to: .prompt) }
-        return hasRoom || bytes <= Self.tinyBytes && outgoing.isEmpty
+        return hasRoom || bytes <= Self.tinyBytes && queuedBytes == 0
     }
 
     /// Calls `work` once there is room, unless the call is closed by then.
@@ -66,10 +65,12 @@ extension ServerCall {
         session.core.account(outbound: more, of: session)
     }
 
-    fileprivate func parkIfStalled(_ session: ServerSession) {
-        guard isLongLived, lane == .prompt, laneBytes > 0, session.core.now >= readAt + Self.parkingDelay,
-            nghttp2_session_get_stream_remote_window_size(session.session, streamID) <= 0
-        else { return }
+    private func isStalled(at now: Instant) -> Bool { isLongLived && lane == .prompt && laneBytes > 0 && now >= readAt + Self.parkingDelay }
+
+    fileprivate func parkIfStalled(_ session: ServerSession) { if isStalled(at: session.core.now) { perform(.checkWindow, session) } }
+
+    func windowIsShut(_ session: ServerSession) {
+        guard isStalled(at: session.core.now) else { return }
         move(to: .parked)
         session.markDirty()
     }

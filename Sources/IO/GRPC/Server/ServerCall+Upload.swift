@@ -1,5 +1,4 @@
 import Admission
-import CNGHTTP2
 
 // A stream starts with a small window. A request that exceeds it gets a wider one when `Uploads` lets it in. Meanwhile the other calls of
 // its connection go on.
@@ -37,10 +36,9 @@ extension ServerCall {
 
     func widenWindow() {
         guard let session, session.core.initialWindowBytes < session.core.options.streamWindowBytes, !isHalfClosed else { return }
-        let size = Int32(clamping: session.core.options.streamWindowBytes)
-        guard nghttp2_session_get_stream_effective_local_window_size(session.session, streamID) < size else { return }
-        nghttp2_session_set_local_window_size(session.session, UInt8(NGHTTP2_FLAG_NONE.rawValue), streamID, size)
-        session.markDirty()
+        guard !isWindowWide else { return }
+        isWindowWide = true
+        perform(.widenWindow(Int32(clamping: session.core.options.streamWindowBytes)), session)
     }
 
     private func refuse(at account: Ledger.Account) {

@@ -7,7 +7,7 @@ public import TLS
 /// the loop; what it says to a call that is over goes nowhere.
 ///
 /// Confined to the server's loop. Objects are used again for later calls, but never while somebody holds them.
-public final class ServerCall: ListedCall, @unchecked Sendable {
+public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     // What the handler may set.
 
     /// Anything the handler wants to find again; 0 at first.
@@ -34,13 +34,18 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         }
     }
     /// Custom metadata for the headers of the answer: set it before the first message.
-    public var responseMetadata = Metadata()
+    public var responseMetadata: Metadata {
+        get { headers }
+        set {
+            headers = newValue
+            if let session { perform(.headers(newValue), session) }
+        }
+    }
 
     // The stream.
 
     unowned(unsafe) var session: ServerSession?
     private var openedAt = Instant.zero
-    var streamID: Int32 = 0
     unowned(unsafe) var next: ServerCall?
     unowned(unsafe) var previous: ServerCall?
 
@@ -58,8 +63,6 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     }
     var phase = Phase.opening
     var serverMethod: ServerMethod?
-    var request = RequestHead()
-    var syntax = RequestSyntax()
     var assembler = MessageAssembler()
     var upload: Uploads<ServerCall>.Ticket?
     /// Why input is collected in `heldMessage` instead of decoded; nil when it is decoded.
@@ -72,20 +75,21 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var isRequestCounted = false
     /// The last compressed message, decompressed: lent until the next one.
     var unpacked = Bytes()
-    var isHalfClosed = false
     /// The handler has been given the message, or been told that no more will come.
     var isDispatched = false
     /// Somebody works on its answer.
     var isActive = false {
         didSet { if isActive != oldValue { session?.activeCalls += isActive ? 1 : -1 } }
     }
+    var isWindowWide = false
     var isHeldBack = false
     /// DATA bytes taken since the call was held back: the stream's window opens by them when it goes on.
     var heldBackBytes = 0
 
     // The answer.
 
-    var outgoing = MessageQueue()
+    /// Bytes of messages that wait to be framed, here or on an I/O thread.
+    var queuedBytes = 0
     /// What the message holds that is made as it is read; 0: there is none.
     var heldBySource = 0
     /// `outgoing.sentPart`, as far as it is accounted for.
@@ -98,13 +102,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     var readAt = Instant.zero
     /// See `countAsLongLived`.
     var isLongLived = false
-    var headersSent = false
-    /// nghttp2 found nothing to send and asks again only when told to.
-    var isDeferred = false
     /// `isWritable` has been false, and `onWritable` has not been called since.
     var isBlocked = false
-    var status = Status.ok
-    var trailers = Metadata()
     /// Where this call counts because its handler outlived its stream.
     var abandoned: AbandonedCalls?
     /// Bytes of messages taken or given, whether that has changed since the connection was last looked at, and since when not.
@@ -119,7 +118,10 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
     /// Bytes in waiting above which `isWritable` is false.
     public static let writableLimit = 256 << 10
 
-    init() { timeout = TimeoutNode(target: self) }
+    override init() {
+        super.init()
+        timeout = TimeoutNode(target: self)
+    }
 
     /// Requests up to this size are bounded by their number alone.
     static let smallRequestBytes = 1 << 10
@@ -160,7 +162,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 
     /// Whether a stream should be sent more now; when not, `onWritable` tells when. Not obeying costs memory up to the limit of all
     /// connections, then the connection.
-    public var isWritable: Bool { phase == .running && outgoing.bufferedBytes < Self.writableLimit }
+    public var isWritable: Bool { phase == .running && queuedBytes < Self.writableLimit }
 
     /// The last value of a custom header, as text. Gone when the call is closed.
     public func metadata(_ name: String) -> String? { request.text(name) }
@@ -201,7 +203,8 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
             session.core.deadlines.cancel(timeout)
             endUpload(session)
             releaseInput(session)
-            account(gone: outgoing.removeAll())
+            outgoing.removeAll()
+            account(OutputProgress(dropped: queuedBytes), session)
             if heldByHandler > 0 { session.core.account(unsent: -heldByHandler, of: session) }
             heldByHandler = 0
         }
@@ -213,6 +216,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         userTag = 0
         isHalfClosed = false
         isDispatched = false
+        isWindowWide = false
         isHeldBack = false
         heldBackBytes = 0
         movedBytes = 0
@@ -225,7 +229,7 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
         deadline = nil
         lateStatus = nil
         if !trailers.isEmpty { trailers = Metadata() }
-        if !responseMetadata.isEmpty { responseMetadata = Metadata() }
+        if !headers.isEmpty { headers = Metadata() }
         if !status.isOK { status = .ok }
     }
 
@@ -263,13 +267,13 @@ public final class ServerCall: ListedCall, @unchecked Sendable {
 
     /// Ends the call when its client neither goes on with a message nor reads one for too long.
     func abortIfStalled(at now: Instant, after limit: Interval) {
-        let waits = isLongLived ? assembler.isPartial && !isHeldBack : assembler.isPartial || !outgoing.isEmpty
+        let waits = isLongLived ? assembler.isPartial && !isHeldBack : assembler.isPartial || queuedBytes > 0
         if !waits || movedBytes != seenBytes {
             seenBytes = movedBytes
             stalledSince = now
         } else if now - stalledSince < limit {
             return
-        } else if outgoing.isEmpty {
+        } else if queuedBytes == 0 {
             abort(Status(.deadlineExceeded, "timed out after \(limit.milliseconds / 1000) s waiting for the rest of a message"))
         } else {
             // A status would wait behind what the client does not read.

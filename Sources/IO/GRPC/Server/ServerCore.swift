@@ -1,6 +1,5 @@
 import Admission
 import Base
-import CNGHTTP2
 import EventLoop
 
 /// What a registered method does, and for whom.
@@ -62,13 +61,6 @@ final class ServerCore {
     private var sessions: [ObjectIdentifier: ServerSession] = [:]
     private var pool: [ServerCall] = []
 
-    let callbacks: OpaquePointer
-    let nghttp2Options: OpaquePointer
-    /// `:status: 200`, `content-type: application/grpc`.
-    let headers: UnsafeMutablePointer<nghttp2_nv>
-    /// `grpc-status: 0`.
-    let okTrailer: UnsafeMutablePointer<nghttp2_nv>
-
     /// Finished calls kept for the next ones.
     static let maxPooledCalls = 4096
 
@@ -83,23 +75,12 @@ final class ServerCore {
         inboundBytesPerConnection = min(options.maxInboundBytesPerConnection, ledger.limit(.inbound) / 8 * 7)
         deadlines = TimeoutWheel(tick: .milliseconds(5), slots: 2048, now: now)
         lifeSigns = TimeoutWheel(tick: .milliseconds(250), slots: 256, now: now)
-        callbacks = ServerSession.makeCallbacks()
-        nghttp2Options = HTTP2Setup.makeOptions()
-        HTTP2Setup.liftLimitsOnClients(nghttp2Options)
-        // `RequestSyntax` checks requests instead.
-        nghttp2_option_set_no_http_messaging(nghttp2Options, 1)
-        headers = .allocate(capacity: 2)
-        headers.initialize(to: HeaderList.field(":status", "200"))
-        (headers + 1).initialize(to: HeaderList.field("content-type", "application/grpc"))
-        okTrailer = .allocate(capacity: 1)
-        okTrailer.initialize(to: HeaderList.field("grpc-status", "0"))
     }
 
-    deinit {
-        nghttp2_session_callbacks_del(callbacks)
-        nghttp2_option_del(nghttp2Options)
-        headers.deallocate()
-        okTrailer.deallocate()
+    var setup: HTTP2Setup {
+        HTTP2Setup(
+            streamWindowBytes: initialWindowBytes, connectionWindowBytes: options.connectionWindowBytes,
+            maxHeaderListBytes: options.maxHeaderListBytes, maxConcurrentStreams: options.maxConcurrentStreams)
     }
 
     func register(_ method: ServerMethod) {

@@ -1,24 +1,21 @@
 import Admission
 import Base
-import CNGHTTP2
 import DequeModule
 import EventLoop
 import TLS
 
 /// The server's side of one connection: streams become calls.
-final class ServerSession: HTTP2Session {
+final class ServerSession: ServerFraming {
     let core: ServerCore
     let seat: Seat
-    /// The call whose header block is being read: header blocks are never interleaved (RFC 9113, 4.3).
-    unowned(unsafe) var reading: ServerCall?
+    /// Set where an I/O thread has the socket and does the framing.
+    unowned(unsafe) var relay: Relay?
     /// Open calls, as a ring through them: nghttp2 does not tell which streams are open when it is deleted.
     private(set) var calls = CallList<ServerCall>()
-    var openCalls: Int { calls.count }
+    override var openCalls: Int { calls.count }
     /// Calls that are being worked on: not those whose request is not whole, nor those that wait for news.
     var activeCalls = 0
     private var longLivedCalls = 0
-    /// The last SETTINGS_MAX_CONCURRENT_STREAMS that was sent.
-    private var streamLimit: Int
     private var recentMethods = RecentMethods()
     var role = ListenerRole.shared
     var isSecure = false
@@ -32,19 +29,7 @@ final class ServerSession: HTTP2Session {
     /// Calls that wait in `LongRequests`, and what the input being fed has left of `LongRequests.bytesAtOnce`.
     var longRequests = Deque<LongRequests.Call>()
     var bytesAtOnce = 0
-    private var scanner = FrameScanner()
-    /// Of the trailers that are being read: gRPC requests have none.
-    var trailerBytes = 0
-    /// The parts of `inboundBytes` that belong to no call.
-    private var headerBlockBytes = 0
-    private var streamTableBytes = 0
-    private var unfedBytes = 0
-    /// See `noteBacklog`.
-    private var backlogBytes = 0
 
-    /// What the peer was told about going away.
-    enum Departure { case no, noticed, final }
-    private(set) var departure = Departure.no
     /// Whether it is read first, and departs only when all other connections are gone.
     var isPreferred: Bool { seat.peer != nil }
 
@@ -54,24 +39,13 @@ final class ServerSession: HTTP2Session {
     /// The connection closes a second after `evict`. Without that deadline, a stream with no window would keep it open for ever.
     private var isEvicted = false
 
-    init(core: ServerCore, seat: Seat, peer: String) {
+    init(core: ServerCore, seat: Seat, peer: String, isRelayed: Bool = false) {
         self.seat = seat
         self.core = core
-        streamLimit = core.options.maxConcurrentStreams
         abandoned = AbandonedCalls(ledger: core.ledger)
-        super.init(peer: peer, flushList: core.flushList)
+        super.init(core.setup, peer: peer, flushList: core.flushList)
         abandoned.onFewer = { [unowned(unsafe) self] in markDirty() }
-        var session: OpaquePointer?
-        let own = Unmanaged.passUnretained(self).toOpaque()
-        let result = nghttp2_session_server_new2(&session, core.callbacks, own, core.nghttp2Options)
-        precondition(result == 0, "out of memory")
-        adopt(session!)
-        HTTP2Setup(
-            streamWindowBytes: core.initialWindowBytes,
-            connectionWindowBytes: core.options.connectionWindowBytes,
-            maxHeaderListBytes: core.options.maxHeaderListBytes,
-            maxConcurrentStreams: core.options.maxConcurrentStreams
-        ).announce(on: session!)
+        if !isRelayed { startFraming() }
         lifeSign = TimeoutNode(target: self)
         core.lifeSigns.schedule(lifeSign, at: core.now + core.options.handshakeTimeout)
         core.add(self)
@@ -79,9 +53,9 @@ final class ServerSession: HTTP2Session {
         markDirty()
     }
 
-    /// TLS knows by now who the client is.
-    func meet(_ connection: TCPConnection) {
-        let party = RemoteParty(connection, at: role)
+    override func meet(_ connection: TCPConnection) { meet(RemoteParty(connection, at: role)) }
+
+    func meet(_ party: RemoteParty) {
         (access, certificate, certifiedCaller, isSecure) = (party.access, party.certificate, party.caller, party.isSecure)
         seat.isStranger = access == .stranger
     }
@@ -95,36 +69,18 @@ final class ServerSession: HTTP2Session {
         return lastToken.caller
     }
 
-    override func receive(_ bytes: UnsafeRawBufferPointer) -> Bool {
+    override func beginPiece(bytes: Int) {
         bytesAtOnce = max(LongRequests.bytesAtOnce / crowding, LongRequests.leastBytesAtOnce)
-        scanner.pass(bytes) { _ = super.receive($0) }
-        // Huffman codes unpack to less than twice their size.
-        set(&headerBlockBytes, to: 2 * scanner.unfinishedHeaderBytes + (reading?.request.memoryBytes ?? 0))
-        // nghttp2's tables of streams never shrink. A refused stream stays in them until its reset is sent.
-        let streams = min(openCalls + queuedFrames, streamLimit)
-        set(&streamTableBytes, to: max(streamTableBytes, (streams - Self.uncountedStreams) * Self.tableBytesPerStream))
-        return failure == nil
     }
 
-    private static let uncountedStreams = 256
-    private static let tableBytesPerStream = 44
-
-    /// Changes a part of `inboundBytes`. Over the connection's own limit, the next call is refused.
-    private func set(_ part: inout Int, to bytes: Int) {
-        guard bytes != part, session != nil else { return }
-        _ = core.account(inbound: bytes - part, of: self)
-        part = bytes
-    }
+    override func hold(inbound more: Int) { _ = core.account(inbound: more, of: self) }
+    override func hold(unsent more: Int) { core.account(unsent: more, of: self) }
 
     /// The connection is gone: its calls are cancelled. Not from within `receive` or `nextOutput`.
     override func end() {
-        guard session != nil else { return }
+        guard isOpen else { return }
         core.lifeSigns.cancel(lifeSign)
-        while let call = calls.first { closeCall(Unmanaged.passUnretained(call).toOpaque()) }
-        set(&headerBlockBytes, to: 0)
-        set(&streamTableBytes, to: 0)
-        set(&unfedBytes, to: 0)
-        noteBacklog(bytes: 0)
+        while let call = calls.first { closeStream(Unmanaged.passUnretained(call).toOpaque()) }
         (bulk.waiting, prompt.waiting) = ([], [])
         abandoned.onFewer = nil
         seat.occupant = nil
@@ -135,15 +91,10 @@ final class ServerSession: HTTP2Session {
     func prefer(as peer: UInt64) {
         guard seat.claim(asPeer: peer) else { return }
         carrier?.readFirst()
-        announce(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, core.options.streamWindowBytes)
+        perform(.streamWindow(core.options.streamWindowBytes))
     }
 
-    private func announce(_ id: nghttp2_settings_id, _ value: Int) {
-        guard let session else { return }
-        var setting = nghttp2_settings_entry(settings_id: Int32(id.rawValue), value: UInt32(value))
-        nghttp2_submit_settings(session, UInt8(NGHTTP2_FLAG_NONE.rawValue), &setting, 1)
-        markDirty()
-    }
+    func perform(_ step: ConnectionStep) { if let relay { relay.send(.connection(step)) } else { apply(step) } }
 
     // MARK: Calls
 
@@ -156,20 +107,49 @@ final class ServerSession: HTTP2Session {
         let usual = core.options.maxConcurrentStreams
         guard streamLimit - longLivedCalls <= usual / 2 else { return }
         streamLimit = longLivedCalls + usual
-        announce(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streamLimit)
+        perform(.streamLimit(streamLimit))
     }
 
-    func openCall(stream id: Int32) {
+    func call(stream id: Int32) -> ServerCall? {
+        if let relay { relay.input.call(stream: id) } else { stream(id).map { unsafeDowncast($0, to: ServerCall.self) } }
+    }
+
+    override func openStream(_ id: Int32) -> ServerCall? {
+        guard !isEvicted, mayOpenCall else {
+            perform(.refuse(stream: id))
+            return nil
+        }
         let call = core.takeCall()
         call.open(on: self, stream: id)
         calls.add(call)
-        reading = call
-        nghttp2_session_set_stream_user_data(session, id, Unmanaged.passRetained(call).toOpaque())
+        return call
     }
 
-    /// The stream is closed, or goes with the connection. `data` is what `openCall` gave to the stream; with
-    /// it goes the stream's hold on the call, and often the last one.
-    func closeCall(_ data: UnsafeMutableRawPointer) {
+    override func keepsPath(_ path: UnsafeRawBufferPointer, of stream: ServerStream) -> Bool {
+        let call = unsafeDowncast(stream, to: ServerCall.self)
+        // A second path makes the request malformed, and must not start a second call.
+        guard call.serverMethod == nil else { return false }
+        call.serverMethod = method(at: path)
+        call.serverMethod?.statistics.started += 1
+        return call.serverMethod == nil
+    }
+
+    override func deliver(_ event: StreamEvent, _ bytes: UnsafeRawBufferPointer, to stream: ServerStream) {
+        let call = unsafeDowncast(stream, to: ServerCall.self)
+        switch event {
+        case .head(let isLast): call.headersReceived(isLast: isLast)
+        case .data(let isLastFrame): call.dataReceived(bytes, isLastFrame: isLastFrame)
+        case .ended: call.requestEnded()
+        case .malformed: call.rejectMalformed()
+        case .windowShut: call.windowIsShut(self)
+        }
+    }
+
+    override func note(_ progress: OutputProgress, of stream: ServerStream) {
+        unsafeDowncast(stream, to: ServerCall.self).account(progress, self)
+    }
+
+    override func closeStream(_ data: UnsafeMutableRawPointer) {
         let call = Unmanaged<ServerCall>.fromOpaque(data).takeRetainedValue()
         calls.remove(call)
         if call.isLongLived { longLivedCalls -= 1 }
@@ -205,14 +185,6 @@ final class ServerSession: HTTP2Session {
         calls.forEach { $0.tellWritable() }
     }
 
-    override func noteBacklog(bytes: Int) {
-        guard bytes != backlogBytes, session != nil else { return }
-        core.account(unsent: bytes - backlogBytes, of: self)
-        backlogBytes = bytes
-    }
-
-    override func noteUnfed(bytes: Int) { set(&unfedBytes, to: bytes) }
-
     private func abortStalledCalls(at now: Instant) {
         calls.forEach { $0.abortIfStalled(at: now, after: core.options.stallTimeout) }
     }
@@ -225,31 +197,7 @@ final class ServerSession: HTTP2Session {
     /// A client that connects anew for each burst escapes its connection's bound on abandoned calls.
     var takesLargeRequests: Bool { isPreferred || core.ledger.admits(.abandonedBytes, holding: abandoned.bytes) }
 
-    // MARK: Leaving
-
-    /// Lets calls in flight finish and takes no new ones: first a notice, so that calls already on their way are
-    /// still taken, then, a round trip later, the last word (RFC 9113, 6.8).
-    func depart() {
-        guard departure == .no, let session else { return }
-        guard hasSettings else { return fail("the server is shutting down") }
-        departure = .noticed
-        nghttp2_submit_shutdown_notice(session)
-        ping()
-    }
-
-    /// The answer to a ping came.
-    func pingAcknowledged() {
-        guard departure == .noticed, let session else { return }
-        sayLastWord(on: session)
-    }
-
-    private func sayLastWord(on session: OpaquePointer) {
-        departure = .final
-        nghttp2_submit_goaway(
-            session, UInt8(NGHTTP2_FLAG_NONE.rawValue), nghttp2_session_get_last_proc_stream_id(session),
-            NGHTTP2_NO_ERROR.rawValue, nil, 0)
-        markDirty()
-    }
+    func depart() { perform(.depart) }
 }
 
 extension ServerSession: Occupant {
@@ -260,7 +208,7 @@ extension ServerSession: Occupant {
 
     /// The GOAWAY tells the client which requests were not taken, so that it can send them elsewhere.
     func evict(because reason: String, isUrgent: Bool) {
-        guard !isUrgent, hasSettings, let session else {
+        guard !isUrgent, hasSettings, isOpen else {
             fail(reason)
             carrier?.drop()
             return
@@ -268,15 +216,21 @@ extension ServerSession: Occupant {
         calls.forEach { $0.abort(Status(.unavailable, "this connection was closed: \(reason)")) }
         isEvicted = true
         core.lifeSigns.schedule(lifeSign, at: core.now + .seconds(1))
-        sayLastWord(on: session)
+        perform(.lastWord)
     }
 }
 
 extension ServerSession: TimeoutTarget {
     /// Half-open connections and those that never shake hands cost memory: they are let go.
     func timeoutExpired(at now: Instant) {
-        guard session != nil, failure == nil else { return }
+        guard isOpen, failure == nil else { return }
         guard !isEvicted else { return fail("other clients need the slot") }
+        if let relay { relay.send(.inspect(silence: core.options.keepaliveTimeout)) } else { checkLife(at: now) }
+    }
+
+    /// With an I/O thread, this runs once that thread has inspected the socket.
+    func checkLife(at now: Instant) {
+        guard isOpen, failure == nil, !isEvicted else { return }
         let options = core.options
         // The client has sent data that this server has had no time to read: it is not silent.
         let waitsForUs = carrier?.waitsForTurn == true || !longRequests.isEmpty
@@ -296,7 +250,7 @@ extension ServerSession: TimeoutTarget {
             core.lifeSigns.schedule(lifeSign, at: now + options.keepaliveInterval)
         } else if pingedAt == nil || isSuspended(at: now) {
             pingedAt = pingedAt ?? now
-            ping()
+            perform(.ping)
             core.lifeSigns.schedule(lifeSign, at: now + options.keepaliveTimeout)
         } else {
             let silence = options.keepaliveTimeout.milliseconds

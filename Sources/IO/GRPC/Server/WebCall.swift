@@ -1,5 +1,4 @@
 import Base
-import CNGHTTP2
 
 /// The head of a request over HTTP/2 that is no gRPC, such as a browser's. It stays bytes: they need not be UTF-8.
 public struct WebRequest: Sendable {
@@ -14,13 +13,14 @@ public struct WebRequest: Sendable {
 extension ServerCall {
     func beginWeb(_ handler: (ServerCall, WebRequest) -> Void, isLast: Bool) {
         guard let session else { return }
-        guard request.listBytes <= session.core.options.maxHeaderListBytes else { return refuse(http: "431") }
+        guard request.listBytes <= session.core.options.maxHeaderListBytes else { return refuse(http: 431) }
         request.keptBytes = request.memoryBytes
-        guard session.core.account(inbound: request.keptBytes, of: session) else { return refuse(http: "503") }
+        guard session.core.account(inbound: request.keptBytes, of: session) else { return refuse(http: 503) }
         serverMethod = session.core.webMethod
         phase = .running
         isActive = true
         outgoing.isFramed = false
+        perform(.unframed, session)
         handler(self, request.web)
         if isLast { requestEnded() }
     }
@@ -34,12 +34,8 @@ extension ServerCall {
 
     /// The head of the answer.
     public func respond(status: Int, _ fields: [(name: String, value: String)]) {
-        guard phase == .running, !headersSent, let session else { return }
-        headersSent = true
-        var list = HeaderList()
-        list.add(":status", Bytes(utf8: "\(status)"))
-        for field in fields { list.add(name: Bytes(utf8: field.name), value: Bytes(utf8: field.value)) }
-        submit(list, session)
+        guard phase == .running, let session else { return }
+        perform(.webHead(status: status, fields), session)
     }
 }
 

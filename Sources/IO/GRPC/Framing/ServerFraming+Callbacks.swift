@@ -3,7 +3,7 @@ import CNGHTTP2
 
 /// nghttp2's callbacks. Each finds its session in the user data and its call at the stream; none may let the
 /// session be deleted or fed.
-extension ServerSession {
+extension ServerFraming {
     static func makeCallbacks() -> OpaquePointer {
         var callbacks: OpaquePointer?
         precondition(nghttp2_session_callbacks_new(&callbacks) == 0, "out of memory")
@@ -18,9 +18,9 @@ extension ServerSession {
         return callbacks!
     }
 
-    func call(stream id: Int32) -> ServerCall? {
+    func stream(_ id: Int32) -> ServerStream? {
         guard let data = nghttp2_session_get_stream_user_data(session, id) else { return nil }
-        return Unmanaged<ServerCall>.fromOpaque(data).takeUnretainedValue()
+        return Unmanaged<ServerStream>.fromOpaque(data).takeUnretainedValue()
     }
 
     func frameReceived(_ frame: UnsafePointer<nghttp2_frame>) {
@@ -29,14 +29,12 @@ extension ServerSession {
         case NGHTTP2_HEADERS:
             if let call = reading {
                 reading = nil
-                call.headersReceived(isLast: header.isEndOfStream)
-            } else if header.isEndOfStream {
-                call(stream: header.stream_id)?.requestEnded()
-            } else {
-                call(stream: header.stream_id)?.rejectMalformed()
+                deliver(.head(isLast: header.isEndOfStream), to: call)
+            } else if let call = stream(header.stream_id) {
+                deliver(header.isEndOfStream ? .ended : .malformed, to: call)
             }
         case NGHTTP2_DATA:
-            if header.isEndOfStream { call(stream: header.stream_id)?.requestEnded() }
+            if header.isEndOfStream, let call = stream(header.stream_id) { deliver(.ended, to: call) }
         case NGHTTP2_SETTINGS:
             guard !header.isAcknowledgement else { return }
             hasSettings = true
@@ -52,7 +50,7 @@ extension ServerSession {
         switch nghttp2_frame_type(rawValue: UInt32(header.type)) {
         case NGHTTP2_HEADERS:
             // The answer is complete and the client still speaks: it need not (RFC 9113, 8.1).
-            guard header.isEndOfStream, let call = call(stream: header.stream_id), !call.isHalfClosed else { return }
+            guard header.isEndOfStream, let call = stream(header.stream_id), !call.isHalfClosed else { return }
             resetStream(header.stream_id, NGHTTP2_NO_ERROR)
         case NGHTTP2_PING, NGHTTP2_SETTINGS:
             if header.isAcknowledgement { owedAcknowledgements -= 1 }
@@ -68,8 +66,8 @@ extension nghttp2_frame_hd {
     var isAcknowledgement: Bool { flags & UInt8(NGHTTP2_FLAG_ACK.rawValue) != 0 }
 }
 
-private func server(_ data: UnsafeMutableRawPointer?) -> ServerSession {
-    Unmanaged<ServerSession>.fromOpaque(data!).takeUnretainedValue()
+private func server(_ data: UnsafeMutableRawPointer?) -> ServerFraming {
+    Unmanaged<ServerFraming>.fromOpaque(data!).takeUnretainedValue()
 }
 
 private func serverBeginsHeaders(
@@ -83,11 +81,9 @@ private func serverBeginsHeaders(
     // A stream after the last one that a GOAWAY names is not served, whether the GOAWAY has left or waits: the client sends
     // the request again elsewhere (RFC 9113, 6.8).
     guard frame!.pointee.headers.cat == NGHTTP2_HCAT_REQUEST, session.departure != .final else { return 0 }
-    guard session.mayOpenCall else {
-        session.resetStream(frame!.pointee.hd.stream_id, NGHTTP2_REFUSED_STREAM)
-        return 0
-    }
-    session.openCall(stream: frame!.pointee.hd.stream_id)
+    guard let stream = session.openStream(frame!.pointee.hd.stream_id) else { return 0 }
+    session.reading = stream
+    nghttp2_session_set_stream_user_data(session.session, stream.streamID, Unmanaged.passRetained(stream).toOpaque())
     return 0
 }
 
@@ -96,13 +92,13 @@ private func serverReadsHeader(
     _: UInt8, _ data: UnsafeMutableRawPointer?
 ) -> Int32 {
     // The most frequent callback of all: nghttp2 holds the session and the stream its call, so nothing is retained.
-    Unmanaged<ServerSession>.fromOpaque(data!)._withUnsafeGuaranteedRef { session in
+    Unmanaged<ServerFraming>.fromOpaque(data!)._withUnsafeGuaranteedRef { session in
         if let reading = session.reading {
-            let isTaken = Unmanaged.passUnretained(reading)._withUnsafeGuaranteedRef { $0.headerReceived(name!, value!) }
+            let isTaken = Unmanaged.passUnretained(reading)._withUnsafeGuaranteedRef { $0.headerReceived(name!, value!, session) }
             if isTaken { return 0 }
         } else {
             session.trailerBytes += name!.contents.count + value!.contents.count + 32
-            if session.trailerBytes <= 16 * session.core.options.maxHeaderListBytes { return 0 }
+            if session.trailerBytes <= 16 * session.setup.maxHeaderListBytes { return 0 }
         }
         session.fail("a header list more than sixteen times over the limit")
         return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
@@ -114,12 +110,12 @@ private func serverReadsData(
     _ data: UnsafeMutableRawPointer?
 ) -> Int32 {
     let session = server(data)
-    guard let call = session.call(stream: id) else {
+    guard let call = session.stream(id) else {
         session.consume(count, stream: id, isHeldBack: false)
         return 0
     }
     let isLast = flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0
-    call.dataReceived(UnsafeRawBufferPointer(start: bytes, count: count), isLastFrame: isLast)
+    session.deliver(.data(isLastFrame: isLast), UnsafeRawBufferPointer(start: bytes, count: count), to: call)
     return 0
 }
 
@@ -153,7 +149,7 @@ private func serverClosesStream(
     _: OpaquePointer?, _ id: Int32, _: UInt32, _ data: UnsafeMutableRawPointer?
 ) -> Int32 {
     let session = server(data)
-    if let call = nghttp2_session_get_stream_user_data(session.session, id) { session.closeCall(call) }
+    if let call = nghttp2_session_get_stream_user_data(session.session, id) { session.closeStream(call) }
     return 0
 }
 
