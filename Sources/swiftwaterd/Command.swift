@@ -97,6 +97,13 @@ struct Command: ParsableCommand {
             valueName: "size"))
     var quota: ByteSize?
 
+    @Option(
+        parsing: .unconditional,
+        help: ArgumentHelp(
+            "Threads for the sockets, TLS and HTTP/2 of clients, 0 to 64. Default: two fewer than the available cores, at most 4.",
+            valueName: "count"))
+    var ioThreads: Int?
+
     @OptionGroup var retention: RetentionFlags
 
     @Option(help: ArgumentHelp("Largest value, up to 15MiB. Default: --max-request-size, or 1536KiB.", valueName: "size"))
@@ -231,6 +238,7 @@ struct Command: ParsableCommand {
         options.maxRequestSize = maxRequestSize?.bytes
         options.maxTransactionOperations = maxTxnOps
         options.quota = quota?.bytes
+        options.ioThreads = ioThreads
         try retention.apply(to: &options)
         if let memory {
             guard memory.bytes >= MemoryBudget.baseBytes / 2 else { throw .usage("--memory must be at least 64 MiB") }

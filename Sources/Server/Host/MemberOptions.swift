@@ -33,6 +33,8 @@ public struct MemberOptions: Sendable {
     public var memory = MemoryBudget.detected()
     /// Nil: it derives from `memory`.
     public var quota: Int?
+    /// Nil: it derives from the available cores.
+    public var ioThreads: Int?
     /// Where HTTP alone is spoken, beside `listen`.
     public var http: HostPort?
     public var heartbeatInterval = Interval.milliseconds(50)
@@ -84,6 +86,7 @@ public struct MemberOptions: Sendable {
             throw .usage("--election-timeout must be at least twice --heartbeat")
         }
         try validateLimits()
+        try validateIOThreads()
         guard join == nil || initialCluster.isEmpty else {
             throw .usage("use --join for an existing cluster or --initial-cluster for a new one, not both")
         }

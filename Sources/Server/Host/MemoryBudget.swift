@@ -28,16 +28,8 @@ public struct MemoryBudget: Sendable, Equatable {
     /// The smallest limit of this process's control group and its ancestors, in either version of the hierarchy. In a container the
     /// group is the root of what is mounted.
     static func controlGroupLimit(reading lines: (String) -> [String]) -> Int? {
-        var files: [String] = []
-        for line in lines("/proc/self/cgroup") {
-            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
-            guard fields.count == 3, fields[1].isEmpty || fields[1].split(separator: ",").contains("memory") else { continue }
-            let names = fields[1].isEmpty ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]
-            var directory = fields[1].isEmpty ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory"
-            for step in [Substring()] + fields[2].split(separator: "/") {
-                directory += "\(step)/"
-                files += names.map { directory + $0 }
-            }
+        let files = ControlGroup.all(for: "memory", reading: lines).flatMap { group in
+            (group.isUnified ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]).map { group.directory + $0 }
         }
         return files.flatMap(lines).compactMap { Int($0) }.filter { $0 > 0 }.min()
     }

@@ -238,7 +238,10 @@ public actor Startup {
     private func serverOptions() -> ServerOptions {
         var server = ServerOptions()
         server.maxMessageBytes = options.maxMessageBytes
-        server.ledger = Ledger(memory: options.memory.bytes, descriptors: openFileLimit(), maxMessageBytes: options.maxMessageBytes)
+        server.ioThreads = options.ownIOThreads
+        log.info("thread settings", metadata: ["io_threads": "\(server.ioThreads)", "cores": "\(IOThreadCount.availableCores())"])
+        let descriptors = IOThreadCount.descriptors(beside: server.ioThreads)
+        server.ledger = Ledger(memory: options.memory.bytes, descriptors: descriptors, maxMessageBytes: options.maxMessageBytes)
         server.refusalTrailers = .notApplied
         server.security = options.security
         server.policy = { Clearance.policy(of: $0.description) }

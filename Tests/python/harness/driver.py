@@ -34,6 +34,7 @@ def parse() -> argparse.Namespace:
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--programs", type=Path, metavar="DIR", help="test the programs in DIR; no build and no Swift tests")
     source.add_argument("--sanitize", choices=["address", "thread"], help="run the in-process Swift tests under a sanitizer")
+    parser.add_argument("--io-threads", type=int, metavar="N", help="start every member and test server with N I/O threads")
     parser.add_argument("--serial", action="store_true", help="run one suite with real processes at a time")
     parser.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit for each suite")
     parser.add_argument("--verbose", action="store_true", help="also print the output of phases that pass")
@@ -48,6 +49,8 @@ def parse() -> argparse.Namespace:
         parser.error("--all cannot be combined with names or --sanitize")
     if options.timeout is not None and not 0 < options.timeout < 1e6:
         parser.error("--timeout must be between 0 and 1000000")
+    if not 0 <= (options.io_threads or 0) <= 64:
+        parser.error("--io-threads must be between 0 and 64")
     if options.sanitize and (options.quick or not all(map(plan.is_swift, options.names))):
         parser.error("--sanitize applies to Swift tests only")
     if options.programs and any(map(plan.is_swift, options.names)):
@@ -105,6 +108,8 @@ def execute(run: Run, names: list[str], build: plan.Build, options: argparse.Nam
     # Suites run copies, because building the Swift tests may link the programs again.
     programs = options.programs.resolve() if options.programs else ROOT / f"{build.directory}-programs"
     os.environ.update(PATH=f"{ROOT}/.venv/bin:{os.environ['PATH']}", SWIFTWATER_PYTHON=plan.PYTHON, SWIFTWATER_BIN_DIR=str(programs))
+    if options.io_threads is not None:
+        os.environ["SWIFTWATER_IO_THREADS"] = str(options.io_threads)
     # Swift Testing colours its output even in a pipe.
     os.environ["NO_COLOR"] = "1"
     os.environ.setdefault("ASAN_OPTIONS", f"detect_leaks=1:suppressions={ROOT}/scripts/asan-suppressions")

@@ -99,6 +99,7 @@ PROGRAMS = {
 
 # The test_*.py files that differ from their folder's default. They start before the programs of their stage.
 TEST_FILES = {
+    "test_io_threads": Suite(stage=Stage.LIGHT),
     "test_kubeadm": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver"), needs_root=True),
     "test_kubeadm_takeover": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver"), needs_root=True, in_ci=False),
     "test_installers": Suite(stage=Stage.LIGHT, needs_root=True, in_ci=False),

@@ -41,7 +41,8 @@ def http_get(url, context: ssl.SSLContext | None = None, timeout=10):
 
 
 def environment(more):
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "SWIFTWATER_"))}
+    inherited = {name: value for name, value in os.environ.items()
+                 if name == "SWIFTWATER_IO_THREADS" or not name.startswith(("ETCD", "SWIFTWATER_"))}
     return inherited | {name: str(value) for name, value in (more or {}).items()}
 
 
