@@ -58,6 +58,25 @@ import Testing
         #expect(try directory!.list().map(\.size) == [Self.size])
     }
 
+    @Test(
+        "A recycled segment reads as zeros and keeps its space, after small frames and large", arguments: ["/tmp", "/dev/shm"], [8, 400])
+    func recycled(parent: String, kibibytes: Int) throws {
+        let temporary = TemporaryDirectory(in: parent)
+        let directory = try RealDirectory(path: temporary.path)
+        try make(directory)
+        let frame = Bytes([UInt8](repeating: 7, count: kibibytes << 10))
+        for turn in 0..<5 { try directory.perform([.write(.segment(1), offset: Format.framesStart + turn * frame.count, slices: [frame])]) }
+        // The old content is in the page cache, too.
+        _ = try directory.read(.segment(1), offset: 0, count: Self.size)
+        try directory.perform([.rename(.segment(1), to: .segmentDraft(1))])
+        try make(directory)
+        let content = try directory.read(.segment(1), offset: 0, count: Self.size)
+        #expect(content.count == Self.size && content.withUnsafeBytes(isBlank))
+        var status = stat()
+        try #require(stat(temporary.path + "/" + DiskFile.segment(1).name, &status) == 0)
+        #expect(status.st_blocks * 512 >= Self.size)
+    }
+
     @Test("Another segment's block is not taken for this one's")
     func twoSegments() throws {
         let temporary = TemporaryDirectory()

@@ -29,9 +29,8 @@ public struct DiskOperation: Sendable {
 
 /// One thing that a disk does. Offsets and sizes are in bytes.
 public enum DiskStep: Sendable, Equatable {
-    /// Makes a file of `size` bytes, all zero and all of them *written*, so that no later write into it needs space
-    /// or changes metadata. A file that is already there is written over in place. When it fails the file is removed
-    /// again, so that it does not hold the last space of a full disk.
+    /// Makes a file of `size` bytes, all zero and all allocated, so that no later write into it needs space. A file that is already
+    /// there is zeroed in place. When it fails the file is removed again, so that it does not hold the last space of a full disk.
     case create(DiskFile, size: Int)
     /// Writes `slices` one after the other, all of them, from `offset` on. A draft grows by what is written
     /// behind its end; no other file is ever written there.

@@ -9,7 +9,8 @@ import Synchronization
 /// Whole blocks go directly, from memory that is aligned as they are; what is left at either end goes through the cache. A block
 /// is written in one way or in the other. Where a file system cannot do it all goes through the cache.
 final class DirectWriter: Sendable {
-    private let state = Mutex(DirectFile())
+    /// A call costs about the same whatever its size, but a sync of the log may have to wait for it.
+    private let state = Mutex(DirectFile(memoryBytes: 256 << 10))
     private static let block = Format.blockBytes
 
     /// Nothing is known of these names any more.

@@ -65,7 +65,9 @@ public final class DiskExecutor: Sendable {
         case .write(let file, let offset, let slices):
             try write(slices, to: file, at: offset)
         case .cut(let file, let size):
-            guard ftruncate(try open(file).number, off_t(size)) == 0 else { throw failure("ftruncate", file) }
+            let descriptor = try open(file)
+            shrink(descriptor, towards: size)
+            guard ftruncate(descriptor.number, off_t(size)) == 0 else { throw failure("ftruncate", file) }
         case .sync(let file):
             let descriptor = try open(file)
             guard fdatasync(descriptor.number) == 0 else { throw failure("fdatasync", file) }
@@ -133,13 +135,16 @@ public final class DiskExecutor: Sendable {
         guard case .snapshotDraft = file.kind else { return file }
         let number = openat(directory.number, file.name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
         guard number >= 0 else { return file }
-        let descriptor = Descriptor(number)
+        shrink(Descriptor(number), towards: 0)
+        return file
+    }
+
+    private func shrink(_ descriptor: Descriptor, towards size: Int) {
         var rest = lseek(descriptor.number, 0, SEEK_END)
-        while rest > Self.pieceGivenBack {
+        while rest > off_t(size) + Self.pieceGivenBack {
             rest -= Self.pieceGivenBack
             guard ftruncate(descriptor.number, rest) == 0 else { break }
         }
-        return file
     }
 
     private static let pieceGivenBack: off_t = 8 << 20
@@ -159,7 +164,7 @@ extension DiskError {
 }
 
 extension DiskExecutor {
-    /// Bytes that are read, or written directly, in one call: a device takes its requests in turn, and a sync of the log that
+    /// Bytes that are read in one call: a device takes its requests in turn, and a sync of the log that
     /// comes behind half a megabyte waits for it (4 to 9 ms on a slow disk).
     static let bulkBytes = 128 << 10
 
@@ -185,6 +190,7 @@ extension DiskExecutor {
             let code = posix_fallocate(descriptor.number, 0, off_t(size))
             guard code == 0 || code == EOPNOTSUPP || code == EINVAL else { throw DiskError(code, from: "fallocate", file) }
         }
+        if case .segmentDraft = file.kind, segmentWriter.isWritingInBulk, descriptor.markAsZeros(size) { return }
         // Reserved space is not enough: the first write into it would still change metadata, and cost half as much
         // again at each sync (92 to 157 microseconds at 30 KB).
         var offset = 0
@@ -264,6 +270,15 @@ extension DiskExecutor {
 }
 
 extension DiskExecutor.Descriptor {
+    /// Linux's own call, which glibc's headers hide from Swift.
+    private static let fallocate = unsafeBitCast(dlsym(nil, "fallocate"), to: (@convention(c) (Int32, Int32, off_t, off_t) -> Int32)?.self)
+
+    /// Makes the first `size` bytes read as zeros without writing them; they stay allocated. False if the file system cannot.
+    fileprivate func markAsZeros(_ size: Int) -> Bool {
+        let zeroRange: Int32 = 0x10  // FALLOC_FL_ZERO_RANGE
+        return Self.fallocate?(number, zeroRange, 0, off_t(size)) == 0
+    }
+
     /// `count` bytes from `offset`, fewer at the end of the file.
     func read(_ file: DiskFile, offset: Int, count: Int) throws(DiskError) -> Bytes {
         try Bytes(capacity: count) { (buffer) throws(DiskError) in

@@ -12,13 +12,18 @@ import Synchronization
 /// a segment is zeros (docs/internals/disk-format.md). Where a file system has no such writes all goes through the cache.
 final class SegmentWriter: Sendable {
     private struct State {
-        var direct = DirectFile()
+        var direct = DirectFile(memoryBytes: 1 << 20)
         /// The begun block that is the first of `direct`'s memory: where in the file it begins, and how many of its bytes are written.
         var tail: (start: Int, count: Int)?
+        /// A moving average of the last eight or so appends.
+        var usualBytes = 0
     }
 
     private let state = Mutex(State())
     private static let block = Format.blockBytes
+
+    /// Recent frames are so large that writing zeros ahead of them costs more than it saves on their syncs.
+    var isWritingInBulk: Bool { state.withLock { $0.usualBytes >= 128 << 10 } }
 
     /// Nothing is known of these names any more.
     func forget(_ names: [DiskFile]) {
@@ -38,6 +43,7 @@ final class SegmentWriter: Sendable {
         _ slices: [Bytes], to file: DiskFile, at offset: Int, opened: () -> DiskExecutor.Descriptor?, cached: DiskExecutor.Descriptor
     ) throws(DiskError) -> Bool {
         try state.withLock { (state) throws(DiskError) in
+            state.usualBytes += (slices.reduce(0) { $0 + $1.count } - state.usualBytes) / 8
             let tail = state.tail
             // Until it is known again.
             state.tail = nil
