@@ -59,15 +59,15 @@ import Testing
         }
         let modes = leader.raft.view.peers.filter { $0.mode == .snapshot }.map(\.id)
         #expect(modes == [4, 5], "\(leader.raft.view.peers)")
-        #expect(leader.transfers.count == 2 && leader.raft.compactionLimit == 4)
+        #expect(leader.transfers.count == 2 && leader.raft.compactionLimit() == 4)
         // Both get theirs; n3 is silent and gets none until it is heard.
         cluster.carry(from: leader)
         cluster.carry(from: leader)
         cluster.settle()
         // The log is kept for it, but not for ever.
-        #expect(leader.transfers.isEmpty && leader.raft.compactionLimit == 4)
+        #expect(leader.transfers.isEmpty && leader.raft.compactionLimit() == 4)
         cluster.run(.seconds(11))
-        #expect(leader.raft.compactionLimit == leader.raft.lastIndex)
+        #expect(leader.raft.compactionLimit() == leader.raft.lastIndex)
         #expect(cluster.oracle.breaches.isEmpty)
     }
 }

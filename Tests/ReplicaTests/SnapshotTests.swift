@@ -171,25 +171,14 @@ struct SnapshotTests {
         #expect(!again, "the leader asks again, and must find nothing in its way")
     }
 
-    @Test("a small store that wrote its keys again and again has a shorter log than one that only grew")
-    func smallStores() throws {
-        let cluster = VirtualCluster(1, newcomers: 0, seed: 1)
-        let member = cluster.electLeader()
-        fill(cluster, 40)
-        let growing = member.replica!.replica.allowedLogBytes
-        #expect(growing == member.limits.growingLogBytes)
-        fill(cluster, 360, from: 40)
-        let overwritten = member.replica!.replica.allowedLogBytes
-        // A tenth of it made keys: the snapshot of that, the log, and what stays of it are within the bound.
-        #expect(overwritten < member.limits.leastDiskBytes * 10 / 13 && overwritten > member.limits.leastDiskBytes / 3)
-    }
-
     @Test("a snapshot goes on with the log, and by itself when nothing is written")
     func pace() throws {
-        let pace = SnapshotPace(bytes: 1_000, logBytes: 500, span: 2_000, now: .zero)
-        #expect(pace.isDue(bytesDone: 0, logBytes: 500) && !pace.isDue(bytesDone: 1, logBytes: 500))
-        #expect(pace.isDue(bytesDone: 500, logBytes: 1_500) && !pace.isDue(bytesDone: 501, logBytes: 1_500))
-        #expect(pace.isDue(bytesDone: 1_000, logBytes: 2_500))
+        let pace = SnapshotPace(bytes: 1_000, log: .init(start: 500, length: 2_000), written: .init(start: 0, length: 80), now: .zero)
+        for (done, log, written) in [(0, 500, 0), (500, 1_500, 20), (750, 1_500, 60)] {
+            #expect(pace.isDue(bytesDone: done, logBytes: log, written: written))
+            #expect(!pace.isDue(bytesDone: done + 1, logBytes: log, written: written))
+        }
+        #expect(pace.isDue(bytesDone: 1_000, logBytes: 2_500, written: 0))
 
         let cluster = cluster(1)
         let member = cluster.electLeader()
@@ -214,7 +203,7 @@ struct SnapshotTests {
         var number = 0
         func part() -> Double {
             let replica = member.replica!
-            return Double(replica.replica.core.storage.logBytesSinceSnapshot) / Double(replica.replica.snapshotSpan.start)
+            return Double(replica.replica.core.storage.logBytesSinceSnapshot) / Double(replica.replica.logBudget.start)
         }
         while member.replica!.replica.view.snapshotIndex == 0 || part() < 0.5 {
             fill(cluster, 1, from: number)
@@ -232,7 +221,7 @@ struct SnapshotTests {
         let cluster = VirtualCluster(3)
         let member = cluster.members[cluster.electLeader().number % 3]
         fill(cluster, 300)
-        (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.growingLogBytes) = (6_000, 0, 0)
+        (member.limits.snapshotLogBytes, member.limits.leastDiskBytes) = (6_000, 0)
         member.limits.applyBytesPerTurn = 500
         cluster.restart(member.number, losing: .nothing)
         cluster.run(for: .seconds(3))
@@ -245,18 +234,18 @@ struct SnapshotTests {
         let cluster = VirtualCluster(3)
         let member = cluster.members[cluster.electLeader().number % 3]
         fill(cluster, 300)
-        (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.growingLogBytes) = (6_000, 0, 0)
+        (member.limits.snapshotLogBytes, member.limits.leastDiskBytes) = (6_000, 0)
         (member.limits.snapshotChunkBytes, member.limits.snapshotWorkBytes) = (700, 700)
         cluster.restart(member.number, losing: .nothing)
         cluster.run(for: .seconds(3)) { member.replica!.replica.snapshotter.snapshotNumber > 0 }
         let begun = member.replica!.replica.snapshotter.snapshotting?.pace
         let pace = try #require(begun)
-        #expect(pace.isDue(bytesDone: pace.bytes, logBytes: pace.logBytes + 1))
+        #expect(pace.isDue(bytesDone: pace.bytes, logBytes: pace.log.start + 1, written: pace.written.start))
     }
 
     @Test("no snapshot begins in a term that the disk does not know yet")
     func termOnDisk() throws {
-        let cluster = cluster(3)
+        let cluster = VirtualCluster(3)
         let leader = cluster.electLeader()
         fill(cluster, 20)
         let others = cluster.members.filter { $0.number != leader.number }
@@ -403,7 +392,6 @@ struct SnapshotTests {
 }
 
 extension Replica {
-    var allowedLogBytes: Int { snapshotter.allowedLogBytes(core) }
-    var snapshotSpan: (start: Int, length: Int) { snapshotter.snapshotSpan(core) }
+    var logBudget: LogBudget { snapshotter.budget(core) }
     var isReplayLong: Bool { snapshotter.isReplayLong(core) }
 }

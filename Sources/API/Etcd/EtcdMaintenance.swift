@@ -23,8 +23,11 @@ extension EtcdServices {
         unary("/etcdserverpb.Maintenance/Alarm") { call, message throws(Wire.DecodeFailure) in
             answer(try call.codec.decodeEtcdAlarm(message), call)
         }
-        // There is nothing to be tidied up.
-        unary("/etcdserverpb.Maintenance/Defragment") { call, _ in call.reply(Bytes()) }
+        // Nothing is fragmented, but the log still holds deleted and compacted values.
+        unary("/etcdserverpb.Maintenance/Defragment") { call, _ in
+            call.store.requestSnapshot()
+            call.reply(Bytes())
+        }
         unary("/etcdserverpb.Maintenance/Hash") { call, _ in
             call.reply(scanning: .inspect, hashFreshness(call)) { keyspace, header in
                 Wire.Codec().encodeEtcdHash(keyspace.etcdHash(at: keyspace.revision), header)

@@ -87,6 +87,7 @@ public struct Replica: ~Copyable {
         features.note(&turn.greetings)
         core.hearPeers(&turn)
         if case .some = turn.snapshotWork, let work = turn.snapshotWork.take() { snapshotter.finish(work, &core) }
+        if exchange(&turn.wantsSnapshot, with: false) { snapshotter.request(core) }
         sender.settle(&turn.snapshotsSent, &scrubber, &core)
         for read in turn.snapshotReads {
             core.storage.readSnapshot(request: read.id, index: read.index, offset: read.offset, count: read.count)

@@ -34,8 +34,7 @@ struct ReplicaCore: ~Copyable {
         set { raftEffects.wantsEvents = newValue }
     }
 
-    /// Of all entries so far, in the unit of `Keyspace.work`. A small entry may write a large value anew.
-    var effort: Int { keyspace.work + keyspace.bytesWritten / 256 }
+    var effort: Int { keyspace.effort }
     /// What a local read tells beside its answer. A message that came in this turn is heard after it.
     var age: LocalAge { LocalAge(appliedIndex: keyspace.appliedIndex, leaderHeard: raft.leaderHeard(before: now)) }
     var hasOtherMembers: Bool { raft.configuration.members.count > 1 }
@@ -67,4 +66,9 @@ struct ReplicaCore: ~Copyable {
             frozen, term: term, configurationIndex: placed.index, configuration: placed.configuration.encode(),
             chunkBytes: chunkBytes, succession: succession, sabotage: limits.sabotage)
     }
+}
+
+extension Keyspace {
+    /// Of all entries so far, in the unit of `Keyspace.work`. A small entry may write a large value anew.
+    var effort: Int { work + bytesWritten / 256 }
 }

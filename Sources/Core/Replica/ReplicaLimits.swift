@@ -56,16 +56,19 @@ public struct ReplicaLimits: Sendable {
     public var diskPercent = 270
     /// But so many bytes, less two and a half times the state: a store of few keys has a log that is worth to be read.
     public var leastDiskBytes = 128 << 20
-    /// A store that grows may have more of it: so many bytes, or as much as the last snapshot.
-    public var growingLogBytes = 96 << 20
+    /// A snapshot of a growing store frees no space. It is taken to bound replay: the log may be this many times the last snapshot.
+    public var logPerSnapshot = 4
+    /// The member's memory budget. Snapshots hurry when the store leaves little of it.
+    public var memoryBytes = Int.max
     /// How many entries stay in the log behind a snapshot at most, for followers a little behind; and of how many bytes: a
-    /// sixteenth of the snapshot, between these two.
+    /// sixteenth of the snapshot, and at least this.
     public var keptEntries = 100_000
     public var leastKeptLogBytes = 2 << 20
-    public var keptLogBytes = 32 << 20
-    /// A member that catches up, from a snapshot or without one, keeps the log from where it is, up to so many bytes; with more
-    /// than that it is sent a snapshot.
+    /// A member that catches up, from a snapshot or without one, keeps the log from where it is, up to so many bytes or the
+    /// size of the snapshot; with more than that it is sent a snapshot.
     public var keptLogBytesForOthers = 512 << 20
+    /// A silent member may be restarting. The log is kept for as long as loading the snapshot takes at this rate.
+    public var restartBytesPerSecond = 20 << 20
     /// Payload of one chunk of a snapshot at most.
     public var snapshotChunkBytes = SnapshotFormat.chunkBytes
     /// Bytes of one piece of the work of encoding. More than a millisecond of it keeps the loop waiting where processors are few.
@@ -74,6 +77,8 @@ public struct ReplicaLimits: Sendable {
     public var snapshotBacklogBytes = 4 << 20
     /// How long a snapshot waits for the log to grow before it goes on all the same.
     public var snapshotPause = Interval.milliseconds(12)
+    /// At that pace a snapshot of this size takes one to three minutes. Multiples of it pause less, and so take no longer.
+    public var longSnapshotBytes = 4 << 30
     /// After so long without a write it pauses no more: no writer feels it, and a restart or a newcomer is quicker once it is done.
     public var snapshotQuiet = Interval.milliseconds(250)
     /// After so long without a write a leader asks for a snapshot early, if the log has so many bytes and an eighth of the last one's.

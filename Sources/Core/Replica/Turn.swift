@@ -32,6 +32,8 @@ public struct Turn: Sendable {
     public var electionTimerExpires = false
     /// Another member says that the configuration of this entry is committed and has taken this one out.
     public var removedAt: Index?
+    /// An operator asks for a snapshot.
+    public var wantsSnapshot = false
     /// The end of `ReplicaEffects.snapshotWork`.
     public var snapshotWork: SnapshotWork.Done?
     /// `ReplicaEffects.longEntry` has run.
@@ -54,6 +56,7 @@ public struct Turn: Sendable {
         requests.isEmpty && messages.isEmpty && partFrom == nil && forwardResults.isEmpty && unreachable.isEmpty
             && greetings.isEmpty && watches.isEmpty && hungUp.isEmpty && removedAt == nil && !electionTimerExpires && snapshotWork == nil
             && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty && fetches.isEmpty && !hasLongEntryRun
+            && !wantsSnapshot
     }
 }
 

@@ -28,7 +28,10 @@ extension Storage {
     }
 
     /// What the group's frames take that are not only there to be written over.
-    public var neededLogBytes: Int { spans.reduce(0) { $1.last < firstIndex ? $0 : $0 + $1.bytes } }
+    public var neededLogBytes: Int { logBytes(from: firstIndex) }
+
+    /// What the group's frames take in the segments that hold `index` or later entries. O(segments).
+    public func logBytes(from index: Index) -> Int { spans.reduce(0) { $1.last < index ? $0 : $0 + $1.bytes } }
 
     /// Of a new one, by the size of the store.
     public var usualSegmentBytes: Int { limits.segmentBytes(ofSnapshot: snapshot?.length ?? 0) }
@@ -49,8 +52,11 @@ extension Storage {
     /// What only waits to be written over goes: nothing has been written for long, or space is wanted.
     var givesSpaceBack: Bool { disk.isIdle || isFull || snapshotLacksSpace }
 
-    func addWishes(to wishes: inout LogWishes) {
-        if let needed = spans.first(where: { $0.last >= firstIndex }) { wishes.neededFrom = min(wishes.neededFrom, needed.number) }
+    mutating func addWishes(to wishes: inout LogWishes) {
+        while coveredSpans < spans.count - 1, spans[coveredSpans].last < firstIndex { coveredSpans += 1 }
+        if coveredSpans < spans.count, spans[coveredSpans].last >= firstIndex {
+            wishes.neededFrom = min(wishes.neededFrom, spans[coveredSpans].number)
+        }
         if let first = spans.first, first.last < firstIndex { wishes.readFrom = min(wishes.readFrom, reads.oldestSegment) }
         wishes.roomBytes += logRoomBytes
         wishes.snapshotBytes = max(wishes.snapshotBytes, snapshot?.length ?? 0)
@@ -64,6 +70,7 @@ extension Storage {
     mutating func forgetSegments() {
         guard let oldest = spans.first, oldest.number < disk.oldestSegment else { return }
         while let span = spans.first, span.number < disk.oldestSegment { spans.removeFirst() }
+        coveredSpans = 0
         if let first = spans.first { positions.forget(before: first.number, first: first.first) } else { positions.clear() }
     }
 }

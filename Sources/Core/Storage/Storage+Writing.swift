@@ -29,6 +29,7 @@ extension Storage {
             precondition(restartAfter <= snapshot?.index ?? 0 && truncateFrom == nil, "no snapshot for the log to follow")
             nextIndex = restartAfter.next
             firstIndex = nextIndex
+            coveredSpans = 0
             runs = [LogShape.Run(first: restartAfter, term: snapshot?.term ?? 0)]
             writtenBeforeSnapshot = writtenBytes
             reads.void(before: .init(.max))

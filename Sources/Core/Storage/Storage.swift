@@ -58,6 +58,8 @@ public struct Storage: ~Copyable {
     public internal(set) var firstIndex: Index
     /// Where the group's entries are, from the oldest segment to the one with its last frame.
     var spans: Deque<SegmentSpan>
+    /// This many of the oldest spans are known to end before `firstIndex`. A large store has too many to search in every turn.
+    var coveredSpans = 0
     /// Something was given back since the last turn: a full disk is worth a try.
     var gaveSpaceBack = false
     /// How much of the log this group wants to stay on the disk, needed or not: segments that hold nothing any more are written over. The

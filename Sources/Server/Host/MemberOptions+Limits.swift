@@ -30,6 +30,7 @@ extension MemberOptions {
 
     var fittedReplicaLimits: ReplicaLimits {
         var limits = replicaLimits
+        limits.memoryBytes = memory.bytes
         limits.quota = ownQuota
         if ownQuota > memory.quota { limits.compaction.storeBytes = memory.quota }
         limits.maxRequestBytes = buffer(16, atMost: limits.maxRequestBytes)

@@ -64,6 +64,9 @@ public final class Store {
         (engine.node.replica.firstIndex, engine.node.replica.view.durableIndex, engine.node.replica.logEnds.committed)
     }
 
+    /// At the leader, starts a snapshot on all members if it would trim the log.
+    public func requestSnapshot() { engine.input.turn.wantsSnapshot = true }
+
     /// Gives the clients what a turn has for them.
     func deliver(_ effects: borrowing NodeEffects) {
         for id in effects.queued { requests.noteQueued(id) }

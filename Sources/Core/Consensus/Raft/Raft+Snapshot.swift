@@ -28,19 +28,21 @@ extension Raft {
     /// How far the log may be cut without sending anybody a snapshot who could do without: what follows the one that is on its
     /// way to a member, or the last entry that a member has. Else one that catches up under writes never would: each snapshot
     /// would be outdated when it is there. Nil when nobody needs the log.
-    public var compactionLimit: Index? {
+    ///
+    /// - Parameter restart: how much longer than `absencePatience` a member may be silent.
+    public func compactionLimit(allowing restart: Interval = .zero) -> Index? {
         var limit: Index?
         for peer in peers {
-            if let last = lastEntry(of: peer) { limit = min(limit ?? last, last) }
+            if let last = lastEntry(of: peer, restart) { limit = min(limit ?? last, last) }
         }
         return limit
     }
 
     /// Nil for one that needs a snapshot in any case, and for one that has been silent for too long to wait for.
-    private func lastEntry(of peer: Progress) -> Index? {
+    private func lastEntry(of peer: Progress, _ restart: Interval) -> Index? {
         if peer.mode == .snapshot { return peer.transfer?.index }
         let last = peer.mode == .replicate ? peer.match : peer.next.previous
-        guard peer.farewell == nil, last >= log.baseIndex, now - peer.lastContact <= parameters.absencePatience
+        guard peer.farewell == nil, last >= log.baseIndex, now <= peer.lastContact + parameters.absencePatience + restart
         else { return nil }
         return last
     }

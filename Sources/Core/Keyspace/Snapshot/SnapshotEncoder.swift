@@ -24,7 +24,11 @@ public struct SnapshotEncoder: Sendable {
     private var stage = SnapshotFormat.ChunkKind.head
     /// Of the chunk that is being written; `stage` may be further.
     private var kind = SnapshotFormat.ChunkKind.head
-    private var isDone = false
+    /// The last chunk was given.
+    public private(set) var isDone = false
+    /// Where the payload of the chunk that is being written begins in its writer.
+    private var payloadStart = 0
+    private var changesGiven = 0
     /// The next session, and its next answer; none before the session itself is written.
     private var session = 0
     private var answer: Int?
@@ -73,8 +77,27 @@ public struct SnapshotEncoder: Sendable {
     public mutating func next() -> Bytes? {
         guard !isDone else { return nil }
         var writer = ByteWriter(capacity: SnapshotFormat.chunkHeadBytes + chunkBytes)
+        writeChunk(into: &writer)
+        return writer.finish()
+    }
+
+    /// The next chunks in one buffer; empty after the last. A piece has about `bytes` of small records, or up to four times as much
+    /// of large ones, which take less time per byte.
+    public mutating func nextPiece(bytes: Int) -> Bytes {
+        let chunk = SnapshotFormat.chunkHeadBytes + chunkBytes
+        let (most, records) = (max(4 * bytes, chunk), keysGiven + changesGiven + bytes / 512)
+        var writer = ByteWriter(capacity: most)
+        while !isDone, writer.count + chunk <= most {
+            writeChunk(into: &writer)
+            if writer.count + chunk > bytes, stage < .keys || keysGiven + changesGiven >= records { break }
+        }
+        return writer.finish()
+    }
+
+    private mutating func writeChunk(into writer: inout ByteWriter) {
         writer.writeZeros(SnapshotFormat.chunkHeadBytes)
-        while writer.count == SnapshotFormat.chunkHeadBytes, large == nil {
+        payloadStart = writer.count
+        while writer.count == payloadStart, large == nil {
             kind = stage
             fill(&writer)
         }
@@ -83,7 +106,7 @@ public struct SnapshotEncoder: Sendable {
             writer.write(rest[0..<part])
             large = part < rest.count ? rest[part..<rest.count] : nil
         }
-        return finish(writer, goesOn: large != nil)
+        seal(&writer, goesOn: large != nil)
     }
 
     /// Writes records until the chunk is full or their kind is at its end, and then goes on to the next kind; or puts a
@@ -117,11 +140,13 @@ public struct SnapshotEncoder: Sendable {
             while let bound = history.bound(of: walk) {
                 guard bound > room(writer) else {
                     history.write(&walk, into: &writer)
+                    changesGiven += 1
                     continue
                 }
-                guard writer.count == SnapshotFormat.chunkHeadBytes else { return }
+                guard writer.count == payloadStart else { return }
                 var whole = ByteWriter(capacity: bound)
                 history.write(&walk, into: &whole)
+                changesGiven += 1
                 large = whole.finish()
                 return
             }
@@ -135,7 +160,7 @@ public struct SnapshotEncoder: Sendable {
     }
 
     private func room(_ writer: borrowing ByteWriter) -> Int {
-        chunkBytes + SnapshotFormat.chunkHeadBytes - writer.count
+        payloadStart + chunkBytes - writer.count
     }
 
     /// Nil when it does not fit into what is left of a chunk that holds others already.
@@ -159,7 +184,7 @@ public struct SnapshotEncoder: Sendable {
     }
 
     private mutating func fillLeases(_ writer: inout ByteWriter) {
-        let limit = chunkBytes + SnapshotFormat.chunkHeadBytes
+        let limit = payloadStart + chunkBytes
         var isFull = false
         leases.forEach(after: lease) { id, terms in
             isFull = writer.count + LeaseTable.mostEncodedBytes > limit
@@ -174,7 +199,7 @@ public struct SnapshotEncoder: Sendable {
     }
 
     private mutating func fillKeys(_ writer: inout ByteWriter) {
-        let limit = chunkBytes + SnapshotFormat.chunkHeadBytes
+        let limit = payloadStart + chunkBytes
         let before = keysGiven
         while let leaf = keys.leaf {
             let first = keys.at
@@ -201,16 +226,24 @@ public struct SnapshotEncoder: Sendable {
         stage = .history
     }
 
-    private mutating func finish(_ writer: consuming ByteWriter, goesOn: Bool) -> Bytes {
-        writer.overwrite(at: 0, SnapshotFormat.magic)
-        writer.overwrite(at: 4, UInt16(head.format))
-        writer.overwrite(at: 6, kind.rawValue)
-        writer.overwrite(at: 7, UInt8(goesOn ? 1 : 0))
-        writer.overwrite(at: 8, UInt32(writer.count - SnapshotFormat.chunkHeadBytes))
-        checksum = writer.withUnsafeBytes { SnapshotFormat.checksum(of: $0, after: checksum) }
-        writer.overwrite(at: 12, checksum)
-        byteCount += UInt64(writer.count)
-        return writer.finish()
+    private mutating func seal(_ writer: inout ByteWriter, goesOn: Bool) {
+        let start = payloadStart - SnapshotFormat.chunkHeadBytes
+        writer.overwrite(at: start, SnapshotFormat.magic)
+        writer.overwrite(at: start + 4, UInt16(head.format))
+        writer.overwrite(at: start + 6, kind.rawValue)
+        writer.overwrite(at: start + 7, UInt8(goesOn ? 1 : 0))
+        writer.overwrite(at: start + 8, UInt32(writer.count - payloadStart))
+        checksum = writer.withUnsafeBytes { SnapshotFormat.checksum(of: .init(rebasing: $0[start...]), after: checksum) }
+        writer.overwrite(at: start + 12, checksum)
+        byteCount += UInt64(writer.count - start)
+    }
+}
+
+extension Keyspace {
+    /// Roughly the size of a snapshot, without sessions and users. O(1).
+    public var snapshotBytes: Int {
+        let numbersPerRecord = 12
+        return contents.map.bytes - count * StoreSpace.bytesPerRecord + (count + contents.leases.map.count) * numbersPerRecord + pastBytes
     }
 }
 

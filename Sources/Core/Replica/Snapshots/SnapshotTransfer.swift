@@ -22,20 +22,14 @@ public struct SnapshotWork: Sendable {
     /// Not `consuming`: what such a method changes on only one of its ways is never freed (Swift 6.3).
     public mutating func run() -> Done {
         guard var rest = encoder.take() else { preconditionFailure("the work was done before") }
-        var chunks: [Bytes] = []
-        var left = bytes
-        while left > 0 {
-            // With the encoder goes the frozen version, here and not on the loop.
-            guard let chunk = rest.next() else { return Done(number: number, chunks: chunks, rest: nil, checksum: rest.checksum) }
-            chunks.append(chunk)
-            left -= chunk.count
-        }
-        return Done(number: number, chunks: chunks, rest: rest, checksum: rest.checksum)
+        let piece = rest.nextPiece(bytes: bytes)
+        // With the encoder goes the frozen version, here and not on the loop.
+        return Done(number: number, piece: piece, rest: rest.isDone ? nil : rest, checksum: rest.checksum)
     }
 
     public struct Done: Sendable {
         let number: UInt64
-        let chunks: [Bytes]
+        let piece: Bytes
         /// Nil when that was all.
         let rest: SnapshotEncoder?
         /// Of all chunks so far.

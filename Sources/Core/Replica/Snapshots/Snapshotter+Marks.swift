@@ -22,10 +22,18 @@ extension Snapshotter {
         lastMark = LogPosition(index: core.raft.lastIndex.advanced(by: core.input.proposals.count), term: core.raft.term)
     }
 
+    /// An operator asks for a snapshot. The leader starts one on all members, if it would trim the log and every disk has room.
+    mutating func request(_ core: borrowing ReplicaCore) {
+        guard core.raft.role == .leader, case .none = snapshotting, !isMarkUnderWay(core), logWorthGivingBack(core),
+            core.raft.leastDiskRoom > storeSize(core).bytes / 4 * 5 + core.storage.neededLogBytes
+        else { return }
+        if core.hasOtherMembers { wantsSnapshotMark = true } else { demand() }
+    }
+
     /// When writers pause, a snapshot costs them nothing, and it spares a restart or a newcomer the long log.
     private func logBytesForMark(_ core: borrowing ReplicaCore) -> Int {
-        guard core.now - writtenAt >= core.limits.idlePause else { return snapshotSpan(core).start }
-        return min(snapshotSpan(core).start, max(core.limits.idleLogBytes, core.limits.snapshotLogBytes, core.snapshotBytes / 8))
+        guard core.now - writtenAt >= core.limits.idlePause else { return budget(core).start }
+        return min(budget(core).start, max(core.limits.idleLogBytes, core.limits.snapshotLogBytes, core.snapshotBytes / 8))
     }
 
     /// This leader has proposed a mark and not applied it yet.

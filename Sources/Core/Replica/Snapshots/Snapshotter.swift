@@ -13,8 +13,11 @@ struct Snapshotter: ~Copyable {
         var encoder: SnapshotEncoder
         /// The log asked for it.
         var isMarked: Bool
-        var pastBytes: Int
+        var size: StoreSize
+        /// `Keyspace.snapshotBytes`, `effort` and `bytesWritten` of this version.
+        var estimate: Int
         var effort: Int
+        var bytesWritten: Int
     }
 
     /// A snapshot that is being written.
@@ -23,7 +26,7 @@ struct Snapshotter: ~Copyable {
         var number: UInt64
         var point: SnapshotPoint
         var isMarked: Bool
-        var keyCount: Int
+        var estimate: Int
         var pastBytes: Int
         /// The entries before it take long to apply.
         var coversMuchWork: Bool
@@ -38,9 +41,10 @@ struct Snapshotter: ~Copyable {
         }
     }
 
-    /// How many keys the newest snapshot holds, and how many bytes of the past.
-    private(set) var keysInSnapshot = 0
-    private(set) var pastInSnapshot = 0
+    /// `Keyspace.snapshotBytes` of the newest snapshot. The next estimate is raised by what this one missed.
+    private(set) var lastEstimate = 0
+    /// Since the newest snapshot began.
+    private(set) var largestStore = StoreSize()
     /// `effort` when the newest snapshot began.
     private(set) var effortInSnapshot = 0
     private(set) var snapshotting: Snapshotting?
@@ -56,7 +60,7 @@ struct Snapshotter: ~Copyable {
     private(set) var snapshotNumber: UInt64 = 0
     /// A leader wants to send one: none of one's own is begun before.
     private var ownSnapshotAt = Instant.zero
-    /// One is to be taken whatever the thresholds say: the simulator's wish.
+    /// One is to be taken whatever the thresholds say.
     private(set) var isSnapshotDemanded = false
 
     func deadline(_ core: borrowing ReplicaCore) -> Instant {
@@ -67,9 +71,8 @@ struct Snapshotter: ~Copyable {
 
     /// The store was just loaded from a snapshot.
     mutating func noteRestored(_ keyspace: borrowing Keyspace) {
-        (keysInSnapshot, pastInSnapshot, effortInSnapshot) = (
-            keyspace.count, keyspace.pastBytes, keyspace.work + keyspace.bytesWritten / 256
-        )
+        (lastEstimate, effortInSnapshot) = (keyspace.snapshotBytes, keyspace.effort)
+        largestStore = StoreSize(bytes: lastEstimate, historyBytes: keyspace.pastBytes)
     }
 
     mutating func noteApplied(_ entry: Entry, _ core: borrowing ReplicaCore) {
@@ -82,6 +85,8 @@ struct Snapshotter: ~Copyable {
     mutating func beginIfDue(
         _ room: borrowing DiskRoom, _ scrubber: borrowing Scrubber, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
     ) {
+        let size = storeSize(core)
+        if size.bytes > largestStore.bytes { largestStore = size }
         guard core.raft.isTermDurable, snapshotting == nil, core.now >= ownSnapshotAt, !core.storage.isWritingSnapshot,
             effects.failure == nil, let frozen = nextSnapshot(room, scrubber, core)
         else { return }
@@ -97,20 +102,24 @@ struct Snapshotter: ~Copyable {
         core.storage.beginSnapshot(index: index, term: frozen.point.term)
         if core.limits.sabotage == .logCutBeforeSnapshot { core.storage.compact(through: index) }
         // A snapshot that begins late has only the room that the log has left.
-        let span = min(snapshotSpan(core).length, allowedLogBytes(core) - core.storage.logBytesSinceSnapshot)
+        let (budget, logBytes) = (lenientBudget(core), core.storage.logBytesSinceSnapshot)
+        let pace = SnapshotPace(
+            bytes: frozen.size.bytes, log: .init(start: logBytes, length: min(budget.span, budget.allowed - logBytes)),
+            written: .init(start: frozen.bytesWritten, length: pinnableBytes(core)), now: core.now)
         snapshotting = Snapshotting(
-            number: snapshotNumber, point: frozen.point, isMarked: frozen.isMarked, keyCount: frozen.encoder.head.keyCount,
-            pastBytes: frozen.pastBytes, coversMuchWork: isReplayLong(core),
-            rest: .init(frozen.encoder),
-            pace: SnapshotPace(bytes: nextSnapshotBytes(core), logBytes: core.storage.logBytesSinceSnapshot, span: span, now: core.now))
-        effortInSnapshot = frozen.effort
+            number: snapshotNumber, point: frozen.point, isMarked: frozen.isMarked, estimate: frozen.estimate,
+            pastBytes: frozen.size.historyBytes, coversMuchWork: isReplayLong(core), rest: .init(frozen.encoder), pace: pace)
+        (effortInSnapshot, largestStore) = (frozen.effort, frozen.size)
     }
 
     private mutating func nextSnapshot(_ room: borrowing DiskRoom, _ scrubber: borrowing Scrubber, _ core: borrowing ReplicaCore)
         -> FrozenSnapshot?
     {
         // A snapshot from the middle of a replay lets little of the log go. With restarts in quick succession the log would fill the disk.
-        guard core.keyspace.appliedIndex >= core.successionRecord.recovered.committed || isSnapshotDemanded else { return nil }
+        guard core.keyspace.appliedIndex >= core.successionRecord.recovered.committed || isSnapshotDemanded else {
+            if let frozenAt = marked?.bytesWritten, core.keyspace.bytesWritten - frozenAt > pinnableBytes(core) { marked = nil }
+            return nil
+        }
         let newest = max(core.raft.snapshotIndex, core.storage.snapshot?.index ?? 0)
         // The log names each mark once. So a marked snapshot skips the pause after a failed one, unless the disk is still full.
         if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, room.maySnapshot(core) || !core.storage.isFull {
@@ -134,7 +143,9 @@ struct Snapshotter: ~Copyable {
                 succession: core.successionRecord.forSnapshot(at: core.keyspace.featureLevel))
         else { return nil }
         let point = SnapshotPoint(index: encoder.head.index, term: encoder.head.term, configuration: placed, timeMs: encoder.head.timeMs)
-        return FrozenSnapshot(point: point, encoder: encoder, isMarked: isMarked, pastBytes: core.keyspace.pastBytes, effort: core.effort)
+        return FrozenSnapshot(
+            point: point, encoder: encoder, isMarked: isMarked, size: storeSize(core), estimate: core.keyspace.snapshotBytes,
+            effort: core.effort, bytesWritten: core.keyspace.bytesWritten)
     }
 
     /// Hands out the next piece of work, unless the disk is behind or it is too early for it.
@@ -142,7 +153,9 @@ struct Snapshotter: ~Copyable {
         guard let current = snapshotting, let rest = current.rest,
             core.storage.snapshotBacklogBytes < core.limits.snapshotBacklogBytes,
             core.storage.isFull || isShortOfRoom(core) || marked != nil || scrubber.health.isDamaged || core.now >= nextSnapshotPiece(core)
-                || current.pace.isDue(bytesDone: Int(rest.encoder.byteCount), logBytes: core.storage.logBytesSinceSnapshot)
+                || current.pace.isDue(
+                    bytesDone: Int(rest.encoder.byteCount), logBytes: core.storage.logBytesSinceSnapshot,
+                    written: core.keyspace.bytesWritten)
         else { return }
         let logBytes = core.storage.logBytesSinceSnapshot
         snapshotting.update {
@@ -154,7 +167,7 @@ struct Snapshotter: ~Copyable {
 
     mutating func finish(_ work: SnapshotWork.Done, _ core: inout ReplicaCore) {
         guard snapshotting?.number == work.number else { return }
-        for chunk in work.chunks { core.storage.appendToSnapshot(chunk) }
+        core.storage.appendToSnapshot(work.piece)
         snapshotting.update { $0.rest = work.rest.map { .init($0) } }
         guard work.rest == nil, let current = snapshotting else { return }
         core.storage.finishSnapshot()
@@ -165,7 +178,7 @@ struct Snapshotter: ~Copyable {
     mutating func noteDurable(_ index: Index, _ core: inout ReplicaCore) -> Bool {
         guard let current = snapshotting, current.point.index == index else { return false }
         snapshotting = nil
-        (keysInSnapshot, pastInSnapshot) = (current.keyCount, current.pastBytes)
+        lastEstimate = current.estimate
         core.input.tookSnapshot = current.point
         cutLog(behind: current.point, keepsEntries: !current.coversMuchWork, &core)
         return true
@@ -188,15 +201,16 @@ struct Snapshotter: ~Copyable {
             return
         }
         let kept = keepsEntries ? min(point.index.rawValue, UInt64(core.limits.keptEntries)) : 0
-        var through = max(Index(point.index.rawValue - kept), core.storage.firstIndex(ofLast: keptLogBytes(core)).previous)
-        if let limit = core.raft.compactionLimit, core.storage.neededLogBytes < keptLogBytesForOthers(core),
+        let budget = budget(core)
+        var through = max(Index(point.index.rawValue - kept), core.storage.firstIndex(ofLast: budget.kept).previous)
+        let restart = Interval.seconds(UInt64(core.snapshotBytes / core.limits.restartBytesPerSecond))
+        if let limit = core.raft.compactionLimit(allowing: restart), core.storage.logBytes(from: limit.next) < keptLogBytesForOthers(core),
             core.limits.sabotage != .logNotKept
         {
             through = min(through, limit)
         }
         core.input.compactThrough = min(through, point.index)
-        // As if no more keys were new: a store that has grown, and stops, has no use for more, and its disk no room.
-        core.storage.logRoomBytes = usualLogBytes(core)
+        core.storage.logRoomBytes = budget.end + budget.kept
     }
 
     /// A leader's snapshot goes before one's own; and none is begun while what was written of that is taken away, or the
