@@ -281,7 +281,7 @@ extension KeyspaceContents {
                 version: old?.nextVersion(by: next, hasHistory) ?? 1, lease: lease)
         }
         bytesWritten += key.count + value.size + Self.nodeBytes
-        return Change(key: key, previous: old, lease: lease)
+        return Change(key: key, previous: old, lease: lease, route: map.lastRoute)
     }
 
     /// `first` is the value of a key that is missing; otherwise `extend` adds to what is there, of the same kind.

@@ -34,6 +34,21 @@ extension Keyspace {
         }
     }
 
+    /// The same for the steps of a transaction.
+    @discardableResult
+    @inline(never)
+    static func touch(_ steps: ArraySlice<Operation>, in map: borrowing OrderedMap, _ history: borrowing History) -> UInt64 {
+        guard map.count >= smallestTouched else { return 0 }
+        let root = map.root
+        return withExtendedLifetime((steps, root)) {
+            var paths = steps.compactMap { $0.key?.withUnsafeBytes { Path(key: $0, node: Unmanaged.passUnretained(root)) } }
+            return paths.withUnsafeMutableBufferPointer { touch($0, history) }
+        }
+    }
+
+    /// Fewer steps have too few cache misses to overlap.
+    static let fewestTouched = 4
+
     /// Below this many keys all of it is in the cache anyway.
     private static let smallestTouched = 10_000
 
@@ -42,6 +57,8 @@ extension Keyspace {
         var node: Unmanaged<Node>
         /// What is read next: a node's heads, in the end the cell.
         var lines = UnsafeRawBufferPointer(start: nil, count: 0)
+        /// Among which of the node's keys `key` belongs, as far as is known.
+        var places = 0..<0
         var holding: UnsafePointer<Holding>?
         var lineage: UnsafePointer<Lineage>?
     }
@@ -64,11 +81,15 @@ extension Keyspace {
             sum &+= touchHeads(paths)
         }
         for at in paths.indices {
-            let key = paths[at].key
-            (paths[at].holding, paths[at].lineage) = paths[at].node._withUnsafeGuaranteedRef { $0.probable(key) }
+            let place = paths[at].places.lowerBound
+            (paths[at].holding, paths[at].lineage) = paths[at].node._withUnsafeGuaranteedRef { $0.pointers(at: place) }
         }
         for at in paths.indices {
-            paths[at].lines = paths[at].holding?.pointee.withCell { .init(rebasing: $0.prefix(1024)) } ?? .init(start: nil, count: 0)
+            // The history does not copy a large value, so only its key is read.
+            let keyLength = min(paths[at].key.count, PastChange.mostCopied)
+            paths[at].lines =
+                paths[at].holding?.pointee.withCell { $0.count > PastChange.mostCopied ? .init(rebasing: $0.prefix(keyLength)) : $0 }
+                ?? .init(start: nil, count: 0)
         }
         for at in paths.indices { sum &+= touchLines(paths[at].lines) }
         // A change is tied to the one before it.
@@ -83,6 +104,30 @@ extension Keyspace {
             paths[at].lines = paths[at].node._withUnsafeGuaranteedRef { $0.heads.withUnsafeBytes { $0 } }
         }
         for at in paths.indices { sum &+= touchLines(paths[at].lines) }
+        return sum &+ touchTies(paths)
+    }
+
+    /// Keys with a long shared prefix, like the pods of one deployment, have equal heads. All paths bisect those in step.
+    private static func touchTies(_ paths: UnsafeMutableBufferPointer<Path>) -> UInt64 {
+        for at in paths.indices {
+            let key = paths[at].key
+            paths[at].places = paths[at].node._withUnsafeGuaranteedRef { $0.ties(with: key) }
+        }
+        var sum: UInt64 = 0
+        while paths.contains(where: { $0.places.count > 1 }) {
+            for at in paths.indices where paths[at].places.count > 1 {
+                let middle = paths[at].places.middle
+                paths[at].lines = paths[at].node._withUnsafeGuaranteedRef { $0.uncountedKey(at: middle) }
+            }
+            for at in paths.indices where paths[at].places.count > 1 {
+                sum &+= UInt64(paths[at].lines.first ?? 0) &+ UInt64(paths[at].lines.last ?? 0)
+            }
+            for at in paths.indices where paths[at].places.count > 1 {
+                let (places, side) = (paths[at].places, Bytes.order(paths[at].key, paths[at].lines))
+                let low = side < 0 ? places.lowerBound : places.middle + side.signum()
+                paths[at].places = low..<(side > 0 ? places.upperBound : places.middle)
+            }
+        }
         return sum
     }
 
@@ -105,13 +150,26 @@ extension PlainSet {
 }
 
 extension Node {
-    /// The record where `key` probably stands. No comparing: a head that is equal is nearly always the key's, and
-    /// otherwise a touch was for nothing.
+    /// The places of the keys whose head is that of `key`.
     @inline(__always)
-    fileprivate func probable(_ key: UnsafeRawBufferPointer) -> (UnsafePointer<Holding>?, UnsafePointer<Lineage>?) {
+    fileprivate func ties(with key: UnsafeRawBufferPointer) -> Range<Int> {
         let head = Self.head(key, skip: prefix.count)
-        let at = heads.withUnsafeBufferPointer { Self.firstHead($0, notBefore: head) }
-        return (
+        return heads.withUnsafeBufferPointer { heads in
+            let low = Self.firstHead(heads, notBefore: head)
+            return low..<(heads[low...].firstIndex { $0 != head } ?? heads.count)
+        }
+    }
+
+    /// Valid until the node changes. Does not read the key's memory.
+    @inline(__always)
+    fileprivate func uncountedKey(at: Int) -> UnsafeRawBufferPointer {
+        if isLeaf { return records.holdings.withUnsafeBufferPointer { $0[at].withKey { $0 } } }
+        return separators.withUnsafeBufferPointer { $0[at].withUnsafeBytes { $0 } }
+    }
+
+    @inline(__always)
+    fileprivate func pointers(at: Int) -> (UnsafePointer<Holding>?, UnsafePointer<Lineage>?) {
+        (
             records.holdings.withUnsafeBufferPointer { at < $0.count ? $0.baseAddress.map { $0 + at } : nil },
             records.lineages.withUnsafeBufferPointer { at < $0.count ? $0.baseAddress.map { $0 + at } : nil }
         )
@@ -132,6 +190,10 @@ extension Node {
             return sum
         }
     }
+}
+
+extension Range<Int> {
+    fileprivate var middle: Int { (lowerBound + upperBound) / 2 }
 }
 
 extension Holding {

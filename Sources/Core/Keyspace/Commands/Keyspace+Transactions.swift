@@ -171,7 +171,11 @@ extension KeyspaceContents {
     ) throws(OperationFailure) -> (results: [OperationResult], succeeded: Bool) {
         let succeeded = course.nextBranch()
         var results: [OperationResult] = []
-        for (number, operation) in (succeeded ? transaction.operations : transaction.otherwise).enumerated() {
+        let operations = succeeded ? transaction.operations : transaction.otherwise
+        for (number, operation) in operations.enumerated() {
+            if number % Keyspace.touchAhead == 0, operations.count - number >= Keyspace.fewestTouched {
+                Keyspace.touch(operations[number...].prefix(Keyspace.touchAhead), in: map, history)
+            }
             let result: OperationResult
             if case .transact(let inner) = operation {
                 let (parts, succeeded) = try apply(inner, at: place ?? number, &course)

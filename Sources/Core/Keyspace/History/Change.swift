@@ -11,6 +11,8 @@ struct Change {
     var lease: UInt64 = 0
     /// That lease is new, and the key's own.
     var ttlMs: UInt64?
+    /// Where the new record was put.
+    var route: OrderedMap.Route?
     /// When set, this stands for many deletions, and the other fields mean nothing.
     private(set) var run: Run?
 

@@ -20,7 +20,7 @@ extension OrderedMap {
     /// Keeps what a key was before an entry changed it. Other changes of the key by the same entry are known by then.
     fileprivate mutating func remember(_ change: Change, isOnly: Bool, revision: UInt64, timeMs: UInt64, in history: inout History) {
         let grownBy = isOnly ? change.grownBy : nil
-        let exists = edit(change.key, &history) { now, history in
+        let exists = edit(change.key, along: change.route, &history) { now, history in
             if !isOnly, history.hasChange(now.last, of: revision) { return }
             now.lineage.last = change.withPrevious {
                 history.add($0, $1, revision: revision, timeMs: timeMs, grownBy: grownBy, isOnly: isOnly)

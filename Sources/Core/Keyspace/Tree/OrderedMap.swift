@@ -9,6 +9,20 @@ struct OrderedMap: Sendable {
     private(set) var root = Node()
     /// What the records count against the quota.
     private(set) var bytes = 0
+    /// Where the last `update` found or put its key.
+    private(set) var lastRoute = Route()
+
+    /// The place taken in each node from the root down, a byte for each. Only a hint: insertions and removals move records.
+    struct Route {
+        private var places: UInt64 = 0
+
+        fileprivate mutating func prepend(_ place: Int) { places = places << 8 | UInt64(place) }
+
+        fileprivate mutating func next() -> Int {
+            defer { places >>= 8 }
+            return Int(places & 0xff)
+        }
+    }
 
     init() {}
 
@@ -45,23 +59,25 @@ struct OrderedMap: Sendable {
     mutating func update<E: Error>(
         _ key: Bytes, _ make: (Record?) throws(E) -> Record
     ) throws(E) -> Record? {
-        var added = 0
-        let (old, split) = try Self.update(&root, key) { (old) throws(E) in
+        var (added, route) = (0, Route())
+        let (old, split) = try Self.update(&root, key, &route) { (old) throws(E) in
             let record = try make(old)
             added = record.quotaBytes
             return record
         }
+        lastRoute = route
         bytes += added - (old?.quotaBytes ?? 0)
         if let split { root = Node(separator: split.separator, root, split.right) }
         return old
     }
 
     private static func update<E: Error>(
-        _ node: inout Node, _ key: Bytes, _ make: (Record?) throws(E) -> Record
+        _ node: inout Node, _ key: Bytes, _ route: inout Route, _ make: (Record?) throws(E) -> Record
     ) throws(E) -> (old: Record?, split: Node.Split?) {
         own(&node)
         if node.isLeaf {
             let (at, found) = node.locate(key)
+            route.prepend(at)
             if found {
                 let old = node.records[at]
                 node.records[at] = try make(old)
@@ -72,7 +88,8 @@ struct OrderedMap: Sendable {
             return (nil, node.splitIfOver(insertedAt: at))
         }
         let at = node.child(for: key)
-        let (old, split) = try update(&node.children[at], key, make)
+        let (old, split) = try update(&node.children[at], key, &route, make)
+        route.prepend(at)
         if old == nil { node.noteRecords(1) }
         guard let split else { return (old, nil) }
         node.insert(split.right, behind: split.separator, at: at + 1)
@@ -122,6 +139,23 @@ struct OrderedMap: Sendable {
                 }
             }
         }
+    }
+
+    /// The same, without a search if `route` still leads to the key.
+    mutating func edit<Context>(
+        _ key: Bytes, along route: Route?, _ context: inout Context, _ change: (inout Record, inout Context) -> Void
+    ) -> Bool {
+        guard var route else { return edit(key, &context, change) }
+        func follow(_ node: inout Node) -> Bool {
+            let at = route.next()
+            guard at < node.count else { return false }
+            Self.own(&node)
+            guard node.isLeaf else { return follow(&node.children[at]) }
+            guard key.withUnsafeBytes({ key in node.withKey(at) { Bytes.order(key, $0) } }) == 0 else { return false }
+            change(&node.records[at], &context)
+            return true
+        }
+        return follow(&root) || edit(key, &context, change)
     }
 
     /// A key was put into a leaf that had room: the branches above it have a record more.
@@ -198,6 +232,18 @@ struct OrderedMap: Sendable {
         }
     }
 
+    /// Visits the leaves of a range in order, each with the places of the range's records, until `visit` says false.
+    func forEachLeaf(from start: Bytes, before end: Bytes?, _ visit: (Records, Range<Int>) -> Bool) {
+        func descend(_ node: Node, _ start: Bytes?, _ end: Bytes?) -> Bool {
+            if node.isLeaf {
+                return visit(node.records, (start.map { node.locate($0).index } ?? 0)..<(end.map { node.locate($0).index } ?? node.count))
+            }
+            let (first, last) = (start.map { node.child(for: $0) } ?? 0, end.map { node.child(for: $0) } ?? node.count - 1)
+            return (first...last).allSatisfy { descend(node.children[$0], $0 == first ? start : nil, $0 == last ? end : nil) }
+        }
+        if end.map({ start < $0 }) ?? true { _ = descend(root, start, end) }
+    }
+
     /// Visits the records at and behind `key` in order, until `visit` says false.
     func forEach(from key: Bytes, _ visit: (Record) -> Bool) {
         _ = Self.forEach(root, from: key, excluding: false, visit)
@@ -216,6 +262,9 @@ struct OrderedMap: Sendable {
             if let key {
                 let (at, found) = node.locate(key)
                 first = found && excluding ? at + 1 : at
+            } else {
+                // A scan that gets past its first leaf is likely to read all of this one.
+                node.touchRecords(1)
             }
             for at in first..<node.records.count where !visit(node.records[at]) { return false }
             return true
