@@ -42,17 +42,8 @@ public struct FrozenKeyspace: Sendable {
         return entries
     }
 
-    /// How many keys a scan gives: of now all of them, in O(log n); of the past those among the next `maxLooked`.
-    public func count(_ scan: inout KeyScan, maxLooked: Int) -> Int {
-        if scan.revision == 0 || scan.revision == revision { return scan.countAll(in: contents) }
-        var budget = maxLooked
-        var count = 0
-        scan.next(in: contents, maxKeys: maxLooked, maxBytes: .max, &budget) { _ in
-            count += 1
-            return 0
-        }
-        return count
-    }
+    /// How many keys a scan gives. The current count takes one call, in O(log n); for an earlier one, add up calls until the scan ends.
+    public func count(_ scan: inout KeyScan, maxLooked: Int) -> Int { scan.count(in: contents, maxLooked: maxLooked) }
 }
 
 extension FrozenKeyspace {

@@ -31,12 +31,13 @@ struct KeyspaceContents: Sendable {
             precondition(command.isReadOnly, "a write was asked for as a read")
             // It changes nothing, and so copies nothing but a few references.
             var copy = self
+            copy.ceilings.isLogged = false
             let outcome = copy.apply(command, tellsHistory: true, wantsResult: true)
             spent += copy.work - work
             return outcome
         case .single(let operation):
-            if history.hasWaste { spent += tombstones(seenBy: operation) }
             do throws(OperationFailure) {
+                if history.hasWaste { spent += try unswept(seenBy: operation) }
                 let result = try read(operation, looked: &spent)
                 spent += result.work
                 return Outcome(revision: revision, result: .single(result))
@@ -45,6 +46,13 @@ struct KeyspaceContents: Sendable {
                 return Outcome(revision: revision, result: .failed(error))
             }
         }
+    }
+
+    /// Compacted tombstones count towards no budget, so a range among very many is left to a frozen keyspace.
+    private func unswept(seenBy operation: Operation) throws(OperationFailure) -> Int {
+        let count = tombstones(seenBy: operation)
+        if case .range = operation, count > Condition.costCeiling { throw OperationFailure(operation: 0, reason: .looksTooMuch) }
+        return count
     }
 
     /// `looked` grows by the keys that it looks at, also when it fails or gives back few of them.
@@ -57,7 +65,7 @@ struct KeyspaceContents: Sendable {
             guard left >= 0 else { throw OperationFailure(operation: 0, reason: .looksTooMuch) }
             var budget = RangeQuery.mostLookedAt
             defer { looked += RangeQuery.mostLookedAt - budget }
-            return try read(query, at: 0, &budget)
+            return .range(try find(query, at: 0, maxBytes: Outcome.resultCeiling, isLogged: false, &budget))
         case .past(let revision, let operation):
             var budget = Condition.costCeiling
             defer { looked += Condition.costCeiling - budget }

@@ -28,9 +28,17 @@ extension Store {
             // To etcd's clients no store has revision 0.
             if outcome.revision == 0, call.dialect != .native, call.store.cluster.isFounding { return call.store.afterFounding(again) }
             guard call.exchange.hasRoom(forBytes: outcome.size) else { return call.exchange.whenRoom(again) }
+            if case .single(.range(let query)) = command, case .single(.range(let page)) = outcome.result {
+                call.store.pagedLists.note(page, of: query, current: outcome.revision)
+            }
             then(outcome, freshness == .local ? answer.age : nil)
         }
-        requests.submit(.read(command, freshness), for: call, waiter)
+        requests.submit(.read(resuming(command), freshness), for: call, waiter)
+    }
+
+    private func resuming(_ command: Command) -> Command {
+        guard case .single(.range(let query)) = command, query.revision > 0 else { return command }
+        return .single(.range(pagedLists.resuming(query)))
     }
 
     /// Waits until this member has applied every write that was acknowledged before.
@@ -64,12 +72,14 @@ extension Store {
 
     /// Finds a range of any size and order, off the loop.
     public func find(_ call: Call, _ query: RangeQuery, _ freshness: Freshness, then: @escaping (FoundRange) -> Void) {
+        let query = pagedLists.resuming(query)
         scan(call, .read(query.keys), freshness) {
             FoundRange.search($0, query)
         } then: { [self] result in
             switch result {
             case .failure(let failure): call.fail(failure)
             case .success(let found):
+                pagedLists.note(found.page, of: query, current: found.revision)
                 pinned.add(range: found, for: call, written: engine.node.replica.bytesWritten)
                 then(found)
             }

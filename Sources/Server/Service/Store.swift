@@ -31,6 +31,7 @@ public final class Store {
     let requests: Requests
     let workers: Workers
     let pinned: PinnedVersions
+    var pagedLists = PagedLists()
     /// Set by `endStreams`. A client may open its stream again at once, so each turn ends those, too.
     private var streamsEnd: Failure?
 

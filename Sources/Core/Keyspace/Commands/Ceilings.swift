@@ -7,6 +7,8 @@ struct Ceilings: Sendable {
     var resultBytes = Outcome.resultCeiling
     /// The command runs on another thread, and may delete any number of keys.
     var isLong = false
+    /// The command comes from the log, so every member must charge it the same. A read may take shortcuts.
+    var isLogged = true
 }
 
 extension KeyspaceContents {

@@ -83,14 +83,14 @@ extension Value {
 }
 
 extension KeyPage {
-    fileprivate var listWork: Int { entries.reduce(0) { $0 + $1.value.listWork } }
+    fileprivate var listWork: Int { sum { $0.pointee.value.kind == .list ? $0.pointee.value.listWork : 0 } }
 }
 
 extension KeyspaceContents {
     /// About 0.15 s of work.
     static let mostTombstonesPassed = 500_000
 
-    /// `read` refuses a range by this estimate, so all versions must compute the same. `weigh` may change.
+    /// `read` refuses a current range by this estimate, so all versions must compute the same. `weigh` may change.
     func estimate(_ operation: Operation, _ left: inout Int) {
         switch operation {
         case .transact(let inner): estimate(inner, &left)
@@ -100,8 +100,9 @@ extension KeyspaceContents {
         case .get(let key), .append(let key, _), .appendItem(let key, _): left -= weight(ofValueOf: key)
         case .range(let query) where query.keys.only == nil:
             if query.content != .count { left -= size(of: query.keys, limit: query.order == nil && !query.isFiltered ? query.limit : 0) }
-            // A count in the past looks at every change since then.
-            if query.revision > 0, query.revision < revision { left -= Int(revision - query.revision) }
+            if query.revision > 0, query.revision < revision {
+                left -= PastCount(query.keys, at: query.revision, after: query.mark, in: self).work
+            }
         case .range(let query) where query.content == .values: left -= query.keys.only.map(weight) ?? 0
         default: break
         }

@@ -61,9 +61,14 @@ extension KeyspaceContents {
         case .transact(let inner): inner.conditions.count * Self.workPerStep + inner.sum(workBesideKeys)
         case .past(_, let inner): Condition.pastCost + tombstones(seenBy: operation) + workBesideKeys(of: inner)
         case .range(let query) where query.revision > 0:
-            Self.workPerStep + workOfAnswer(to: operation) + RangeQuery.pastCost + tombstones(seenBy: operation)
+            Self.workPerStep + workOfAnswer(to: operation) + RangeQuery.pastCost + tombstones(seenBy: operation) + changes(seenBy: query)
         default: (operation.isReadOnly ? Self.workPerStep : Self.workPerWrite) + workOfAnswer(to: operation)
         }
+    }
+
+    /// In an entry, a count in the past looks at every change since then.
+    private func changes(seenBy query: RangeQuery) -> Int {
+        query.keys.only == nil && query.revision < revision ? Int(Int32(clamping: revision - query.revision)) : 0
     }
 
     private func workOfAnswer(to operation: Operation) -> Int {

@@ -3,7 +3,7 @@ import Base
 // Entries that read and delete ranges of keys, and puts that keep what is there.
 extension KeyspaceContents {
     func read(_ query: RangeQuery, at number: Int, _ budget: inout Int) throws(OperationFailure) -> OperationResult {
-        .range(try find(query, at: number, maxBytes: ceilings.isLong ? .max : Outcome.resultCeiling, &budget))
+        .range(try find(query, at: number, maxBytes: ceilings.isLong ? .max : Outcome.resultCeiling, isLogged: ceilings.isLogged, &budget))
     }
 
     /// What a transaction looks at before its first change. The key comes first, and the lease where the put stands alone: as in etcd.

@@ -15,6 +15,8 @@ public struct RangeQuery: Hashable, Sendable {
     /// Only keys that such a revision created, and such a one last changed.
     public var created = Revisions()
     public var modified = Revisions()
+    /// From `PagedLists`. It never changes the result, and is not encoded.
+    var mark: PageMark?
 
     public struct Order: Hashable, Sendable {
         /// The numbers are etcd's.
@@ -70,7 +72,16 @@ public struct KeyPage: Hashable, Sendable {
     }
 
     /// See `OperationResult.size`.
-    var size: Int { entries.reduce(16) { $0 + $1.size } }
+    var size: Int { 16 + sum { $0.pointee.size } }
+
+    /// Lends each entry. A copy would count a reference to its value, which is a cache miss.
+    @inline(__always)
+    func sum(_ term: (UnsafePointer<KeyEntry>) -> Int) -> Int {
+        entries.withUnsafeBufferPointer { entries in
+            guard let start = entries.baseAddress else { return 0 }
+            return entries.indices.reduce(0) { $0 + term(start + $1) }
+        }
+    }
 }
 
 extension KeyEntry {
@@ -81,14 +92,14 @@ extension FrozenKeyspace {
     /// Answers a query, however much it asks for: on a thread that nobody waits for.
     public func find(_ query: RangeQuery) throws(OperationFailure) -> KeyPage {
         var budget = Int.max
-        return try contents.find(query, at: 0, maxBytes: .max, &budget)
+        return try contents.find(query, at: 0, maxBytes: .max, isLogged: false, &budget)
     }
 }
 
 extension KeyspaceContents {
     /// `budget`: how many keys and changes it may look at; it gets smaller by those that it did look at, which are the same in every
-    /// member.
-    func find(_ query: RangeQuery, at number: Int, maxBytes: Int, _ budget: inout Int) throws(OperationFailure) -> KeyPage {
+    /// member if `isLogged`.
+    func find(_ query: RangeQuery, at number: Int, maxBytes: Int, isLogged: Bool, _ budget: inout Int) throws(OperationFailure) -> KeyPage {
         if query.revision > 0 {
             if let reason = objection(to: query.revision) { throw OperationFailure(operation: number, reason: reason) }
             budget -= RangeQuery.pastCost
@@ -103,7 +114,7 @@ extension KeyspaceContents {
                 if query.content != .count, query.takes(record) { page.entries.append(KeyEntry(record)) }
             }
         } else {
-            guard let count = count(query.keys, at: revision, &budget) else {
+            guard let count = isLogged || revision == 0 ? count(query.keys, at: revision, &budget) : countPast(query, &budget) else {
                 throw OperationFailure(operation: number, reason: .looksTooMuch)
             }
             page.count = UInt64(count)

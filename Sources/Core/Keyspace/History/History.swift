@@ -18,6 +18,7 @@ struct History: Sendable {
         var timeMs: UInt64 = 0
         /// Some large value in it was appended to. A snapshot looks back at such a change when it writes the key's next one.
         var hasGrowth = false
+        var turnover: Turnover
 
         /// Large values are given back in small portions, too.
         var hasRoom: Bool { fitsAnother && cost < 1 << 20 }
@@ -194,7 +195,7 @@ extension History {
         _ change: PastChange, timeMs: UInt64, heldCost: Int = 0, _ body: (HistoryChunk, UnsafeMutableRawBufferPointer) -> Void
     ) -> UInt64 {
         if pieces.count == first || !pieces[pieces.count - 1].hasRoom {
-            pieces.append(Piece(chunk: HistoryChunk(capacity: limits.chunkBytes)))
+            beginPiece(capacity: limits.chunkBytes, timeMs: timeMs, cost: 0)
         }
         let before = pieces[pieces.count - 1].end
         let position = write(change, body)
@@ -212,7 +213,9 @@ extension History {
         let (chunk, offset) = (pieces[last].chunk, pieces[last].end)
         let position = (firstNumber + UInt64(last)) << 20 | UInt64(offset)
         link(&change, to: position)
+        change.head.earlierTurnover = pieces[last].turnover.last
         body(chunk, chunk.write(change, at: offset))
+        pieces[last].turnover.note(change.head, at: offset, in: chunk)
         pieces[last].end += change.size
         pieces[last].revision = change.revision
         if change.isGrowth { pieces[last].hasGrowth = true }
@@ -313,7 +316,8 @@ extension History {
     }
 
     mutating func beginPiece(capacity: Int, timeMs: UInt64, cost: Int) {
-        pieces.append(Piece(chunk: HistoryChunk(capacity: capacity), cost: cost, timeMs: timeMs))
+        pieces.append(
+            Piece(chunk: HistoryChunk(capacity: capacity), cost: cost, timeMs: timeMs, turnover: Turnover(after: pieces.last?.turnover)))
         self.cost += cost
     }
 

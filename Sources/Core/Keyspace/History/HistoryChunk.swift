@@ -60,6 +60,11 @@ final class HistoryChunk: @unchecked Sendable {
         withCell(of: change, at: offset) { use(UnsafeRawBufferPointer(rebasing: $0[..<Int(change.keyLength)])) }
     }
 
+    /// Reads only the head of the change and its key.
+    func withKey<R>(at offset: Int, _ use: (UnsafeRawBufferPointer) -> R) -> R {
+        withKey(of: PastChange(head(at: offset)), at: offset, use)
+    }
+
     /// Key and value of the change at `offset`.
     func cell(of change: PastChange, at offset: Int) -> Bytes {
         let body = start + offset + change.bodyOffset

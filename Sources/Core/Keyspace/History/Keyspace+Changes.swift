@@ -97,12 +97,7 @@ extension History {
 
     /// Where the first change after `revision` stands, or will.
     fileprivate func place(after revision: UInt64) -> UInt64 {
-        var (low, high) = (first, pieces.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if pieces[middle].revision <= revision { low = middle + 1 } else { high = middle }
-        }
-        guard low < pieces.count else { return end }
+        guard let low = pieceIndices(after: revision).first else { return end }
         var offset = 0
         while true {
             let change = pieces[low].chunk.change(at: offset)

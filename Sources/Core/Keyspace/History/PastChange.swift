@@ -28,6 +28,8 @@ struct PastChange: BitwiseCopyable {
         var flags: Flags
         /// Counts the changes of the key, modulo 256.
         var depth: UInt8 = 0
+        /// The previous creation or deletion in the chunk. The head must stay within 16 bytes: its size decides how long history is kept.
+        var earlierTurnover: Turnover.Link = 0
     }
 
     var head: Head

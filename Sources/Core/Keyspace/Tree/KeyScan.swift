@@ -10,6 +10,8 @@ public struct KeyScan: Sendable {
     /// How many keys it may still give.
     public private(set) var remaining: UInt64
     public private(set) var isFinished = false
+    /// A count by turnover that is under way: the pieces of history still to read, and the net creations in the others.
+    private var tally: (unread: Range<Int>, created: Int)?
 
     /// The keys of a range that stand after `startAfter` (empty: from the first), at most `limit` of them (0: all).
     public init(_ keys: KeyRange, startAfter: Bytes = Bytes(), limit: UInt64 = 0, at revision: UInt64 = 0) {
@@ -81,12 +83,21 @@ public struct KeyScan: Sendable {
         after = last?.compacted() ?? after
     }
 
-    /// How many keys there are from here on, and ends. O(log n).
-    mutating func countAll(in contents: KeyspaceContents) -> Int {
-        isFinished = true
+    /// One slice of counting the keys from here on. The results add up to the count, and all slices must see the same `contents`.
+    mutating func count(in contents: KeyspaceContents, maxLooked: Int) -> Int {
         let (start, end) = keys.bounds
         let first = after.map { max(start, $0.appending(Bytes([0]))) } ?? start
-        return Int(min(UInt64(contents.map.count(from: first, before: end)), remaining))
+        let (rest, revision) = (KeyRange.span(from: first, before: end), revision == 0 ? contents.revision : revision)
+        var budget = maxLooked
+        guard PastCount(rest, at: revision, in: contents).method == .turnover else {
+            let before = remaining
+            next(in: contents, maxKeys: maxLooked, maxBytes: .max, &budget) { _ in 0 }
+            return Int(before - remaining)
+        }
+        var (unread, created) = tally ?? (contents.history.pieceIndices(after: revision), 0)
+        created += contents.history.netCreations(in: rest, after: revision, &unread, &budget)
+        (tally, isFinished) = ((unread, created), unread.isEmpty)
+        return isFinished ? min(contents.map.count(from: first, before: end) - created, Int(clamping: remaining)) : 0
     }
 
     /// The next keys alone.
