@@ -35,6 +35,30 @@ struct LargeRevisionTests {
         #expect(hall.news.allSatisfy { $0.ending == nil && $0.changes.count < 1_000 })
     }
 
+    @Test("A mass deletion in any order reaches each watcher, and is freed over several turns after its last reader")
+    func massDeletion() throws {
+        var hall = try WatchersTests.Hall()
+        hall.space.contents.history.setLimits(HistoryLimits(bytes: 1 << 20))
+        try hall.write(Self.keys.map { .set(key: $0, value: .data(Bytes(repeatElement(1, count: 600)))) })
+        let ranges: [KeyRange] = [.prefix(""), .prefix("k29"), .key("k1"), .key("k10"), .key("k999")]
+        for (id, range) in ranges.enumerated() { hall.turn(.begin(WatchID(UInt64(id)), WatchRequest(range, wantsBefore: true), from: 3)) }
+        let first = hall.space.contents.history.pieces.count
+        try hall.write(Self.keys.map { .delete(key: $0) })
+        weak let early = hall.space.contents.history.pieces[first].chunk
+        weak let late = hall.space.contents.history.pieces.last?.chunk
+        hall.turn()
+        hall.turn(.busy(0))
+        hall.space.contents.history.compact(to: 3)
+        while hall.space.hasWaste { hall.space.sweep() }
+        hall.settle()
+        for id in 1..<ranges.count { #expect(hall.keys(WatchID(UInt64(id))) == Self.keys.filter { ranges[id].contains($0) }) }
+        #expect(late != nil)
+        hall.turn(.end(0))
+        #expect(late == nil && early != nil)
+        hall.settle()
+        #expect(early == nil)
+    }
+
     @Test("A busy watcher keeps a compacted revision until much is written", arguments: [1, 40])
     func busy(mebibytes: Int) throws {
         var hall = try hall([WatchRequest(.prefix("k"), wantsBefore: true)])

@@ -74,7 +74,7 @@ struct Watchers: Sendable {
 
     var count: Int { places.count + laggards.count + busyReaders.count + early.count + busy.count }
     /// Somebody could be told more at once.
-    var hasMore: Bool { isBehind && !places.isEmpty || !laggards.isEmpty || !reports.isEmpty || !outbox.isEmpty }
+    var hasMore: Bool { isBehind && !places.isEmpty || !laggards.isEmpty || !reports.isEmpty || !outbox.isEmpty || large.isReleasing }
     /// When watchers who have heard nothing for long are told how far they are.
     var deadline: Instant { places.isEmpty && early.isEmpty ? .never : nextProgress }
 

@@ -20,6 +20,22 @@ public struct FrozenRevision: Sendable {
     fileprivate var slices: [Slice] = []
     /// The new value for each change that is not a deletion. The history itself holds only previous values.
     fileprivate var written: [KeyEntry?] = []
+    /// Shared by all copies, so that the last one can tell that it is alone.
+    private var sharing = Sharing()
+    private final class Sharing: Sendable {}
+
+    fileprivate init(revision: UInt64) { self.revision = revision }
+
+    /// Whether freeing it at once could take more than a few milliseconds.
+    public var isSlowToFree: Bool { slices.count > Self.slicesPerRelease }
+    private static let slicesPerRelease = 16
+
+    /// Frees a part, after which the revision must not be read. Returns false, and frees nothing, while another copy exists.
+    public mutating func releasePart() -> Bool {
+        guard isKnownUniquelyReferenced(&sharing) else { return false }
+        slices.removeLast(min(slices.count, Self.slicesPerRelease))
+        return true
+    }
 
     /// Whether the revision may have changed one of `keys`. O(log changes).
     public func mayChange(_ keys: KeyRange) -> Bool { !slices(for: keys).isEmpty }
@@ -51,7 +67,7 @@ public struct RevisionReader: Sendable, Equatable {
 
     public var revision: UInt64 { frozen.revision }
     public var isAtEnd: Bool { slices.isEmpty }
-    /// Whether only a few hundred changes are left to look at.
+    /// Whether at most a few thousand changes are left to look at.
     public var isShort: Bool { slices.count <= 2 }
     /// Memory that it holds for new values.
     public var ownBytes: Int { frozen.written.count * MemoryLayout<KeyEntry>.stride }
@@ -110,7 +126,7 @@ extension Keyspace {
         return left < 0
     }
 
-    /// Freezes an uncompacted revision. It compares each key, and copies nothing for a deletion.
+    /// Freezes an uncompacted revision. A piece that holds only its deletions takes O(1); in other pieces it compares each key.
     public borrowing func freeze(revision: UInt64) -> FrozenRevision {
         var frozen = FrozenRevision(revision: revision)
         let history = contents.history
@@ -135,6 +151,9 @@ extension Keyspace {
         // Keys do not move while their chunk lives.
         var lowest = chunk.withKey(of: chunk.change(at: start), at: start) { $0 }
         var highest = lowest
+        if let known = piece.turnover.massDeletion {
+            (lowest, highest, offset) = (chunk.withKey(at: known.lowest) { $0 }, chunk.withKey(at: known.highest) { $0 }, piece.end)
+        }
         for _ in 0..<FrozenRevision.changesPerSlice {
             guard offset < piece.end, chunk.head(at: offset).revision == frozen.revision else { break }
             let past = chunk.change(at: offset)
