@@ -43,6 +43,13 @@ def settle(store):
     raise Wrong("the members never have the same snapshot")
 
 
+def cut_logs(store, index):
+    """Without history the store stays small. A leader would keep a log of the store's size for the stopped member."""
+    equal(store.run("--endpoints", store.wait_for_leader().endpoint, "history", "--bytes", "0").returncode, 0)
+    wait_for("their logs are cut", lambda: store.write("k", 20, size=100_000) or min(
+        member.status().first_log_index for member in store.running) > index)
+
+
 def check_a_member_keeps_and_names_committed_entries_that_the_others_went_on_without(options):
     with Store(options.binaries, 3, *SMALL_LOG) as store:
         leader, restored, away = store.members
@@ -63,7 +70,7 @@ def check_a_member_keeps_and_names_committed_entries_that_the_others_went_on_wit
         store.start(leader)
         ends(leader, "continued without entries", "preserve those entries", "replace this member")
         # Nor does their snapshot replace them, nor a repair.
-        wait_for("their logs are cut", lambda: store.write("k", 20, size=100_000) or store.wait_for_leader().status().first_log_index > 150)
+        cut_logs(store, 150)
         store.start(leader)
         ends(leader, "continued without entries")
         flip(*find(segments(leader), "last/000000"))
@@ -93,8 +100,7 @@ def check_a_fork_is_seen_whatever_the_terms_and_after_the_others_have_cut_their_
             store.start(restored, away)
             store.write("new", 150)
             if cuts:
-                wait_for("their logs are cut", lambda: store.write("k", 20, size=100_000) or min(
-                    member.status().first_log_index for member in store.running) > 200)
+                cut_logs(store, 200)
                 store.kill()
                 store.start(restored, away)
             store.start(holder)
