@@ -121,6 +121,7 @@ extension Installation {
         machine.input.turn.now = now
         machine.input.turn.wallMs = 1_700_000_000_000 + now.nanoseconds / 1_000_000
         process.node.step(&machine.input, into: &effects)
+        if case .mustReload = effects.failure { return restart(machine) }
         if let failure = effects.failure { return report("failure", "\(machine.name) stops: \(failure)") }
         check(machine, process)
         for message in effects.group.send { send(message, from: machine, process) }
@@ -137,6 +138,12 @@ extension Installation {
             later(.milliseconds(100), on: machine) { machine.end() }
         }
         wake(machine, at: machine.input.isEmpty ? process.node.deadline : now)
+    }
+
+    private func restart(_ machine: Machine) {
+        note(machine, "restarts to load its leader's snapshot")
+        machine.end()
+        later(.milliseconds(50), on: machine) { self.start(machine) }
     }
 
     private func perform(_ operation: DiskOperation, on machine: Machine) {
