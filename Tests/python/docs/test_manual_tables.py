@@ -74,7 +74,8 @@ def metrics(cluster):
     return httpx.get(f"http://{cluster.http[0]}/metrics", timeout=30).text
 
 
-def test_settings_and_their_defaults():
+def test_settings_and_their_defaults(monkeypatch):
+    monkeypatch.delenv("SWIFTWATER_IO_THREADS", raising=False)
     printed = re.findall(r"^(?:# )?([\w-]+): *(.*?) +#", run("swiftwaterd", "--print-config").stdout, re.M)
     documented = {
         name: "".join(code_spans(default))

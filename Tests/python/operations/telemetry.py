@@ -128,6 +128,7 @@ def check_a_watch_is_no_slow_request(world):
 
 def check_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(world):
     n2 = world.members[1]
+    has_io_threads = '"io_threads":0' not in (world.directory / "n1.log").read_text()
     writes = {"swiftwater.v1.KV/Set": lambda headers: n2.kv.Set(n2.pb.SetRequest(key=b"secret", value=n2.data(b"secret")), metadata=headers),
               "POST /keys/{key}": lambda headers: world.post(1, "/keys/secret", {"type": "PUT", "value": []}, headers),
               "POST /v3/kv/put": lambda headers: world.post(1, "/v3/kv/put", {"key": "aw=="}, headers)}
@@ -138,7 +139,10 @@ def check_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(worl
         outer, inner = spans["n2"], spans["n1"]
         equal((outer.name, outer.parent_span_id, outer.kind, outer.status.code), (name, trace.parent, outer.SPAN_KIND_SERVER, 0))
         equal((inner.name, inner.parent_span_id), ("swiftwater.v1.Raft/Propose", outer.span_id))
-        true(began < outer.start_time_unix_nano < inner.start_time_unix_nano < inner.end_time_unix_nano < outer.end_time_unix_nano < ended, spans)
+        ends = [inner.end_time_unix_nano, outer.end_time_unix_nano, ended]
+        true(began < outer.start_time_unix_nano < inner.start_time_unix_nano < min(ends) and max(ends) < time.time_ns(), spans)
+        # An I/O thread reports a response after sending it, so the receiver may finish first.
+        true(has_io_threads or ends[0] < ends[1] < ends[2], spans)
         equal(attributes(outer)["swiftwater.leader"], "n1")
         true(b"secret" not in outer.SerializeToString(), outer)
 
