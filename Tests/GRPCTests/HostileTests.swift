@@ -62,15 +62,15 @@ struct HostileTests {
     @Test(
         "A client that never reads its answers is dropped, at the limit or for its silence; others go on",
         arguments: [
-            (8 << 20, "bytes of responses are unread"), (1 << 30, "keepalive ping"),
+            (8 << 20, "bytes of responses are unread", 0), (1 << 30, "keepalive ping", 0), (1 << 30, "keepalive ping", 2),
         ])
-    func neverReads(limit: Int, reason: String) async throws {
+    func neverReads(limit: Int, reason: String, ioThreads: Int) async throws {
         var options = ServerOptions()
         options.ledger = Ledger(limits: [.outbound: limit])
         options.handshakeTimeout = .seconds(2)
         options.keepaliveInterval = .seconds(1)
         options.keepaliveTimeout = .seconds(2)
-        let harness = try await Harness(options)
+        let harness = try await Harness(options, ioThreads: ioThreads)
         let channel = await harness.channel()
         let bare = Bare()
         // Windows wide open, and then four calls that are answered with more than the lower limit each.

@@ -256,7 +256,8 @@ public final class GRPCServer: @unchecked Sendable {
         core.now = loop.now
         core.lifeSigns.advance(to: core.now)
         if ledger.used(.outbound) >= SessionLink.pauseReadingAbove { core.parkStalledStreams() }
-        if core.lifeSigns.count == 0 { lifeTimer.stop() }
+        // A session is out of the wheel while its I/O thread inspects the socket.
+        if links.isEmpty { lifeTimer.stop() }
     }
 }
 
