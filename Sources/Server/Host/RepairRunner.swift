@@ -54,6 +54,8 @@ final class RepairRunner {
     let identity: Identity
     private(set) var state: State
     var onQuestion: ((Repair.Question) -> Void)?
+    /// Called for each new obstacle. One may last for a single step, so polling `state` would miss it.
+    var onObstacle: ((String) -> Void)?
     private var worker: WorkerThread<Step, State>!
     /// One for each step under way.
     private var completions = Deque<(Answer?) -> Void>()
@@ -77,6 +79,7 @@ final class RepairRunner {
     }
 
     private func finish(_ next: State) {
+        if let obstacle = next.obstacle, obstacle != state.obstacle { onObstacle?(obstacle) }
         state = next
         completions.removeFirst()(next.answer)
         for question in next.questions { onQuestion?(question) }

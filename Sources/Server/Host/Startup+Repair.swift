@@ -30,12 +30,10 @@ extension Startup {
         guard let repair else { return }
         serveRemains(on: server)
         repair.onQuestion = { [self] in ask($0, as: repair.identity) }
-        var told: String?
+        repair.onObstacle = { [log] in log.warning("the repair is blocked: \($0)") }
         var latest = (phase: progress.phase, at: loop.now)
         while repair.state.result == nil {
             let obstacle = repair.state.obstacle
-            if let obstacle, obstacle != told { log.warning("the repair is blocked: \(obstacle)") }
-            told = obstacle
             server.unknownMethod = Status(.unavailable, "this member is repairing its damaged disk\(obstacle.map { ": " + $0 } ?? "")")
             if progress.phase != latest.phase { latest = (progress.phase, loop.now) }
             if repair.isIdle {
