@@ -186,7 +186,9 @@ def check_a_repeated_warning_is_said_once_and_a_member_that_stops_tells_the_rest
     world.ping(1, trace := Trace())
     world.stop()
     trace.spans(1)
-    first, *counts = world.lines(1, "a connection was dropped")
+    # Other connections of this busy cluster may have been dropped, for reasons of their own.
+    message = max(world.lines(1, "a connection was dropped"), key=lambda line: line.get("repeated", 0))["message"]
+    first, *counts = [line for line in world.lines(1) if line["message"] == message]
     equal((first["level"], first["member"], sum(line["repeated"] for line in counts)), ("warning", "n2", 49))
     true(all(re.fullmatch(r"[-\d]{10}T[:\d]{8}\.\d{3}Z", line["time"]) for line in world.lines(1)), "times have milliseconds")
     true(world.lines(0, "became leader")[0]["term"] >= 1, "a term is a number")
