@@ -107,6 +107,7 @@ let package = Package(
         system("CJemalloc", pkgConfig: "jemalloc", apt: "libjemalloc-dev"),
         system("CYAML", pkgConfig: "yaml-0.1", apt: "libyaml-dev"),
         .target(name: "CArguments", path: "Sources/C/CArguments", publicHeadersPath: "."),
+        .target(name: "CCurl", path: "Sources/C/CCurl", publicHeadersPath: "."),
         .target(name: "CMemory", path: "Sources/C/CMemory", publicHeadersPath: "."),
         .target(name: "CProto", dependencies: ["CProtobufC"], path: "Sources/C/CProto"),
 
@@ -120,9 +121,10 @@ let package = Package(
         room("Core/Storage", ["Base", "Consensus", "LogFormat", deque]),
         room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", deque, heap]),
         room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", containers]),
+        room("Core/Archive", ["Base", "Consensus", "Keyspace", "Replica"]),
         room(
             "Tools/Simulation",
-            ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", deque, heap]),
+            ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", deque, heap]),
 
         // Edges: where the world comes in.
         busyRoom("IO/EventLoop", ["Base", "Admission", "CUV", deque]),
@@ -132,11 +134,12 @@ let package = Package(
         busyRoom("IO/Wire", ["Base", "Consensus", "Keyspace", "CProto", "CProtobufC"]),
         busyRoom("IO/Disk", ["Base", "LogFormat", "Storage", "EventLoop"]),
         room("IO/EtcdFiles", ["Base", "Keyspace", "Wire"]),
+        room("IO/ArchiveStores", ["Base", "Archive", "EventLoop", "TLS", "CCurl"]),
         busyRoom(
             "Server",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "EventLoop", "TLS",
-                "GRPC", "Wire", "Disk", "EtcdFiles", deque, logging,
+                "GRPC", "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", deque, logging,
             ]),
         busyRoom("API/Native", ["Base", "Keyspace", "Watch", "GRPC", "Wire", "Server"]),
         busyRoom("API/Etcd", ["Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "GRPC", "Wire", "Server", deque]),
@@ -152,7 +155,7 @@ let package = Package(
             "Tools",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
-                "Wire", "Disk", "EtcdFiles", "Server", "Client", "CEdit", histogram, argumentParser,
+                "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", "Server", "Client", "CEdit", histogram, argumentParser,
             ], exclude: ["Client", "ClientCompat", "Simulation"]),
         .executableTarget(
             name: "swiftwaterd",
@@ -205,6 +208,9 @@ let package = Package(
             "ReplicaTests",
             [containers, "VirtualDisk", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
             resources: [.copy("Golden")]),
+        .testTarget(
+            name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],
+            swiftSettings: settings + [.unsafeFlags(["-Onone"])]),
         tests("SimulationTests", ["Simulation", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
         tests("EventLoopTests", ["EventLoop", "Admission", "CUV", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),

@@ -105,6 +105,7 @@ struct Command: ParsableCommand {
     var ioThreads: Int?
 
     @OptionGroup var retention: RetentionFlags
+    @OptionGroup var archive: ArchiveFlags
 
     @Option(help: ArgumentHelp("Largest value, up to 15MiB. Default: --max-request-size, or 1536KiB.", valueName: "size"))
     var maxValueSize: ByteSize?
@@ -240,6 +241,7 @@ struct Command: ParsableCommand {
         options.quota = quota?.bytes
         options.ioThreads = ioThreads
         try retention.apply(to: &options)
+        try archive.apply(to: &options)
         if let memory {
             guard memory.bytes >= MemoryBudget.baseBytes / 2 else { throw .usage("--memory must be at least 64 MiB") }
             options.memory = MemoryBudget(bytes: memory.bytes)

@@ -2,22 +2,24 @@
 /// above it, and the three rooms at the heart import `Base` alone.
 enum Rooms {
     static let order = [
-        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation",
-        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "Server", "NativeAPI", "EtcdAPI", "ClientCompat", "Client",
-        "Gateway", "Tools", "swiftwaterd", "swiftwater",
+        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation",
+        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Server", "NativeAPI", "EtcdAPI", "ClientCompat",
+        "Client", "Gateway", "Tools", "swiftwaterd", "swiftwater",
     ]
-    static let pure: Set = ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Simulation"]
+    static let pure: Set = [
+        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation",
+    ]
     static let knowsBaseAlone: Set = ["Consensus", "Keyspace", "LogFormat"]
 
     /// An API reaches the member through `Store` alone.
     static let apis: Set = ["NativeAPI", "EtcdAPI", "Gateway"]
-    static let behindStore: Set = ["Node", "Replica", "Storage", "LogFormat", "Disk", "Simulation"]
+    static let behindStore: Set = ["Node", "Replica", "Storage", "LogFormat", "Disk", "Archive", "Simulation"]
 
     /// A sealed border: the only room that sees a C library.
     static let seals = [
         "CProto": "Wire", "CProtobufC": "Wire", "CUV": "EventLoop", "CNGHTTP2": "GRPC", "COpenSSL": "TLS", "CEdit": "Tools",
         "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CSHA256": "Base", "CCrypt": "TLS",
-        "NIOHTTP1": "HTTP", "NIOEmbedded": "HTTP",
+        "NIOHTTP1": "HTTP", "NIOEmbedded": "HTTP", "CCurl": "ArchiveStores",
     ]
 
     /// What no pure room may say: each of these brings in a clock, a generator, a thread or a device.
@@ -73,7 +75,7 @@ func importFindings(in file: SourceFile) -> [Finding] {
 /// Planted bugs: the rooms whose rules they break carry the switch, the simulator sets it, and nothing at the edges can
 /// see it, however it imports.
 func sabotageFindings(in file: SourceFile) -> [Finding] {
-    let mayKnow: Set = ["Base", "Consensus", "Keyspace", "Watch", "Storage", "Replica", "Node", "Simulation"]
+    let mayKnow: Set = ["Base", "Consensus", "Keyspace", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation"]
     guard !file.isTest, !mayKnow.contains(file.room) else { return [] }
     return file.codeLines.enumerated().compactMap { offset, line in
         guard line.contains("_spi(Sabotage)") || contains(line, "keepsBrokenLaws") else { return nil }

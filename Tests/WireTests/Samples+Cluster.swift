@@ -35,8 +35,16 @@ extension Random {
             "age_ms": json(status.history.limits.ageMs), "bytes": json(status.history.limits.bytes),
             "bytes_in_use": json(status.history.bytes),
         ]
+        var archive = Wire.ArchiveStatus()
+        (archive.url, archive.timeline, archive.problem) = (text(), text(), text())
+        (archive.revision, archive.lagMs, archive.gaps) = (number(), number(), number())
+        status.archive = archive
+        let archived: [String: Any] = [
+            "url": archive.url, "timeline": archive.timeline, "problem": archive.problem, "revision": json(archive.revision),
+            "lag_ms": json(archive.lagMs), "gaps": json(archive.gaps),
+        ]
         let fields: [String: Any] = [
-            "compacted_revision": json(status.history.compacted), "history": history,
+            "archive": archived, "compacted_revision": json(status.history.compacted), "history": history,
             "objections": status.objections.map { ["name": $0.name, "reason": $0.reason] },
             "role": status.role.rawValue, "term": json(status.term.rawValue), "leader": status.leader,
             "leader_address": status.leaderAddress, "first_log_index": json(status.firstLogIndex.rawValue),
@@ -130,6 +138,18 @@ extension Random {
         return Sample(
             "OpenSessionResponse", codec.encodeOpenSessionResponse(sessionID: id), ["session_id": json(id)]
         ) { bytes in try decoding(bytes, codec.decodeOpenSessionResponse) == id }
+    }
+
+    mutating func revisionAt(_ codec: Wire.Codec) -> [Sample] {
+        let (time, revision) = (number(), number())
+        return [
+            Sample("RevisionAtRequest", codec.encodeRevisionAtRequest(timeMs: time), ["time_ms": json(time)]) { bytes in
+                try decoding(bytes, codec.decodeRevisionAtRequest) == time
+            },
+            Sample("RevisionAtResponse", codec.encodeRevisionAtResponse(revision: revision), ["revision": json(revision)]) { bytes in
+                try decoding(bytes, codec.decodeRevisionAtResponse) == revision
+            },
+        ]
     }
 
     mutating func backupPiece(_ codec: Wire.Codec) -> Sample {

@@ -284,6 +284,7 @@ extension Random {
         samples += [historyChange(codec), compacted(codec, "SetHistoryResponse")]
         samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec), listedChange(codec)]
         samples += [setLinks(codec), dropNext(codec), heal(codec), faultState(codec), faultState(codec), faultless(codec)]
+        samples += revisionAt(codec)
         return samples
     }
 }

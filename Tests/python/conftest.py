@@ -1,4 +1,4 @@
-"""The `cluster` and `etcd` fixtures, and the collection of stand-alone test programs as one test each."""
+"""The `cluster`, `etcd` and `archiving` fixtures, and the collection of stand-alone test programs as one test each."""
 
 import os
 import subprocess
@@ -44,6 +44,18 @@ def etcd(request):
     if request.session.testsfailed > failures:
         print(rig.logs())
     rig.close()
+
+
+@pytest.fixture
+def archiving(tmp_path, monkeypatch):
+    """Starts clusters with --archive, and restores them. None of the user's AWS settings apply."""
+    from archive_rig import Rig
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    rig = Rig(programs_directory(), tmp_path)
+    with rig.stack:
+        yield rig
 
 
 class Program(pytest.Item):

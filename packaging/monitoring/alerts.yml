@@ -140,6 +140,21 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} has damaged or lost data.'
 
+      - alert: SwiftwaterArchiveBehind
+        expr: max by (job) (swiftwater_archive_lag_seconds) > 15
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The archive of the cluster {{ $labels.job }} is {{ $value | humanizeDuration }} behind.'
+
+      - alert: SwiftwaterArchiveGap
+        expr: swiftwater_archive_gaps_total > 0 unless swiftwater_archive_gaps_total offset 60m == swiftwater_archive_gaps_total
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} had discarded entries before it could archive them.'
+
       - alert: SwiftwaterFileDescriptorsLow
         expr: process_open_fds{job=~"swiftwater.*"} / process_max_fds > 0.7
         for: 10m

@@ -24,9 +24,16 @@ ETCD = {
 
 def root_filesystem(programs, licences):
     files = {f"usr/bin/{name}": (programs / name).read_bytes() for name in PROGRAMS}
-    for library in set(re.findall(r"\s(/\S+) \(0x", output("ldd", *(programs / name for name in PROGRAMS)))):
+    # The programs load libcurl when they first use S3.
+    curl = re.search(r"libcurl\.so\.4 .*=> (\S+)", output("/sbin/ldconfig", "--print-cache"))[1]
+    libraries = {curl, *re.findall(r"\s(/\S+) \(0x", output("ldd", curl, *(programs / name for name in PROGRAMS)))}
+    for library in libraries:
         files[library[1:]] = pathlib.Path(library).read_bytes()
-    for package in ["libc6", "libstdc++6", "libtinfo6"]:
+    # Not this machine's own bundle, which may hold private authorities.
+    authorities = sorted(pathlib.Path("/usr/share/ca-certificates/mozilla").glob("*.crt"))
+    files["etc/ssl/certs/ca-certificates.crt"] = b"".join(map(pathlib.Path.read_bytes, authorities))
+    owners = output("dpkg-query", "--search", *(f"*/{pathlib.Path(library).resolve().name}" for library in libraries if "/swift/" not in library))
+    for package in {"ca-certificates", *re.findall(rf"^(\S+):{ARCHITECTURE}: ", owners, re.M)}:
         files[f"usr/share/doc/{package}/copyright"] = pathlib.Path(f"/usr/share/doc/{package}/copyright").read_bytes()
     files |= {f"usr/share/doc/swiftwater/{name}": text for name, text in licences.items()} | {
         "etc/passwd": f"root:x:0:0::/:/nonexistent\nswiftwater:x:{USER}:{USER}::/{HOME}:/nonexistent\n".encode(),

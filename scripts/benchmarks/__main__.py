@@ -8,13 +8,14 @@ import subprocess
 import sys
 from pathlib import Path
 
-from . import big_state, history, hot_functions, json_api, kubernetes, load, pages, reads, requests, size, threads, tls, watch
+from . import archive, big_state, history, hot_functions, json_api, kubernetes, load, pages, reads, requests, size, threads, tls, watch
 from .rig.base import ROOT, Failure, note
 from .rig.session import Rig
 
 BENCHMARKS = {
     "kubernetes": kubernetes, "load": load, "size": size, "threads": threads, "requests": requests, "reads": reads, "json": json_api,
-    "tls": tls, "watch": watch, "history": history, "big-state": big_state, "pages": pages, "hot-functions": hot_functions,
+    "tls": tls, "watch": watch, "history": history, "big-state": big_state, "pages": pages, "archive": archive,
+    "hot-functions": hot_functions,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {
@@ -22,6 +23,7 @@ FAULT_TESTS = {
     "handover": "How long writers wait when the leader restarts gracefully.",
     "replace-all": "Replaces every member under load.",
     "storm": "Kills, partitions and failing disks, with a check of the clients' history.",
+    "archive-soak": "Leader kills and an S3 outage, then restores that are compared with a model.",
 }
 
 

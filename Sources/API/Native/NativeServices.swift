@@ -61,6 +61,10 @@ public enum NativeServices {
             try call.codec.decodeFinalizeUpgradeRequest(message)
             call.store.finalizeUpgrade(call) { call.reply(Bytes()) }
         }
+        methods.unary(Wire.Path.clusterRevisionAt) { call, message throws(Wire.DecodeFailure) in
+            let timeMs = try call.codec.decodeRevisionAtRequest(message)
+            call.reply(call.codec.encodeRevisionAtResponse(revision: call.store.cluster.revision(at: timeMs) ?? 0))
+        }
         methods.unary(Wire.Path.clusterSetHistory) { call, message throws(Wire.DecodeFailure) in
             let change = try call.codec.decodeHistoryChange(message)
             call.store.setHistory(call, change) { call.reply(call.codec.encodeCompacted(revision: $0, compacted: $1)) }

@@ -1,6 +1,6 @@
 private import CISAL
 
-/// What gRPC clients pack messages with. ISA-L unpacks.
+/// What gRPC clients pack messages with, and the archive its objects. ISA-L does the work.
 public enum Compression: Sendable {
     /// RFC 1952.
     case gzip
@@ -16,6 +16,31 @@ public enum Compression: Sendable {
 
     /// Input is taken in pieces of this size. One piece of empty blocks takes 2 ms, since each block has its own tables.
     public static let pieceBytes = 4 << 10
+
+    /// Packs at ISA-L's level 1. Nil if the result would not be shorter than `plain`.
+    public func pack(_ plain: Bytes) -> Bytes? {
+        // ISAL_DEF_LVL1_DEFAULT, a macro that Swift cannot import.
+        let scratchBytes = 276 << 10
+        let scratch = UnsafeMutablePointer<UInt8>.allocate(capacity: scratchBytes)
+        let stream = UnsafeMutablePointer<isal_zstream>.allocate(capacity: 1)
+        defer {
+            scratch.deallocate()
+            stream.deallocate()
+        }
+        isal_deflate_stateless_init(stream)
+        (stream.pointee.level, stream.pointee.level_buf, stream.pointee.level_buf_size) = (1, scratch, UInt32(scratchBytes))
+        (stream.pointee.gzip_flag, stream.pointee.end_of_stream) = (UInt16(self == .gzip ? IGZIP_GZIP : IGZIP_ZLIB), 1)
+        let packed = Bytes(capacity: plain.count) { target in
+            plain.withUnsafeBytes { source in
+                guard source.count > 1 else { return 0 }
+                stream.pointee.next_in = UnsafeMutableRawPointer(mutating: source.baseAddress)?.assumingMemoryBound(to: UInt8.self)
+                stream.pointee.next_out = target.baseAddress?.assumingMemoryBound(to: UInt8.self)
+                (stream.pointee.avail_in, stream.pointee.avail_out) = (UInt32(source.count), UInt32(source.count - 1))
+                return isal_deflate_stateless(stream) == COMP_OK ? Int(stream.pointee.total_out) : 0
+            }
+        }
+        return packed.isEmpty ? nil : packed
+    }
 
     /// Unpacks `packed`, and refuses bytes after its end: a second gzip member may hold the conditions of a transaction.
     /// Memory grows with what comes out, never with what a header promises.

@@ -35,7 +35,7 @@ extension Sabotage {
         case .syncErrorIgnored: 29
         case .directoryNotSynced: 30
         case .noPreVote: 31
-        case .answeredBeforeCommit: 32
+        case .answeredBeforeCommit, .uncommittedArchived: 32
         case .voteTwice, .voteForShorterLog, .voteByLength: 33
         case .entriesFromOlderTerm: 34
         case .commitMinusOne, .electMinusOne, .learnerCounts: 35
@@ -50,7 +50,7 @@ extension Sabotage {
         case .levelRaisedUnasked: 46
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
-        case .olderRevisionInSnapshot: 47
+        case .olderRevisionInSnapshot, .baseMisnamed, .retentionDropsBase: 47
         case .firstComeFirstServed, .watchersNotByClient: 48
         case .noReservedShare: 49
         }
@@ -145,6 +145,9 @@ extension Sabotage {
         case .firstComeFirstServed: "the scheduler serves requests in order of arrival, whichever client sent them"
         case .conversionByMajority: "a member converts its copy of etcd's data after hearing only a majority"
         case .longestCopyConverted: "the longest of etcd's logs is converted, whatever its last term"
+        case .uncommittedArchived: "entries are archived when they are in the leader's log, before they are committed"
+        case .baseMisnamed: "a base is named by the index at which it was requested, not by the one that it holds"
+        case .retentionDropsBase: "retention removes every old base, also the one that the oldest kept point starts from"
         case .watchersNotByClient: "a client gets one turn at the history for each of its watches"
         case .logNotKept: "the log is cut behind a snapshot though a member that catches up still needs it"
         case .forwardsNotSplit: "all writes that waited for a leader are forwarded in one oversized call"
@@ -244,6 +247,7 @@ extension Sabotage {
         case .keepAliveUnconfirmed, .oldLeaderEndsLeases: "etcd, issue 15247"
         case .olderRevisionInSnapshot: "etcd, issues 13766, 14685 and 17780"
         case .fullDiskCompacts: "etcd, issue 18667"
+        case .uncommittedArchived, .baseMisnamed, .retentionDropsBase: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"
         }
     }

@@ -136,4 +136,9 @@
     // Converting etcd's data
     case conversionByMajority = "conversion-by-majority"
     case longestCopyConverted = "longest-copy-converted"
+
+    // The archive
+    case uncommittedArchived = "uncommitted-archived"
+    case baseMisnamed = "base-misnamed"
+    case retentionDropsBase = "retention-drops-base"
 }

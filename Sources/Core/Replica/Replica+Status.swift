@@ -113,6 +113,11 @@ extension Replica {
         set { core.isWatched = newValue }
     }
 
+    public var neededByArchive: Index? {
+        get { core.neededByArchive }
+        set { core.neededByArchive = newValue }
+    }
+
     public var installsFrom: Instant {
         get { installer.installsFrom }
         set { installer.installsFrom = newValue }

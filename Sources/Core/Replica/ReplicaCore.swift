@@ -21,6 +21,8 @@ struct ReplicaCore: ~Copyable {
     var requestCount = 0
     var requestBytes = 0
     var budget = TurnBudget(each: 0)
+    /// The first entry that the archive still needs; nil without an archive.
+    var neededByArchive: Index?
 
     init(raft: consuming Raft, firstIndex: Index, storage: consuming Storage, limits: ReplicaLimits, now: Instant) {
         self.raft = raft

@@ -47,6 +47,7 @@ public enum Wire {
         public static let clusterBackup = "/swiftwater.v1.Cluster/Backup"
         public static let clusterSetHistory = "/swiftwater.v1.Cluster/SetHistory"
         public static let clusterFinalizeUpgrade = "/swiftwater.v1.Cluster/FinalizeUpgrade"
+        public static let clusterRevisionAt = "/swiftwater.v1.Cluster/RevisionAt"
 
         public static let raftHello = "/swiftwater.v1.Raft/Hello"
         public static let raftRequestVote = "/swiftwater.v1.Raft/RequestVote"
@@ -75,7 +76,7 @@ public enum Wire {
             leaseGrant, leaseKeepAlive, leaseRevoke, leaseTimeToLive, leaseList, mirrorFollow, authSignIn, authSignOut, authDescribe,
             authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
-            clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade,
+            clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
             raftReadIndex, raftFetch, raftChangeMembers,
         ]

@@ -1,3 +1,4 @@
+import Archive
 import Base
 import Consensus
 import Disk
@@ -26,6 +27,7 @@ public actor Member {
     private let grpc: GRPCFrontend
     private let http: (any HTTPFrontend)?
     private let credentialWatches: [CredentialWatch]
+    private let archive: ArchiveRunner?
 
     private var effects = NodeEffects()
     private var turns: TurnEnd?
@@ -49,6 +51,10 @@ public actor Member {
         telemetry = Telemetry(store, peers, server, threads.disk, tracer, wasDamaged: wasDamaged, log: log)
         grpc = GRPCFrontend(server, health, store, tracer, log: log)
         credentialWatches = options.credentialStores.map { CredentialWatch(loop, $0, log: log) }
+        archive = options.archive.map { [engine, store] in
+            ArchiveRunner(loop, engine, store.requests, $0, memoryBudget: options.memory.bytes, log: log)
+        }
+        store.cluster.archiveStatus = { [weak archive] in archive?.status }
     }
 
     /// HOST:PORT as others reach this member.
@@ -117,12 +123,16 @@ public actor Member {
         guard !engine.input.isEmpty || now >= engine.node.deadline else { return }
         if http?.takeAbandoned() == true || grpc.server.hasAbandonedCalls { store.requests.dropAbandonedWrites() }
         engine.input.turn.now = now
-        engine.input.turn.wallMs = wallMilliseconds()
+        let wallMs = wallMilliseconds()
+        engine.input.turn.wallMs = wallMs
         telemetry.willStep()
         engine.node.step(&engine.input, into: &effects)
         telemetry.didStep(since: now)
         defer { effects.removeAll() }
         if let failure = effects.failure { return fail(failure) }
+        if !engine.node.replica.isWarmingUp {
+            engine.appliedTimes.note(applied: engine.node.replica.appliedIndex, revision: engine.node.replica.revision, wallMs: wallMs)
+        }
         peers.obey(effects)
         for operation in effects.operations { threads.disk.run(operation) }
         store.deliver(effects)
@@ -163,6 +173,7 @@ public actor Member {
         telemetry.tap.close()
         for chore in chores { chore.close() }
         for watch in credentialWatches { watch.close() }
+        archive?.beginFinishing()
         grpc.updateHealth()
         // First, because a follower's requests over HTTP need the leader's connection to the gRPC server.
         var isHTTPOpen = http != nil
@@ -175,6 +186,8 @@ public actor Member {
         OneShot(loop).start(after: .seconds(1)) { [engine] in engine.input.closesQueues = true }
         await withCheckedContinuation { continuation in grpc.server.shutdown(grace: .seconds(2)) { continuation.resume() } }
         await wait(until: deadline + .milliseconds(500)) { isHTTPOpen }
+        await wait(until: min(loop.now + .seconds(1), deadline + .seconds(2))) { archive?.hasMoreToShip == true }
+        archive?.stop()
         peers.close()
         // The threads deliver their last outcomes as they stop. A turn on those would hand them new work.
         turns?.cancel()

@@ -55,6 +55,7 @@ public struct MemberOptions: Sendable {
     public var auditsData = false
     /// Of the tokens that this member issues. Nil: 12 idle hours.
     public var tokenLifetime: TokenLifetime?
+    public var archive: ArchiveOptions?
     /// Nil: no traces.
     public var traceEndpoint: TraceEndpoint?
     /// The share of requests without a traceparent that are traced.

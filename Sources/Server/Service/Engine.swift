@@ -1,3 +1,4 @@
+import Archive
 import Base
 import Consensus
 import Node
@@ -7,6 +8,7 @@ import Replica
 final class Engine {
     var node: Node
     var input = NodeInput()
+    var appliedTimes = AppliedTimes()
 
     init(_ node: consuming Node) { self.node = node }
 

@@ -54,6 +54,21 @@ extension Client {
         return Self.tidied(reports)
     }
 
+    /// The store's revision at a time, in milliseconds since 1970. Nil if no member remembers it.
+    public func revision(atMs timeMs: UInt64) async throws(ClientError) -> UInt64? {
+        // This one fails with the reason, if nobody answers.
+        var revision = try read(
+            try await call(Self.revisionAtPath, codec.encodeRevisionAtRequest(timeMs: timeMs), isSafe: true), isWrite: false,
+            codec.decodeRevisionAtResponse)
+        for member in await statusOfAll() where (try? member.answer.get()) != nil {
+            let request = codec.encodeRevisionAtRequest(timeMs: timeMs)
+            let result = await attempt(member.endpoint, Self.revisionAtPath, request, timeout: options.statusTimeout)
+            if result.isOK { revision = max(revision, try read(result.message, isWrite: false, codec.decodeRevisionAtResponse)) }
+        }
+        return revision == 0 ? nil : revision
+    }
+
+    private static let revisionAtPath = MethodPath(Wire.Path.clusterRevisionAt)
     private static let statusPath = MethodPath(Wire.Path.clusterStatus)
 
     private func learn(from status: Wire.Status) {

@@ -30,6 +30,8 @@ struct SimulateArguments: ParsableCommand {
     var duration: String?
     @Flag(help: "Clients only append, retrying until they get a response; each item must appear exactly once.")
     var appends = false
+    @Flag(help: "Members write an archive to a store that fails, and restores from it are checked.")
+    var archive = false
     @Option(help: ArgumentHelp("Plant a bug in every member, to test that the checkers find it.", valueName: "NAME")) var sabotage: String?
     @Flag(help: "With --sabotage: run the same scenario without the bug.") var uproot = false
     @Flag(help: "List the bugs that can be planted, tab-separated: NAME, pitfall, what it breaks.") var listSabotage = false
@@ -59,6 +61,7 @@ struct SimulateArguments: ParsableCommand {
         recipe.bug = try bug()
         recipe.isUprooted = uproot
         recipe.isOfAppends = appends
+        recipe.hasArchive = archive
         recipe.onlyFaults = try faultNumbers()
         return SimulateSettings(
             seeds: range, isRange: seeds != nil, recipe: recipe, shrinks: !noShrink && onlyFaults == nil, trace: trace,

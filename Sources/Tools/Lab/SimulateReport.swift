@@ -77,6 +77,9 @@ struct SimulateReport: Sendable {
             lines.insert(
                 "appends       \(count(statistics.appends, "acknowledged")), and each found once in the end", at: 2)
         }
+        if statistics.restores > 0 {
+            lines.insert("archive       \(count(statistics.restores, "restores")), each equal to the store", at: 2)
+        }
         var rest = kinds[...]
         while !rest.isEmpty {
             lines.append("              " + rest.prefix(6).joined(separator: ", "))

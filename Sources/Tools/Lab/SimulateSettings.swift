@@ -32,6 +32,7 @@ extension Recipe {
         var words = ["swiftwater", "simulate", "--seed", "\(seed)"]
         if let bug { words += ["--sabotage", bug.name] + (isUprooted ? ["--uproot"] : []) }
         if isOfAppends { words.append("--appends") }
+        if hasArchive { words.append("--archive") }
         if let members { words += ["--members", "\(members)"] }
         if let groups {
             let names = FaultGroups.named.filter { groups.contains($0.group) }.map(\.name)

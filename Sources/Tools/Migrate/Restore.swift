@@ -1,3 +1,5 @@
+import Archive
+import ArchiveStores
 import ArgumentParser
 import Base
 import Client
@@ -10,7 +12,7 @@ import Server
 struct RestoreArguments: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swiftwater restore",
-        abstract: "Create a cluster from a backup, a stopped member's data directory, or an etcd snapshot.",
+        abstract: "Create a cluster from a backup, an archive, a stopped member's data directory, or an etcd snapshot.",
         discussion: """
             Creates the data directory of a new cluster's first member. Start it with swiftwaterd --data-dir DIR, then start the other \
             members with empty directories and --join. The cluster gets a new ID, so it rejects members of the old one. Restore only one \
@@ -19,6 +21,9 @@ struct RestoreArguments: ParsableCommand {
             Keys keep their values, revisions and versions; users and roles are restored too. The store continues at a revision that the \
             old cluster cannot have reached, without history. Sessions end, and clients open new ones. DIR must be missing or empty. \
             SOURCE may be - for a backup on standard input. If the backup is damaged, reports the offset and exits with 65.
+
+            SOURCE may be the URL of an archive (swiftwaterd --archive). It is replayed to its end, or to --at or --at-revision. A point \
+            that the archive does not hold is refused, with the nearest ones.
 
             Restore from a data directory when a cluster has permanently lost its quorum, or its only member's disk is damaged. All \
             readable data is recovered, possible losses are reported, and the source is not modified. If several members survive, use \
@@ -29,22 +34,46 @@ struct RestoreArguments: ParsableCommand {
             """)
 
     @Argument(
-        help: "A backup file (- for standard input), a stopped member's data directory, or an etcd snapshot."
+        help: "A backup file (- for standard input), an archive's URL, a stopped member's data directory, or an etcd snapshot."
     ) var source: String
     @Option(help: ArgumentHelp("The new member's data directory.", valueName: "DIR")) var dataDir: String
     @Option(help: ArgumentHelp("The new member's name.", valueName: "NAME")) var name = "n1"
     @Option(help: ArgumentHelp("The new member's advertised address.", valueName: "HOST:PORT")) var advertise = "127.0.0.1:7401"
+    @Option(help: ArgumentHelp("From an archive: an RFC 3339 time with a zone, or a duration like '10m ago'.", valueName: "TIME"))
+    var at: String?
+    @Option(help: ArgumentHelp("From an archive: the revision to restore.", valueName: "N")) var atRevision: UInt64?
+    @OptionGroup var access: ArchiveAccess
 }
 
 extension RestoreArguments: Tool {
     static let showsActivity = true
 
+    static func rearranged(_ words: [String]) -> [String] { RestoreTarget.joiningAgo(words) }
+
+    /// Nil unless the source is an archive.
+    private func point() throws(UsageError) -> RestoreTarget? {
+        guard ArchiveURL.isURL(source) else {
+            guard at != nil || atRevision != nil || access.isUsed else { return nil }
+            throw UsageError(
+                "--at, --at-revision, --timeline and --archive-key-file need an archive: file:///directory or s3://bucket/prefix")
+        }
+        guard let at else { return atRevision.map(RestoreTarget.revision) ?? .latest }
+        guard atRevision == nil else { throw UsageError("use --at or --at-revision, not both") }
+        return try RestoreTarget(time: at, of: "--at")
+    }
+
     func run(in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
-        let format = before.output ?? .text
+        let (format, point) = (before.output ?? .text, try point())
         let target = try FirstMember(directory: dataDir, name: name, address: advertise)
         do throws(Failure) {
             var keyspace = Keyspace()
-            let source = try RestoreSource(self.source, bufferedNear: dataDir, into: &keyspace)
+            let source: RestoreSource
+            if let point {
+                let found = try access.restore(self.source, to: point, in: program, into: &keyspace)
+                source = RestoreSource(found.timeline, at: found.point, wanted: found.isAtEnd ? point : nil, keyspace)
+            } else {
+                source = try RestoreSource(self.source, bufferedNear: dataDir, into: &keyspace)
+            }
             return try target.make(of: keyspace, from: source, format)
         } catch {
             return error.printed
@@ -142,6 +171,18 @@ struct RestoreSource {
             origin = "cluster \(summary.head.cluster) as of entry \(index)"
         }
         (revision, keyCount, timeMs) = (keyspace.revision, keyspace.count, keyspace.logTimeMs)
+    }
+
+    /// `wanted`: the target, if `point` is the archive's end.
+    init(_ timeline: Timeline, at point: ArchivePoint, wanted: RestoreTarget?, _ keyspace: borrowing Keyspace) {
+        (index, revision, keyCount, timeMs) = (point.index, point.revision, keyspace.count, keyspace.logTimeMs)
+        origin = "timeline \(timeline) as of \(WallTime.text(point.wallMs))"
+        if case .time(let ms) = wanted, ms > point.wallMs {
+            remarks = ["the archive ends before \(WallTime.text(ms)): any writes in between were not archived"]
+        } else {
+            remarks = []
+        }
+        json = ("archive", .of([("timeline", "\(timeline)"), ("point", point.json), ("keys", keyCount)]))
     }
 
     init(etcd file: consuming BoltFile, into keyspace: inout Keyspace) throws(Failure) {

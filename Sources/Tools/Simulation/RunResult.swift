@@ -68,6 +68,8 @@ public struct Statistics: Sendable, Equatable {
     public var configurations = 0
     /// Items that were appended, acknowledged, and found once in the end; counted where there is nothing but appends.
     public var appends = 0
+    /// Restores from the archive that were compared with the members' stores.
+    public var restores = 0
     /// Entries that were committed.
     public var committed = 0
     public var virtualTime = Interval.zero

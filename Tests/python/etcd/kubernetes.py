@@ -148,6 +148,24 @@ def check_namespaces(plane):
                "the namespace is gone", seconds=60)
 
 
+def check_revert(plane):
+    """kube-apiserver compacts the history, so the archive serves. The watch is fed from its cache, which follows the store."""
+    api, cluster, maps = plane.api(), plane.cluster, "/api/v1/namespaces/undo/configmaps"
+    api("POST", "/api/v1/namespaces", {"metadata": {"name": "undo"}})
+    made = [api("POST", maps, {"metadata": {"name": f"m{i}", "labels": {"ours": "yes"}}, "data": {"n": str(i)}}) for i in range(30)]
+    api("DELETE", f"{maps}?labelSelector=ours")
+    emptied = api("GET", f"{maps}?labelSelector=ours")
+    equal(emptied["items"], [])
+    watch = plane.api().open("GET", f"{maps}?labelSelector=ours&watch=1&resourceVersion={emptied['metadata']['resourceVersion']}")
+    command = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], "revert", "/registry/configmaps/undo/m", "--yes",
+               "--to", made[-1]["metadata"]["resourceVersion"], "--from", (cluster.directory / "archive").as_uri()]
+    eventually(lambda: subprocess.run(command, capture_output=True).returncode == 0, "the archive has the revision, and the revert succeeds", 30)
+    equal([json.loads(watch.readline())["type"] for _ in made], ["ADDED"] * len(made))
+    found = api("GET", f"{maps}?labelSelector=ours")["items"]
+    equal({item["metadata"]["uid"]: item["data"] for item in found}, {item["metadata"]["uid"]: item["data"] for item in made})
+    api("PUT", f"{maps}/m0", found[0] | {"data": {"n": "changed"}})
+
+
 def check_pages(plane):
     """The pages of a list are all of one revision; once that is compacted, kube-apiserver says so."""
     api = plane.api()
@@ -304,6 +322,11 @@ def check_restart(plane):
     equal({item["metadata"]["name"] for item in plane.api()("GET", MAPS)["items"]} ^ names, set())
 
 
+class ArchivingCluster(SecureCluster):
+    def arguments(self, i):
+        return super().arguments(i) + ["--archive", (self.directory / "archive").as_uri()]
+
+
 @contextlib.contextmanager
 def members(binaries):
     """Ours have TLS, as kube-apiserver is used to; what the checks themselves ask goes without."""
@@ -314,7 +337,7 @@ def members(binaries):
     with tempfile.TemporaryDirectory(prefix="swiftwater-certs-") as directory:
         certificates = Certificates(binaries, directory + "/certs")
         certificates.make("client", "kubernetes")
-        with SecureCluster(binaries, certificates, insecure=(0, 1, 2)) as cluster:
+        with ArchivingCluster(binaries, certificates, insecure=(0, 1, 2)) as cluster:
             yield cluster
 
 
@@ -336,6 +359,7 @@ def main():
             runner.check("events end with their time to live", check_events_end, plane)
             if not isinstance(cluster, Etcd):
                 runner.check("the dashboard shows Kubernetes' objects", check_dashboard, plane)
+                runner.check("deleted ConfigMaps come back by revert", check_revert, plane)
             runner.check("nothing is lost while members are killed", check_members_killed, plane, options.seconds)
             runner.check("a new kube-apiserver finds everything", check_restart, plane)
         finally:

@@ -104,7 +104,7 @@ TEST_FILES = {
     "test_kubeadm_takeover": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver"), needs_root=True, in_ci=False),
     "test_installers": Suite(stage=Stage.LIGHT, needs_root=True, in_ci=False),
 }
-FOLDER_DEFAULTS = {"overload": Suite(), "harness": Suite(), "dropin": Suite(stage=Stage.LIGHT)}
+FOLDER_DEFAULTS = {"overload": Suite(), "harness": Suite(), "dropin": Suite(stage=Stage.LIGHT), "archive": Suite(stage=Stage.LIGHT)}
 
 # Programs that are not suites, and the command that runs each. Nothing in benchmarks/ is a suite either.
 RUN_ELSEWHERE = {

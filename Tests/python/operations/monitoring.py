@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import resource
+import shutil
 import subprocess
 import sys
 import time
@@ -46,7 +47,7 @@ class World(Cluster):
         small_disk = ["unshare", "-Urm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs -o size=128m none "$0" && exec "$@"', self.directory / "n3"]
         return (small_disk if i == 2 else []) + super().arguments(i) + [
             "--cert", f"{own}.crt", "--key", f"{own}.key", "--ca", own.with_name("ca.crt"), "--insecure", "--enable-faults", "--election-timeout", "1s",
-            "--quota", "10MiB"]
+            "--quota", "10MiB", "--archive", (self.directory / "archive").as_uri()]
 
     def command(self, *words):
         subprocess.run([self.binaries / "swiftwater", *words], cwd=self.directory, stdout=subprocess.DEVNULL, check=True)
@@ -168,6 +169,24 @@ def check_a_store_that_reaches_its_quota(world):
     world.fires("QuotaFull")
     world.command("--endpoints", world.endpoints[0], "del", "--prefix", "junk/")
     world.ends("QuotaAlmostFull")
+
+
+def check_an_archive_that_is_away_and_returns_with_a_hole(world):
+    archive, away = world.directory / "archive", world.directory / "away"
+    world.until(lambda: len(list(archive.glob("*/log/0*"))) > 2 and len(list(archive.glob("*/base/0*"))) > 0, "entries are archived")
+    archive.rename(away)
+    # A member may make it again in between.
+    while not archive.is_file():
+        shutil.rmtree(archive, ignore_errors=True)
+        with contextlib.suppress(OSError):
+            archive.write_text("")
+    world.fires("ArchiveBehind")
+    for base in away.glob("*/base/0*"):
+        base.unlink()
+    archive.unlink()
+    away.rename(archive)
+    world.fires("ArchiveGap", instance="n1")
+    world.ends("ArchiveBehind")
 
 
 def check_a_member_that_is_cut_off(world):

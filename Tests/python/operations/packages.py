@@ -108,6 +108,9 @@ def check_the_image_unpacks_and_accepts_the_settings_of_the_stateful_set():
     # This root has no /proc, so the program must see its arguments without it.
     user = ["--map-root-user"] if os.getuid() else []
     run("unshare", *user, "--root", "bundle/rootfs", "/usr/bin/swiftwaterd", "--check-config", **settings)
+    # This loads libcurl, and contacts nothing.
+    s3 = {"SWIFTWATER_ARCHIVE": "s3://b?endpoint=http://127.0.0.1:1", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "s"}
+    run("unshare", *user, "--root", "bundle/rootfs", "/usr/bin/swiftwaterd", "--check-config", **settings, **s3)
 
 
 @contextlib.contextmanager

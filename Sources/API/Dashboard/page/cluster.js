@@ -44,6 +44,7 @@ export class ClusterView {
       `Revision ${number(state.revision)}`, `${count(state.last_log_index - state.first_log_index + 1, 'entry', 'entries')} in the log`,
       state.snapshot_bytes && `snapshot ${size(state.snapshot_bytes)}`].filter(Boolean).join(' · '));
     this.drawQuota(state, health.quotaUse);
+    this.drawArchive(state?.archive);
     this.story.draw(health.time);
     this.drawCharts(health.time);
   }
@@ -55,6 +56,14 @@ export class ClusterView {
     attribute($('#quota progress'), 'value', use);
     const quota = state.quota_bytes ? ` of ${size(state.quota_bytes)} quota (${Math.floor(100 * use)}%)` : ', no quota until the upgrade is finalized';
     text($('#quota span'), `${size(state.store_bytes)}${quota} · history ${size(state.history.bytes_in_use)}`);
+  }
+
+  drawArchive(archive) {
+    $('#archive').hidden = !archive;
+    if (!archive) return;
+    text($('#archive span'), [
+      archive.url, `revision ${number(archive.revision)}`, archive.lag_ms ? `lag ${number(Math.ceil(archive.lag_ms / 1_000))} s` : 'up to date',
+      archive.gaps && count(archive.gaps, 'gap'), archive.problem].filter(Boolean).join(' · '));
   }
 
   row(name) {

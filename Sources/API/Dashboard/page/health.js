@@ -6,6 +6,7 @@ import { count, listed } from './dom.js';
 const CONNECTING_MS = 1_500;
 // A member's last messages to its peers may be this much newer than its last word to the page.
 const LAST_MESSAGES_MS = 400;
+const ARCHIVE_BEHIND_MS = 60_000;
 
 const ROLES = { FOLLOWER: 'follower', CANDIDATE: 'candidate', PRE_CANDIDATE: 'pre-candidate', LEARNER: 'learner' };
 const LOCAL_READS = 'Local reads still work but may be stale.';
@@ -129,6 +130,10 @@ export class Health {
     if (dead.length && this.leader.state) return verdict('warn', 'Degraded', this.attendance, `${say(dead, 'is', 'are')} unreachable. ${works}`);
     if (silent.length) return verdict('idle', 'Partial view', this.attendance, `This browser cannot reach ${names(silent)}. Reads and writes work.`);
     if (following.length < members.length) return verdict('warn', 'Degraded', `${say(members.filter((one) => !one.follows), 'is', 'are')} not following it`, works);
+    const archive = this.leader.state?.archive;
+    if (archive?.lag_ms > ARCHIVE_BEHIND_MS || (archive?.lag_ms && archive.problem)) {
+      return verdict('warn', 'Archive behind', this.attendance, 'Reads and writes work. A restore from the archive would lack the latest writes.');
+    }
     return verdict('good', 'Healthy', members.length > 1 ? `all ${members.length} members responding` : 'it is the only member', works);
   }
 }

@@ -52,6 +52,7 @@ extension MemberReport {
             "members": status.members.map { $0.fields + fields(about: $0) },
             "http_address": httpAddress,
             "history": ["age_ms": history.limits.ageMs, "bytes": history.limits.bytes, "bytes_in_use": history.bytes] as JSONObject,
+            "archive": status.archive?.fields,
         ]
     }
 
@@ -76,6 +77,10 @@ extension MemberReport {
 
 extension Configuration.Member {
     var fields: JSONObject { ["id": JSONIdentity(id.rawValue), "name": name, "address": address, "voter": isVoter] }
+}
+
+extension Wire.ArchiveStatus {
+    var fields: JSONObject { ["url": url, "timeline": timeline, "revision": revision, "lag_ms": lagMs, "problem": problem, "gaps": gaps] }
 }
 
 extension Wire.Role {

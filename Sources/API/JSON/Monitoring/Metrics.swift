@@ -36,6 +36,7 @@ struct Metrics {
         addAdmission()
         addStore()
         addDisk()
+        addArchive()
         addConnections()
         return page.text + EtcdMetrics(report, measured).text() + ProcessMetrics.text()
     }
@@ -134,6 +135,14 @@ struct Metrics {
         "/Watch", "KeepAlive", "/Lock", "/Campaign", "/Observe", "/Backup", "/Snapshot", "/RequestLog", "/AddServer",
         "/ServerReflectionInfo", "/lock", "/campaign", "/observe", "/add-server",
     ]
+
+    private mutating func addArchive() {
+        guard let archive = report.status.archive else { return }
+        page.add("archive_lag_seconds", .gauge, "Age of the oldest entry that is not archived.", Double(archive.lagMs) / 1_000)
+        page.add("archive_revision", .gauge, "The newest archived revision.", archive.revision)
+        page.add("archive_failing", .gauge, "1 while the last attempt to use the archive has failed.", archive.problem.isEmpty ? 0 : 1)
+        page.add("archive_gaps_total", .counter, "Times that entries were discarded before they were archived.", archive.gaps)
+    }
 
     private mutating func addStore() {
         page.add("revision", .gauge, "The store's revision.", report.status.revision)

@@ -209,6 +209,12 @@ struct Snapshotter: ~Copyable {
         {
             through = min(through, limit)
         }
+        // 0: it is not known yet where the archive ends.
+        if let needed = core.neededByArchive.map({ $0 == 0 ? core.firstIndex : $0 }), needed >= max(1, core.firstIndex),
+            core.storage.logBytes(from: needed) < keptLogBytesForOthers(core)
+        {
+            through = min(through, needed.previous)
+        }
         core.input.compactThrough = min(through, point.index)
         core.storage.logRoomBytes = budget.end + budget.kept
     }

@@ -55,8 +55,22 @@ extension Wire {
         public var storeBytes: UInt64 = 0
         /// 0: no quota is in force.
         public var quotaBytes: UInt64 = 0
+        /// Nil without `--archive`.
+        public var archive: ArchiveStatus?
 
         public var isStoreFull: Bool { quotaBytes > 0 && storeBytes >= quotaBytes }
+
+        public init() {}
+    }
+
+    /// See `ArchiveStatus` in cluster.proto.
+    public struct ArchiveStatus: Equatable, Sendable {
+        public var url = ""
+        public var timeline = ""
+        public var revision: UInt64 = 0
+        public var lagMs: UInt64 = 0
+        public var problem = ""
+        public var gaps: UInt64 = 0
 
         public init() {}
     }

@@ -39,6 +39,7 @@ extension Wire.Codec {
         (message.pointee.n_objections, message.pointee.objections) = build(status.objections.map(build))
         (message.pointee.feature_level, message.pointee.supported_feature_level) = (status.featureLevel, status.supportedFeatureLevel)
         (message.pointee.store_bytes, message.pointee.quota_bytes) = (status.storeBytes, status.quotaBytes)
+        message.pointee.archive = status.archive.map(build(archive:))
         return pack(message)
     }
 
@@ -97,6 +98,7 @@ extension Wire.Codec {
             status.isRemoved = message.removed != 0
             (status.featureLevel, status.supportedFeatureLevel) = (message.feature_level, message.supported_feature_level)
             (status.storeBytes, status.quotaBytes) = (message.store_bytes, message.quota_bytes)
+            status.archive = try message.archive?.pointee.status
             for number in 0..<message.n_lost_entries {
                 let loss = message.lost_entries[number]!.pointee
                 status.lostEntries.append(

@@ -1,3 +1,4 @@
+import Archive
 import Base
 import Consensus
 import EventLoop
@@ -26,6 +27,7 @@ public final class Cluster {
     public private(set) var leaderChanges: UInt64 = 0
     private var leaderlessSince: Instant?
     private var firstLeaderAt: Instant?
+    var archiveStatus: () -> Wire.ArchiveStatus? = { nil }
 
     init(_ loop: Loop, _ engine: Engine, options: MemberOptions) {
         (self.loop, self.engine, self.options, startedAt) = (loop, engine, options, loop.now)
@@ -129,8 +131,12 @@ public final class Cluster {
                 Wire.LostEntries(name: engine.name(of: peer.id), through: through, isRestored: peer.hasRegained))
         }
         status.objections = engine.node.objections.map(Wire.Objection.init)
+        status.archive = archiveStatus()
         return status
     }
+
+    /// The revision that this member had applied at that time; nil if it does not remember.
+    public func revision(at wallMs: UInt64) -> UInt64? { engine.appliedTimes.revision(at: wallMs) }
 }
 
 extension Configuration {

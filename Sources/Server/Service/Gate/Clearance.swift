@@ -71,7 +71,7 @@ extension Clearance {
         ],
         "swiftwater.v1.Lease": [.user: ["KeepAlive"], .data: ["Grant", "Revoke", "TimeToLive", "List"]],
         "swiftwater.v1.Cluster": [
-            .user: ["Status", "OpenSession"], .backup: ["Backup", "RequestLog"],
+            .user: ["Status", "OpenSession", "RevisionAt"], .backup: ["Backup", "RequestLog"],
             .administer: ["AddServer", "RemoveServer", "TransferLeadership", "SetHistory", "FinalizeUpgrade"],
         ],
         "swiftwater.v1.Auth": [.signIn: ["SignIn", "SignOut"], .user: ["DescribeAuth"], .root: ["ChangeAuth"]],

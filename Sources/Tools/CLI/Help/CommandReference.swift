@@ -295,7 +295,13 @@ extension CommandReference {
             name: "backup", chapter: .tools, synopsis: ["FILE [--from DATA-DIR]"], summary: "write a consistent backup to a file"),
         CommandReference(
             name: "restore", chapter: .tools, synopsis: ["SOURCE --data-dir DIR …"],
-            summary: "create a cluster from a backup, a data directory or an etcd snapshot"),
+            summary: "create a cluster from a backup, an archive, a data directory or etcd's files"),
+        CommandReference(
+            name: "archive", chapter: .tools, synopsis: ["status|verify URL"],
+            summary: "show or verify what can be restored from an archive"),
+        CommandReference(
+            name: "revert", chapter: .tools, synopsis: ["PREFIX --to TIME|REVISION …"],
+            summary: "put the keys of a prefix back as they were"),
         CommandReference(
             name: "export", chapter: .tools, synopsis: ["[PREFIX] [--file FILE]"], summary: "write keys and values as JSON Lines"),
         CommandReference(

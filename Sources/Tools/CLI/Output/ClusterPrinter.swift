@@ -43,7 +43,20 @@ struct ClusterPrinter: Sendable {
                 table.add([name, "\(report.endpoint)"], note: "unreachable: \(failure.brief)")
             }
         }
-        return Printed(lines: table.lines + upgrade.lines, code: code)
+        return Printed(lines: table.lines + upgrade.lines + Self.archiveLines(reports.compactMap(\.status)), code: code)
+    }
+
+    /// The leader knows best.
+    private static func archiveLines(_ statuses: [Wire.Status]) -> [String] {
+        let leader = statuses.filter { $0.role == .leader }.max { $0.term < $1.term }
+        guard let archive = leader?.archive ?? statuses.compactMap(\.archive).max(by: { $0.revision < $1.revision }) else { return [] }
+        func shown(_ text: String) -> String { Quoting.oneLine(Bytes(utf8: text)) }
+        let lag = archive.lagMs == 0 ? "up to date" : "lag \(Durations.fixed(Double(archive.lagMs) / 1_000, places: 2)) s"
+        var lines = ["", "archive \(shown(archive.url)): revision \(archive.revision), \(lag)"]
+        if !archive.problem.isEmpty { lines.append("  failing: \(shown(archive.problem))") }
+        if statuses.contains(where: { $0.archive?.gaps ?? 0 > 0 }) { lines.append("  it has had a gap: see swiftwater archive status") }
+        return lines
+            + statuses.filter { $0.archive == nil }.map { "  \($0.name) runs without --archive: nothing is archived while it leads" }
     }
 
     private static func quotaUse(_ status: Wire.Status) -> String {
@@ -91,12 +104,20 @@ struct ClusterPrinter: Sendable {
                 ]
             }
             if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
+            if let archive = status.archive { members.append(("archive", json(archive))) }
             if !status.lostEntries.isEmpty { members.append(("lost_entries", status.lostEntries.map(json))) }
             if !status.objections.isEmpty {
                 members.append(("objections", status.objections.map { JSONText.of([("name", $0.name), ("reason", $0.reason)]) }))
             }
         }
         return .of(members)
+    }
+
+    private static func json(_ archive: Wire.ArchiveStatus) -> JSONText {
+        .of([
+            ("url", archive.url), ("timeline", archive.timeline), ("revision", archive.revision), ("lag_ms", archive.lagMs),
+            ("problem", archive.problem), ("gaps", archive.gaps),
+        ])
     }
 
     private static func json(_ loss: Wire.LostEntries) -> JSONText {

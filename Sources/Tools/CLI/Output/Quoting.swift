@@ -22,6 +22,12 @@ enum Quoting {
         return text
     }
 
+    /// A word of a command that is to be pasted into a shell.
+    static func shellWord(_ text: String) -> String {
+        if !text.isEmpty, text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "/._-:,=@".contains($0)) }) { return text }
+        return text.unicodeScalars.allSatisfy { isShowable($0) && $0 != "'" } ? "'\(text)'" : escaped(Bytes(utf8: text))
+    }
+
     private static func isPlain(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),

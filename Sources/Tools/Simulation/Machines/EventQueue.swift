@@ -9,6 +9,7 @@ struct EventQueue: ~Copyable {
         case faultBegins, faultEnds, flap, errand, relief
         case arrival, request, answer, timeout, watcher, holder, past, bulk
         case calm, deadline, lastOrders, end
+        case archiveTick, archiveJob
     }
 
     struct Event: Comparable {

@@ -1,3 +1,4 @@
+import Archive
 import Base
 import Consensus
 import DequeModule
@@ -198,5 +199,6 @@ enum Waiter {
     case stranger(Int)
     /// The two sides of a `Flood`.
     case flooder, bystander
+    case archiver(Archiver.Lane)
     case nobody
 }

@@ -46,6 +46,8 @@ public struct Plan: Sendable {
     var hasFlood = false
     /// Whether an `Installation` follows the run.
     var hasInstallation = false
+    /// Whether the members write an archive, which is restored from during the run.
+    var hasArchive = false
 
     /// Within this time of the calm's beginning a leader leads and a new write has succeeded.
     public var liveness: Interval { .seconds(syncsTake.map { $0 > .milliseconds(500) ? 11 : 7 } ?? 5) }
@@ -112,7 +114,7 @@ public struct PlannedFault: Sendable, Equatable, CustomStringConvertible {
 /// The generators of a run: one for each part of the world, so that what one part draws changes nothing in another.
 enum Stream: UInt64 {
     case limits = 1
-    case faults, network, clients, members, disks, clocks, life, installation
+    case faults, network, clients, members, disks, clocks, life, installation, archive
 
     func seed(of run: UInt64, _ number: Int = 0) -> UInt64 {
         var mixer = SplitMix64(seed: run &* 0x9e6c_63d0_676a_9a99 ^ rawValue << 56 ^ UInt64(number) << 32)

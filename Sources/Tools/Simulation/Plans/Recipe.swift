@@ -16,6 +16,7 @@ public struct Recipe: Sendable, Equatable {
     public var isUprooted = false
     /// Clients do nothing but append (`Workload.appends`).
     public var isOfAppends = false
+    public var hasArchive = false
     /// Of the plan's faults only these, by number from 1, ascending. Nil: all. The numbers stay what they are when the
     /// storm is made shorter.
     public var onlyFaults: [Int]?
@@ -34,6 +35,7 @@ public struct Recipe: Sendable, Equatable {
 
     public var plan: Plan {
         var plan = wholePlan
+        if hasArchive { plan.hasArchive = true }
         if isOfAppends {
             plan.workload = .appends
             plan.replicaLimits.keyspace.valueSize = 64 << 10

@@ -73,6 +73,7 @@ extension Plan {
         }
         if sabotage == .ownQuotaDecidesApply || sabotage == .readPassesLongEntry { addQuotas() }
         if sabotage.isOfScheduler { addFlood() }
+        hasArchive = sabotage.isOfArchive
         if sabotage.isOfInstallation {
             hasInstallation = true
             workload.rate = 8
@@ -124,6 +125,8 @@ extension Sabotage {
 
     fileprivate var isOfScheduler: Bool { [.noReservedShare, .firstComeFirstServed, .watchersNotByClient].contains(self) }
 
+    fileprivate var isOfArchive: Bool { [.uncommittedArchived, .baseMisnamed, .retentionDropsBase].contains(self) }
+
     fileprivate var isOfInstallation: Bool {
         [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)
     }
@@ -150,6 +153,7 @@ extension Sabotage {
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
         case _ where isOfInstallation: .milliseconds(1)
+        case _ where isOfArchive: .seconds(30)
         default: .seconds(isOfScheduler ? 8 : 120)
         }
     }

@@ -86,5 +86,6 @@ extension World {
         }
         checkWatchers()
         checkPast()
+        if let archive { demandWholeArchive(archive) }
     }
 }

@@ -160,6 +160,7 @@ extension World {
         let glance = process.node.replica.glance()
         if let law = glance.brokenLaw { return report("invariant", "n\(member.number): \(law)") }
         look(at: member, process, glance)
+        if let archive { noteForArchive(member, process, archive) }
         obey(member, process)
         member.effects.removeAll()
         guard member.isUp else { return }
@@ -240,6 +241,7 @@ extension World {
         case .stranger(let number): give(answer.result, toStranger: number, of: member)
         case .flooder: give(answer, toFlooderAt: member)
         case .bystander: give(answer.result, toBystanderAt: member)
+        case .archiver(let lane): give(answer.result, toArchiverOf: member, lane)
         case .nobody: break
         case nil: report("answers", member, "answered a request twice, or one that nobody made")
         }
@@ -303,7 +305,7 @@ extension World {
             case .errand(let number): errands[number].isAsked = false
             case .stranger(let number): answer(number, .failure(CallFailure("the connection broke", isUndone: false)))
             case .holder(let number, _, _): holders[number].lose()
-            case .session, .watcher, .past, .flooder, .bystander, .nobody: break
+            case .session, .watcher, .past, .flooder, .bystander, .archiver, .nobody: break
             }
         }
         for other in members where other.number != member.number {

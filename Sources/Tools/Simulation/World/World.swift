@@ -43,6 +43,7 @@ final class World {
     var watchers: [Watcher]
     var holders: [LeaseHolder]
     var flood: Flood?
+    let archive: SimulatedArchive?
     var sideDice: SplitMix64
     /// The term of the last entry that was applied, and since when entries of it have been committed without a stop.
     var reign: (term: UInt64, since: UInt64) = (0, 0)
@@ -71,6 +72,7 @@ final class World {
         configuration = Configuration(
             members: (1...plan.members).map { .init(id: MemberID(UInt64($0)), name: "n\($0)", address: "h:\($0)") })
         capacity = plan.capacity
+        archive = plan.hasArchive ? SimulatedArchive(plan, members: capacity) : nil
         directory = Array(1...plan.members)
         clients = Clients(plan)
         sideDice = SplitMix64(seed: Stream.clients.seed(of: plan.seed, 2))
@@ -108,6 +110,7 @@ final class World {
         queue.add(.arrival, at: 1_000_000)
         if plan.workload.hasSideClients { beginSideWork() }
         if plan.hasFlood { beginFlood() }
+        if plan.hasArchive { queue.add(.archiveTick, at: 0) }
         let calm = plan.storm.nanoseconds
         queue.add(.calm, at: calm)
         queue.add(.deadline, at: calm + plan.liveness.nanoseconds)
@@ -166,6 +169,8 @@ final class World {
         case .timeout: clientGivesUp(Int(event.number))
         case .bulk where flood != nil: continueFlood()
         case .watcher, .holder, .past, .bulk: actBeside(event)
+        case .archiveTick: if let archive { tickArchive(archive) }
+        case .archiveJob: if let archive { continueArchiveJob(Int(event.number), archive) }
         case .calm: beginCalm()
         case .lastOrders: clients.haveStopped = true
         case .deadline: demandLiveness()

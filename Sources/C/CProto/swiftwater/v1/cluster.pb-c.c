@@ -232,6 +232,141 @@ void   swiftwater__v1__status_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__archive_status__init
+                     (Swiftwater__V1__ArchiveStatus         *message)
+{
+  static const Swiftwater__V1__ArchiveStatus init_value = SWIFTWATER__V1__ARCHIVE_STATUS__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__archive_status__get_packed_size
+                     (const Swiftwater__V1__ArchiveStatus *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__archive_status__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__archive_status__pack
+                     (const Swiftwater__V1__ArchiveStatus *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__archive_status__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__archive_status__pack_to_buffer
+                     (const Swiftwater__V1__ArchiveStatus *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__archive_status__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ArchiveStatus *
+       swiftwater__v1__archive_status__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ArchiveStatus *)
+     protobuf_c_message_unpack (&swiftwater__v1__archive_status__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__archive_status__free_unpacked
+                     (Swiftwater__V1__ArchiveStatus *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__archive_status__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__revision_at_request__init
+                     (Swiftwater__V1__RevisionAtRequest         *message)
+{
+  static const Swiftwater__V1__RevisionAtRequest init_value = SWIFTWATER__V1__REVISION_AT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__revision_at_request__get_packed_size
+                     (const Swiftwater__V1__RevisionAtRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__revision_at_request__pack
+                     (const Swiftwater__V1__RevisionAtRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__revision_at_request__pack_to_buffer
+                     (const Swiftwater__V1__RevisionAtRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__RevisionAtRequest *
+       swiftwater__v1__revision_at_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__RevisionAtRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__revision_at_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__revision_at_request__free_unpacked
+                     (Swiftwater__V1__RevisionAtRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__revision_at_response__init
+                     (Swiftwater__V1__RevisionAtResponse         *message)
+{
+  static const Swiftwater__V1__RevisionAtResponse init_value = SWIFTWATER__V1__REVISION_AT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__revision_at_response__get_packed_size
+                     (const Swiftwater__V1__RevisionAtResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__revision_at_response__pack
+                     (const Swiftwater__V1__RevisionAtResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__revision_at_response__pack_to_buffer
+                     (const Swiftwater__V1__RevisionAtResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__RevisionAtResponse *
+       swiftwater__v1__revision_at_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__RevisionAtResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__revision_at_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__revision_at_response__free_unpacked
+                     (Swiftwater__V1__RevisionAtResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__revision_at_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__finalize_upgrade_request__init
                      (Swiftwater__V1__FinalizeUpgradeRequest         *message)
 {
@@ -1446,7 +1581,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[28] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[29] =
 {
   {
     "role",
@@ -1784,10 +1919,23 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "archive",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, archive),
+    &swiftwater__v1__archive_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
   5,   /* field[5] = applied_index */
+  28,   /* field[28] = archive */
   20,   /* field[20] = certificate_seconds_left */
   11,   /* field[11] = cluster_id */
   4,   /* field[4] = commit_index */
@@ -1819,7 +1967,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 28 }
+  { 0, 29 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -1829,11 +1977,190 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  28,
+  29,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__archive_status__field_descriptors[6] =
+{
+  {
+    "url",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveStatus, url),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "timeline",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveStatus, timeline),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveStatus, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lag_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveStatus, lag_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "problem",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveStatus, problem),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "gaps",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveStatus, gaps),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__archive_status__field_indices_by_name[] = {
+  5,   /* field[5] = gaps */
+  3,   /* field[3] = lag_ms */
+  4,   /* field[4] = problem */
+  2,   /* field[2] = revision */
+  1,   /* field[1] = timeline */
+  0,   /* field[0] = url */
+};
+static const ProtobufCIntRange swiftwater__v1__archive_status__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__archive_status__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ArchiveStatus",
+  "ArchiveStatus",
+  "Swiftwater__V1__ArchiveStatus",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ArchiveStatus),
+  6,
+  swiftwater__v1__archive_status__field_descriptors,
+  swiftwater__v1__archive_status__field_indices_by_name,
+  1,  swiftwater__v1__archive_status__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__archive_status__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__revision_at_request__field_descriptors[1] =
+{
+  {
+    "time_ms",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__RevisionAtRequest, time_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__revision_at_request__field_indices_by_name[] = {
+  0,   /* field[0] = time_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__revision_at_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__revision_at_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.RevisionAtRequest",
+  "RevisionAtRequest",
+  "Swiftwater__V1__RevisionAtRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__RevisionAtRequest),
+  1,
+  swiftwater__v1__revision_at_request__field_descriptors,
+  swiftwater__v1__revision_at_request__field_indices_by_name,
+  1,  swiftwater__v1__revision_at_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__revision_at_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__revision_at_response__field_descriptors[1] =
+{
+  {
+    "revision",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__RevisionAtResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__revision_at_response__field_indices_by_name[] = {
+  0,   /* field[0] = revision */
+};
+static const ProtobufCIntRange swiftwater__v1__revision_at_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__revision_at_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.RevisionAtResponse",
+  "RevisionAtResponse",
+  "Swiftwater__V1__RevisionAtResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__RevisionAtResponse),
+  1,
+  swiftwater__v1__revision_at_response__field_descriptors,
+  swiftwater__v1__revision_at_response__field_indices_by_name,
+  1,  swiftwater__v1__revision_at_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__revision_at_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 #define swiftwater__v1__finalize_upgrade_request__field_descriptors NULL

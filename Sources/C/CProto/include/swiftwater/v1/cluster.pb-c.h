@@ -21,6 +21,9 @@ typedef struct Swiftwater__V1__Reservation Swiftwater__V1__Reservation;
 typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
+typedef struct Swiftwater__V1__ArchiveStatus Swiftwater__V1__ArchiveStatus;
+typedef struct Swiftwater__V1__RevisionAtRequest Swiftwater__V1__RevisionAtRequest;
+typedef struct Swiftwater__V1__RevisionAtResponse Swiftwater__V1__RevisionAtResponse;
 typedef struct Swiftwater__V1__FinalizeUpgradeRequest Swiftwater__V1__FinalizeUpgradeRequest;
 typedef struct Swiftwater__V1__FinalizeUpgradeResponse Swiftwater__V1__FinalizeUpgradeResponse;
 typedef struct Swiftwater__V1__Objection Swiftwater__V1__Objection;
@@ -364,10 +367,73 @@ struct  Swiftwater__V1__StatusResponse
    * HOST:PORT at which peers reach the member that answers; empty when that is `address`.
    */
   ProtobufCBinaryData peer_address;
+  /*
+   * Absent unless the member that answers runs with --archive.
+   */
+  Swiftwater__V1__ArchiveStatus *archive;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL} }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL }
+
+
+/*
+ * How far the archive is, as far as one member knows. A member that does not lead looks every 10 seconds.
+ */
+struct  Swiftwater__V1__ArchiveStatus
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData url;
+  /*
+   * The folder of this cluster; empty until the archive has answered.
+   */
+  ProtobufCBinaryData timeline;
+  /*
+   * The newest archived revision.
+   */
+  uint64_t revision;
+  /*
+   * For how long the oldest entry that is not archived has been applied.
+   */
+  uint64_t lag_ms;
+  /*
+   * Why the last attempt failed; empty after a success.
+   */
+  ProtobufCBinaryData problem;
+  /*
+   * How often this process had to skip entries that its log no longer held.
+   */
+  uint64_t gaps;
+};
+#define SWIFTWATER__V1__ARCHIVE_STATUS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__archive_status__descriptor) \
+    , {0,NULL}, {0,NULL}, 0, 0, {0,NULL}, 0 }
+
+
+struct  Swiftwater__V1__RevisionAtRequest
+{
+  ProtobufCMessage base;
+  /*
+   * Since 1970.
+   */
+  uint64_t time_ms;
+};
+#define SWIFTWATER__V1__REVISION_AT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__revision_at_request__descriptor) \
+    , 0 }
+
+
+struct  Swiftwater__V1__RevisionAtResponse
+{
+  ProtobufCMessage base;
+  /*
+   * 0: the member does not remember that time.
+   */
+  uint64_t revision;
+};
+#define SWIFTWATER__V1__REVISION_AT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__revision_at_response__descriptor) \
+    , 0 }
 
 
 struct  Swiftwater__V1__FinalizeUpgradeRequest
@@ -865,6 +931,63 @@ Swiftwater__V1__StatusResponse *
 void   swiftwater__v1__status_response__free_unpacked
                      (Swiftwater__V1__StatusResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ArchiveStatus methods */
+void   swiftwater__v1__archive_status__init
+                     (Swiftwater__V1__ArchiveStatus         *message);
+size_t swiftwater__v1__archive_status__get_packed_size
+                     (const Swiftwater__V1__ArchiveStatus   *message);
+size_t swiftwater__v1__archive_status__pack
+                     (const Swiftwater__V1__ArchiveStatus   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__archive_status__pack_to_buffer
+                     (const Swiftwater__V1__ArchiveStatus   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ArchiveStatus *
+       swiftwater__v1__archive_status__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__archive_status__free_unpacked
+                     (Swiftwater__V1__ArchiveStatus *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__RevisionAtRequest methods */
+void   swiftwater__v1__revision_at_request__init
+                     (Swiftwater__V1__RevisionAtRequest         *message);
+size_t swiftwater__v1__revision_at_request__get_packed_size
+                     (const Swiftwater__V1__RevisionAtRequest   *message);
+size_t swiftwater__v1__revision_at_request__pack
+                     (const Swiftwater__V1__RevisionAtRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__revision_at_request__pack_to_buffer
+                     (const Swiftwater__V1__RevisionAtRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__RevisionAtRequest *
+       swiftwater__v1__revision_at_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__revision_at_request__free_unpacked
+                     (Swiftwater__V1__RevisionAtRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__RevisionAtResponse methods */
+void   swiftwater__v1__revision_at_response__init
+                     (Swiftwater__V1__RevisionAtResponse         *message);
+size_t swiftwater__v1__revision_at_response__get_packed_size
+                     (const Swiftwater__V1__RevisionAtResponse   *message);
+size_t swiftwater__v1__revision_at_response__pack
+                     (const Swiftwater__V1__RevisionAtResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__revision_at_response__pack_to_buffer
+                     (const Swiftwater__V1__RevisionAtResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__RevisionAtResponse *
+       swiftwater__v1__revision_at_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__revision_at_response__free_unpacked
+                     (Swiftwater__V1__RevisionAtResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__FinalizeUpgradeRequest methods */
 void   swiftwater__v1__finalize_upgrade_request__init
                      (Swiftwater__V1__FinalizeUpgradeRequest         *message);
@@ -1262,6 +1385,15 @@ typedef void (*Swiftwater__V1__StatusRequest_Closure)
 typedef void (*Swiftwater__V1__StatusResponse_Closure)
                  (const Swiftwater__V1__StatusResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__ArchiveStatus_Closure)
+                 (const Swiftwater__V1__ArchiveStatus *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__RevisionAtRequest_Closure)
+                 (const Swiftwater__V1__RevisionAtRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__RevisionAtResponse_Closure)
+                 (const Swiftwater__V1__RevisionAtResponse *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__FinalizeUpgradeRequest_Closure)
                  (const Swiftwater__V1__FinalizeUpgradeRequest *message,
                   void *closure_data);
@@ -1337,6 +1469,9 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__reservation__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__archive_status__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__revision_at_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__revision_at_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__objection__descriptor;

@@ -1,0 +1,65 @@
+import Base
+
+/// What the names of a timeline's objects say: which stretches can be restored, and why the others cannot.
+public struct Catalog: Sendable {
+    /// Every point from a base to the end of the segments that follow it without a hole.
+    public struct Span: Sendable {
+        public let first: ArchivePoint
+        public let last: ArchivePoint
+        /// Nil: the timeline ends here.
+        public let hole: Hole?
+    }
+
+    public enum Hole: Equatable, Sendable {
+        /// The cluster had discarded these entries before it could archive them.
+        case gap
+        /// Entries that were archived are gone, starting after the span and through this one at the least.
+        case missing(through: UInt64)
+    }
+
+    public let timeline: Timeline
+    public let bases: [ArchiveObject]
+    public let segments: [ArchiveObject]
+    public private(set) var spans: [Span] = []
+    /// Those of `segments` that the spans need: two leaders may have archived the same entries.
+    private(set) var chain: [ArchiveObject] = []
+
+    init(_ timeline: Timeline, bases: [ArchiveObject], segments: [ArchiveObject]) {
+        (self.timeline, self.bases, self.segments) = (timeline, bases, segments)
+        var (laterBases, later) = (bases[...], segments.sorted { $0.after < $1.after }[...])
+        while let base = laterBases.first {
+            var last = base.end
+            while let segment = later.first, segment.after <= last.index {
+                later.removeFirst()
+                guard segment.end.index > last.index else { continue }
+                chain.append(segment)
+                last = segment.end
+            }
+            laterBases = laterBases.drop { $0.end.index <= last.index }
+            // The earliest entry after which some later object says that the archive went on.
+            let resumed = [laterBases.first?.after, later.first?.after].compactMap { $0 }.min()
+            let hole = resumed.map { $0 <= last.index ? Hole.gap : .missing(through: $0.rawValue) }
+            spans.append(Span(first: base.end, last: last, hole: hole))
+        }
+    }
+
+    public var bytes: Int { (bases + segments).reduce(0) { $0 + $1.bytes } }
+
+    /// The newest entry that any object holds, restorable or not.
+    public var end: ArchivePoint? { [bases.last?.end, segments.last?.end].compactMap { $0 }.max { $0.index < $1.index } }
+
+    /// What is gone that was once archived.
+    public var losses: [ArchiveError] {
+        if bases.isEmpty, !segments.isEmpty {
+            return [ArchiveError(.damaged, "the base of \(timeline) is missing: it has only log objects")]
+        }
+        return spans.compactMap(loss(after:))
+    }
+
+    func loss(after span: Span) -> ArchiveError? {
+        guard case .missing(let through) = span.hole else { return nil }
+        return ArchiveError(
+            .damaged,
+            "an object of \(timeline) is missing: nothing holds entries \(span.last.index.next) to \(through), after \(span.last)")
+    }
+}

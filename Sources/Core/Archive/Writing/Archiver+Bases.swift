@@ -1,0 +1,106 @@
+@_spi(Sabotage) import Base
+import Keyspace
+import Replica
+
+/// The state of the lane that stores bases and removes expired objects.
+struct BaseLane: Sendable {
+    struct Draft: Sendable {
+        let object: ArchiveObject
+        let term: Term
+        /// The log lane waits for it, and continues from it.
+        let isStart: Bool
+    }
+
+    enum Step: Sendable {
+        case idle
+        /// The entry that was applied when it was asked for.
+        case freezing(Index)
+        /// A base in mid-timeline waits until the log has reached it. Then a hole before any such base proves a loss.
+        case waiting(Draft, BackupEncoder)
+        case uploading(Draft)
+        case pruning
+    }
+
+    var step = Step.idle
+    var newest: ArchivePoint?
+    /// Of the segments after `newest`.
+    var replayCost = 0
+    var due = Instant.zero
+    var pruneDue = Instant.zero
+    var failures = 0
+    var problem: ArchiveError?
+
+    /// The entry of a base that is under way and that the log lane will continue from.
+    var start: Index? { if case .uploading(let draft) = step, draft.isStart { draft.object.end.index } else { nil } }
+}
+
+extension Archiver {
+    mutating func advanceBases(_ replica: borrowing Replica, isLeading: Bool, at moment: Moment) {
+        if duty != nil, let end, end.index.next < replica.firstIndex { needsBase = true }
+        switch bases.step {
+        case .waiting(let draft, let encoder):
+            guard duty == draft.term, timeline == draft.object.timeline, needsBase == draft.isStart else { return bases.step = .idle }
+            guard draft.isStart || end?.index ?? 0 >= draft.object.end.index else { return }
+            bases.step = .uploading(draft)
+            run(.base(draft.object, encoder), on: .base)
+        case .idle where duty != nil && moment.now >= bases.due && isBaseDue(replica, at: moment):
+            bases.step = .freezing(replica.appliedIndex)
+            orders.append(.ask(.base, .freeze(.local, for: .inspect)))
+        // Also while nothing can be stored: this is what frees a full archive.
+        case .idle where isLeading && moment.now >= bases.pruneDue:
+            guard let timeline else { return }
+            (bases.step, bases.pruneDue) = (.pruning, moment.now + limits.prunePause)
+            let cutoffMs = moment.wallMs - min(moment.wallMs, limits.retention.milliseconds)
+            run(.prune(timeline, cutoffMs: cutoffMs, nowMs: moment.wallMs), on: .base)
+        default: break
+        }
+    }
+
+    private func isBaseDue(_ replica: borrowing Replica, at moment: Moment) -> Bool {
+        guard !needsBase, let newest = bases.newest, let end else { return needsBase }
+        let isOld = moment.wallMs - min(moment.wallMs, newest.wallMs) >= limits.baseAge.milliseconds
+        let storeBytes = replica.space.usedBytes + replica.space.historyBytes
+        return end.index > newest.index && (isOld || bases.replayCost >= max(limits.replayCost, 2 * storeBytes))
+    }
+
+    mutating func freeze(_ result: Answer.Result, _ replica: borrowing Replica, _ times: borrowing AppliedTimes, at moment: Moment) {
+        guard case .freezing(let requested) = bases.step else { preconditionFailure("the base lane got an answer that it did not ask for") }
+        (bases.step, bases.due) = (.idle, moment.now + limits.firstBackoff)
+        guard case .frozen(let store) = result, let duty, let timeline, let content = replica.encoder(of: store, chunkBytes: 128 << 10)
+        else { return }
+        let head = content.head
+        let index = limits.sabotage == .baseMisnamed ? requested : head.index
+        let point = ArchivePoint(
+            index: index, term: head.term, logMs: head.timeMs, wallMs: times.wallMs(of: index) ?? moment.wallMs, revision: head.revision)
+        let object = ArchiveObject(.base, of: timeline, after: needsBase ? min(end?.index ?? 0, index) : index, end: point)
+        let encoder = BackupEncoder(content, cluster: cluster, member: replica.id, takenMs: point.wallMs)
+        bases.step = .waiting(BaseLane.Draft(object: object, term: duty, isStart: needsBase), encoder)
+    }
+
+    mutating func finishOnBaseLane(_ done: ArchiveJob.Done, at moment: Moment) {
+        let begun = bases.step
+        bases.step = .idle
+        switch (begun, done) {
+        case (.uploading(let draft), .stored(let object)):
+            if bases.problem != nil { events.append(.recovered) }
+            events.append(.storedBase(object))
+            (bases.failures, bases.problem, bases.pruneDue) = (0, nil, moment.now)
+            guard duty == draft.term, timeline == object.timeline else { return }
+            (bases.newest, bases.replayCost) = (object.end, 0)
+            guard draft.isStart, needsBase else { return }
+            if let end, end.index < object.end.index { events.append(.gap(after: end, until: object.end)) }
+            (end, needsBase) = (object.end, false)
+            succeed()
+        case (.uploading, .failed(let error)):
+            bases.failures += 1
+            // A base is costly, so the pauses are longer.
+            let pause = Interval(nanoseconds: 4 * limits.backoff(afterFailures: bases.failures).nanoseconds)
+            (bases.problem, bases.due) = (error, moment.now + pause)
+            events.append(.failed(error))
+        case (.pruning, .failed(let error)): events.append(.failed(ArchiveError(error.kind, "cannot remove expired objects: \(error)")))
+        // The survey that follows notices objects that somebody else has removed.
+        case (.pruning, .pruned): if !isFinishing { duty = nil }
+        default: preconditionFailure("the base lane got a result that it did not ask for")
+        }
+    }
+}

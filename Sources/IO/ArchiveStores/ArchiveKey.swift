@@ -1,0 +1,45 @@
+public import Archive
+public import Base
+import TLS
+
+/// The key of `--archive-key-file`. Each object is encrypted under a key of its own, derived from this one.
+public struct ArchiveKey: ArchiveCipher {
+    private let key: Bytes
+    public let keyID: String
+
+    public init(file path: String) throws(ArchiveError) {
+        guard let content = try SmallFile.read(path) else { throw ArchiveError(.usage, "--archive-key-file \(path) does not exist") }
+        guard let key = ArchiveKey(content) else {
+            throw ArchiveError(
+                .usage,
+                "--archive-key-file \(path) must hold 32 bytes: raw, as 64 hexadecimal digits, or in base64. "
+                    + "Create one with: openssl rand -hex 32")
+        }
+        self = key
+    }
+
+    init?(_ content: Bytes) {
+        let text = SmallFile.text(of: content).filter { !$0.isWhitespace }
+        let digits = text.utf8.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
+        if digits.count == text.utf8.count, digits.count == 2 * Sealing.keyBytes {
+            key = Bytes(stride(from: 0, to: digits.count, by: 2).map { UInt8(16 * digits[$0] + digits[$0 + 1]) })
+        } else if let decoded = Bytes(base64: text), decoded.count == Sealing.keyBytes {
+            key = decoded
+        } else if content.count == Sealing.keyBytes {
+            key = content
+        } else {
+            return nil
+        }
+        keyID = Sealing.hmac("key id", key: key)[0..<4].hex
+    }
+
+    public func salt(count: Int) -> Bytes { secretBytes(count) }
+
+    public func seal(_ plain: Bytes, context: Bytes, number: UInt64, head: Bytes) -> Bytes {
+        Sealing.seal(plain, key: Sealing.hmac(context, key: key), number: number, associated: head)
+    }
+
+    public func open(_ sealed: Bytes, context: Bytes, number: UInt64, head: Bytes) -> Bytes? {
+        Sealing.open(sealed, key: Sealing.hmac(context, key: key), number: number, associated: head)
+    }
+}

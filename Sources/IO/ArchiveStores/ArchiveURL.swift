@@ -1,0 +1,82 @@
+public import Archive
+import Glibc
+
+/// `file:///directory`, or `s3://bucket/prefix` with optional parameters.
+public struct ArchiveURL: Sendable, CustomStringConvertible {
+    enum Place: Equatable {
+        case directory(String)
+        /// `prefix` is empty or ends in a slash.
+        case bucket(String, prefix: String, parameters: [String: String])
+    }
+
+    let place: Place
+    public let description: String
+
+    /// Whether the text is meant as a URL, and not as a path.
+    public static func isURL(_ text: String) -> Bool {
+        let scheme = text.prefix { $0.isLetter || $0.isNumber }
+        return !scheme.isEmpty && text.dropFirst(scheme.count).hasPrefix("://")
+    }
+
+    public init(_ text: String) throws(ArchiveError) {
+        description = text
+        let scheme = text.prefix { $0 != ":" }.lowercased()
+        guard Self.isURL(text), scheme == "file" || scheme == "s3" else {
+            throw ArchiveError(.usage, "an archive is file:///directory or s3://bucket/prefix")
+        }
+        let rest = text.dropFirst(scheme.count + 3)
+        place = scheme == "file" ? try Self.directory(rest) : try Self.bucket(rest)
+    }
+
+    private static func directory(_ rest: Substring) throws(ArchiveError) -> Place {
+        let path = decoded(rest.hasPrefix("localhost/") ? rest.dropFirst("localhost".count) : rest)
+        guard path.hasPrefix("/"), !path.utf8.contains(0) else {
+            throw ArchiveError(.usage, "a file URL needs an absolute path, and so three slashes: file:///directory")
+        }
+        return .directory("/" + path.split(separator: "/").joined(separator: "/"))
+    }
+
+    private static func bucket(_ rest: Substring) throws(ArchiveError) -> Place {
+        let location = rest.prefix { $0 != "?" }
+        let bucket = location.prefix { $0 != "/" }
+        guard !bucket.isEmpty, bucket.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) }) else {
+            throw ArchiveError(
+                .usage, "s3:// must be followed by a bucket's name. Set the server in AWS_ENDPOINT_URL, and credentials in AWS_ variables")
+        }
+        let steps = location.dropFirst(bucket.count).split(separator: "/")
+        guard !steps.contains("."), !steps.contains("..") else { throw ArchiveError(.usage, "an S3 prefix cannot contain . or ..") }
+        var parameters: [String: String] = [:]
+        for pair in rest.dropFirst(location.count + 1).split(separator: "&") {
+            let name = String(pair.prefix { $0 != "=" })
+            guard ["endpoint", "region", "style"].contains(name) else {
+                throw ArchiveError(.usage, "unknown parameter '\(name)' in the S3 URL: it takes endpoint, region and style")
+            }
+            parameters[name] = decoded(pair.dropFirst(name.count + 1))
+        }
+        return .bucket(String(bucket), prefix: steps.map { "\($0)/" }.joined(), parameters: parameters)
+    }
+
+    /// A percent sign without two hexadecimal digits stands for itself.
+    private static func decoded(_ text: Substring) -> String {
+        var (rest, bytes) = (Array(text.utf8)[...], [UInt8]())
+        while let byte = rest.popFirst() {
+            let digits = rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
+            let isEscape = byte == UInt8(ascii: "%") && digits.count == 2
+            bytes.append(isEscape ? UInt8(16 * digits[0] + digits[1]) : byte)
+            if isEscape { rest.removeFirst(2) }
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// Checks the key, the settings and the credentials' presence, but does not touch the archive. `neighbor`: a member's data directory.
+    public func open(keyFile: String?, beside neighbor: DiskNeighbor? = nil) throws(ArchiveError) -> Archive {
+        var key: ArchiveKey?
+        if let keyFile { key = try ArchiveKey(file: keyFile) }
+        switch place {
+        case .directory(let path): return Archive(FileStore(root: path, neighbor: neighbor), cipher: key)
+        case .bucket(let bucket, let prefix, let parameters):
+            let profile = AWSProfile { getenv($0).map { String(cString: $0) } }
+            return Archive(S3Store(try S3Client(bucket: bucket, parameters: parameters, profile), prefix: prefix), cipher: key)
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import Archive
+import Base
+import CCurl
+import Glibc
+import Synchronization
+
+/// Blocking HTTP requests from any thread. Connections are kept for the next request.
+final class CurlPool: Sendable {
+    struct Response: Sendable {
+        /// 0: there was none, and `error` says why.
+        var status: Int
+        var body: Bytes
+        var etag: String
+        var error: String
+    }
+
+    private static let loadFailure = swiftwater_curl_load().map { String(cString: $0) }
+    private static let responseLimit = 64 << 20
+
+    private let caFile: String?
+    /// The addresses of sessions that nobody uses.
+    private let idle = Mutex([UInt]())
+
+    init(caFile: String?) throws(ArchiveError) {
+        if let reason = Self.loadFailure { throw ArchiveError(.usage, "S3 needs libcurl (Debian: libcurl4), but \(reason)") }
+        self.caFile = caFile
+    }
+
+    deinit { idle.withLock { for session in $0 { swiftwater_curl_close(UnsafeMutableRawPointer(bitPattern: session)) } } }
+
+    /// `patience`: seconds without progress.
+    func perform(_ method: String, _ url: String, headers: [String], body: Bytes, patience: Int) -> Response {
+        guard let session = idle.withLock({ $0.popLast() }).flatMap(UnsafeMutableRawPointer.init(bitPattern:)) ?? swiftwater_curl_open()
+        else { return Response(status: 0, body: Bytes(), etag: "", error: "libcurl cannot begin a session") }
+        defer { idle.withLock { $0.append(UInt(bitPattern: session)) } }
+        let texts = [method, url, caFile].map { $0.flatMap { strdup($0) } }
+        var response = swiftwater_http_response()
+        defer { for pointer in texts + [response.body] { free(pointer) } }
+        headers.map { "\($0)\0" }.joined().withCString { headers in
+            body.withUnsafeBytes { body in
+                var request = swiftwater_http_request(
+                    method: texts[0], url: texts[1], headers: headers, body: body.baseAddress, body_size: body.count, ca_file: texts[2],
+                    patience: patience, response_limit: Self.responseLimit)
+                swiftwater_curl_perform(session, &request, &response)
+            }
+        }
+        func text(_ field: UnsafeRawBufferPointer) -> String { String(decoding: field.prefix { $0 != 0 }, as: UTF8.self) }
+        return Response(
+            status: response.status, body: Bytes(copying: UnsafeRawBufferPointer(start: response.body, count: response.body_size)),
+            etag: withUnsafeBytes(of: response.etag, text), error: withUnsafeBytes(of: response.error, text))
+    }
+}

@@ -1,0 +1,132 @@
+import Archive
+import Base
+import Glibc
+import TLS
+
+/// Signed requests to one bucket, repeated when they fail in a way that may pass.
+struct S3Client: Sendable {
+    struct Request: Sendable {
+        var method: String
+        /// Empty: the bucket itself.
+        var key = ""
+        var query: [String: String] = [:]
+        var range: Range<Int>?
+        var body = Bytes()
+        /// The pause between attempts begins at 100 ms, and doubles.
+        var attempts = 4
+        /// Seconds without progress.
+        var patience = 10
+        /// S3's error codes that the caller handles itself.
+        var expected: [String] = []
+    }
+
+    private let scheme: String
+    private let host: String
+    /// Before each key; it does not end in a slash.
+    private let path: String
+    private let region: String
+    private let profile: AWSProfile
+    private let pool: CurlPool
+
+    init(bucket: String, parameters: [String: String], _ profile: AWSProfile) throws(ArchiveError) {
+        func setting(_ parameter: String, _ name: String, _ variables: String...) throws(ArchiveError) -> String? {
+            if let value = parameters[parameter] { return value }
+            return try profile.setting(name, variables: variables)
+        }
+        self.profile = profile
+        region = try setting("region", "region", "AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1"
+        guard !region.isEmpty, Self.escaped(region) == region, !region.contains(".") else {
+            throw ArchiveError(.usage, "'\(region)' is not an S3 region")
+        }
+        let custom = try setting("endpoint", "endpoint_url", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
+        let endpoint = custom ?? "https://s3.\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+        scheme = endpoint.prefix { $0 != ":" }.lowercased()
+        let steps = endpoint.dropFirst(scheme.count + 3).split(separator: "/")
+        guard ArchiveURL.isURL(endpoint), scheme == "http" || scheme == "https", let server = steps.first,
+            steps.joined().allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._:[]".contains($0)) })
+        else { throw ArchiveError(.usage, "the S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT]") }
+        // A bucket with a dot would not match the certificate of AWS.
+        let style = parameters["style"] ?? (custom == nil && !bucket.contains(".") ? "virtual" : "path")
+        guard style == "virtual" || style == "path" else { throw ArchiveError(.usage, "the S3 style must be path or virtual") }
+        host = style == "virtual" ? "\(bucket).\(server)" : String(server)
+        path = (steps.dropFirst() + (style == "path" ? [bucket[...]] : [])).map { "/\($0)" }.joined()
+        _ = try profile.credentials()
+        pool = try CurlPool(caFile: try profile.setting("ca_bundle", variables: ["AWS_CA_BUNDLE"]))
+    }
+
+    /// Returns a success, or an error that the request expects.
+    func send(_ request: Request) throws(ArchiveError) -> (response: CurlPool.Response, code: String?) {
+        let path = request.key.isEmpty && !path.isEmpty ? path : "\(path)/\(Self.escaped(request.key, keeping: "/"))"
+        let query = request.query.sorted { $0.key < $1.key }.map { "\($0)=\(Self.escaped($1))" }.joined(separator: "&")
+        let (url, bodySum) = ("\(scheme)://\(host)\(path)" + (query.isEmpty ? "" : "?\(query)"), Self.sum(request.body))
+        var attempt = 1
+        while true {
+            var headers = Self.signedHeaders(
+                request.method, host: host, path: path, query: query, bodySum: bodySum, region: region, try profile.credentials(),
+                at: UInt64(time(nil)) * 1_000)
+            headers += ["User-Agent: swiftwater", "Content-Type: application/octet-stream", "Expect:"]
+            if let range = request.range { headers.append("Range: bytes=\(range.lowerBound)-\(range.upperBound - 1)") }
+            let response = pool.perform(request.method, url, headers: headers, body: request.body, patience: request.patience)
+            // The end of a multipart upload may fail after its status was sent.
+            let isSuccess = 200..<300 ~= response.status
+            let error = isSuccess && request.method != "POST" ? nil : S3XML(response.body).all("Error").first
+            if isSuccess, error == nil { return (response, nil) }
+            let code = error?["Code"] ?? ""
+            if request.expected.contains(code) { return (response, code) }
+            let mayPass = [0, 200, 408, 429, 500, 502, 503, 504].contains(response.status) || code == "RequestTimeout"
+            guard mayPass, attempt < request.attempts else { throw failure(response, error) }
+            usleep(.random(in: 50_000...150_000) << (attempt - 1))
+            attempt += 1
+        }
+    }
+
+    private func failure(_ response: CurlPool.Response, _ error: S3XML?) -> ArchiveError {
+        func clean(_ text: String) -> String {
+            String(text.unicodeScalars.prefix(300).map { 0x20..<0x7f ~= $0.value ? Character($0) : "?" })
+        }
+        guard response.status != 0 else {
+            // Without curl's "after 3 ms", so that the log sees a repetition.
+            let words = response.error.split(separator: " ")
+            let timing = words.indices.dropLast(2).first { words[$0] == "after" && words[$0 + 2].hasPrefix("m") }
+            let reason = words.indices.filter { place in timing.map { !($0...$0 + 2).contains(place) } ?? true }.map { words[$0] }
+            return ArchiveError(.unavailable, "cannot reach \(scheme)://\(host): \(clean(reason.joined(separator: " ")))")
+        }
+        let said = clean([error?["Code"] ?? "HTTP \(response.status)", error?["Message"]].compactMap { $0 }.joined(separator: ": "))
+        if response.status == 401 || response.status == 403 { return ArchiveError(.denied, "\(host) refused the credentials: \(said)") }
+        let hint = 300..<400 ~= response.status ? " (redirects are not followed: check the region, now \(region))" : ""
+        return ArchiveError(error?["Code"] == "NoSuchBucket" ? .notHeld : .unavailable, "\(host) answered \(said)\(hint)")
+    }
+
+    /// Signature version 4 (docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html). libcurl's own cannot sign for S3
+    /// before 7.87, and supported distributions have older ones.
+    static func signedHeaders(
+        _ method: String, host: String, path: String, query: String, bodySum: String, region: String, _ credentials: AWSProfile.Credentials,
+        at wallMs: UInt64
+    ) -> [String] {
+        let time = WallTime.text(wallMs).prefix(19).filter { $0 != "-" && $0 != ":" } + "Z"
+        var headers = [("host", host), ("x-amz-content-sha256", bodySum), ("x-amz-date", time)]
+        if let token = credentials.token { headers.append(("x-amz-security-token", token)) }
+        let names = headers.map(\.0).joined(separator: ";")
+        let canonical = [method, path, query, headers.map { "\($0):\($1)\n" }.joined(), names, bodySum].joined(separator: "\n")
+        let steps = [String(time.prefix(8)), region, "s3", "aws4_request"]
+        let scope = steps.joined(separator: "/")
+        let signature = (steps + ["AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(sum(Bytes(utf8: canonical)))"])
+            .reduce(Bytes(utf8: "AWS4\(credentials.secret)")) { Sealing.hmac(Bytes(utf8: $1), key: $0) }
+        return headers.map { "\($0): \($1)" }
+            + ["Authorization: AWS4-HMAC-SHA256 Credential=\(credentials.id)/\(scope), SignedHeaders=\(names), Signature=\(signature.hex)"]
+    }
+
+    private static func sum(_ bytes: Bytes) -> String {
+        var sum = SHA256()
+        sum.add(bytes)
+        return sum.finish().hex
+    }
+
+    private static func escaped(_ text: String, keeping kept: String = "") -> String {
+        text.utf8.map { byte in
+            let character = Character(Unicode.Scalar(byte))
+            let isPlain = character.isASCII && (character.isLetter || character.isNumber || ("-._~" + kept).contains(character))
+            return isPlain ? String(character) : "%" + Bytes([byte]).hex.uppercased()
+        }.joined()
+    }
+}

@@ -1,0 +1,24 @@
+import Archive
+import ArchiveStores
+public import Base
+
+/// `--archive` and its companions. Making it checks the settings, but does not touch the archive.
+public struct ArchiveOptions: Sendable {
+    let url: ArchiveURL
+    let archive: Archive
+    let neighbor: DiskNeighbor
+    var limits = ArchiveLimits()
+
+    public static let defaultRetention = ArchiveLimits().retention
+
+    public init(url: String, keyFile: String?, retention: Interval, dataDirectory: String) throws(StartFailure) {
+        neighbor = DiskNeighbor(directory: dataDirectory)
+        limits.retention = retention
+        do {
+            self.url = try ArchiveURL(url)
+            archive = try self.url.open(keyFile: keyFile, beside: neighbor)
+        } catch {
+            throw .usage(error.description.hasPrefix("--") ? "\(error)" : "--archive: \(error)")
+        }
+    }
+}

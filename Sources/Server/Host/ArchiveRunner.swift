@@ -1,0 +1,123 @@
+import Archive
+import ArchiveStores
+import Base
+import EventLoop
+import Keyspace
+import LogFormat
+import Logging
+import Node
+import Replica
+import Synchronization
+import Wire
+
+/// Carries out what the `Archiver` decides. Its jobs run on threads of their own, which a stopping member does not wait for: a store
+/// that hangs must not hold up anything. Confined to the loop.
+final class ArchiveRunner: @unchecked Sendable {
+    /// Why the base that is being stored must end.
+    private final class Objection: Sendable {
+        let reason = Mutex<String?>(nil)
+    }
+
+    private let loop: Loop
+    private let engine: Engine
+    private let requests: Requests
+    private let options: ArchiveOptions
+    private let memoryBudget: Int
+    private let log: Logger
+    private var archiver: Archiver
+    private var timer: EventLoop.Timer?
+    private var base: (memory: BackupMemory, objection: Objection)?
+    private var gaps: UInt64 = 0
+    private var isStopped = false
+
+    init(_ loop: Loop, _ engine: Engine, _ requests: Requests, _ options: ArchiveOptions, memoryBudget: Int, log: Logger) {
+        (self.loop, self.engine, self.requests) = (loop, engine, requests)
+        (self.options, self.memoryBudget, self.log) = (options, memoryBudget, log)
+        archiver = Archiver(cluster: engine.node.identity.cluster, limits: options.limits)
+        engine.node.replica.neededByArchive = archiver.neededEntry
+        timer = EventLoop.Timer(loop) { [unowned self] in tick() }
+        timer?.start(after: .zero, repeating: .milliseconds(100))
+    }
+
+    var status: Wire.ArchiveStatus {
+        var status = Wire.ArchiveStatus()
+        (status.url, status.timeline) = (options.url.description, archiver.timeline?.description ?? "")
+        (status.revision, status.lagMs) = (archiver.end?.revision ?? 0, archiver.lagMs(engine.appliedTimes, at: wallMilliseconds()))
+        (status.problem, status.gaps) = (archiver.problem?.description ?? "", gaps)
+        return status
+    }
+
+    var hasMoreToShip: Bool { archiver.hasMoreToShip(engine.node.replica) }
+
+    func beginFinishing() {
+        archiver.beginFinishing()
+        timer?.start(after: .zero, repeating: .milliseconds(10))
+    }
+
+    func stop() {
+        isStopped = true
+        timer?.close()
+        base?.objection.reason.withLock { $0 = "the member is stopping" }
+    }
+
+    private var moment: Archiver.Moment { Archiver.Moment(now: loop.now, wallMs: wallMilliseconds()) }
+
+    private func tick() {
+        // Room for the next snapshot, and for as much log.
+        options.neighbor.neededBytes = 2 * (engine.node.replica.space.usedBytes + engine.node.replica.space.historyBytes)
+        if let base, base.memory.isExhausted(written: engine.node.replica.bytesWritten) {
+            base.objection.reason.withLock { $0 = "the values overwritten since the base began do not fit in --memory" }
+        }
+        advance()
+    }
+
+    private func advance() {
+        guard !isStopped else { return }
+        archiver.advance(engine.node.replica, at: moment)
+        engine.node.replica.neededByArchive = archiver.neededEntry
+        for event in exchange(&archiver.events, with: []) { report(event) }
+        for order in exchange(&archiver.orders, with: []) {
+            switch order {
+            case .ask(let lane, let body):
+                requests.submitAsMember(body, adjust: { $0.deadline = loop.now + .seconds(5) }) { [self] answer in
+                    archiver.answer(lane, with: answer.result, engine.node.replica, engine.appliedTimes, at: moment)
+                    advance()
+                }
+            case .run(let lane, let job): run(job, on: lane)
+            }
+        }
+    }
+
+    private func run(_ job: ArchiveJob, on lane: Archiver.Lane) {
+        let objection = Objection()
+        if job.isBase { base = (BackupMemory(budget: memoryBudget, written: engine.node.replica.bytesWritten), objection) }
+        _ = ThreadTask(name: "archive") { [self, archive = options.archive] in
+            let done = job.run(on: archive) { objection.reason.withLock { $0 } }
+            loop.perform { [self] in
+                if lane == .base { base = nil }
+                archiver.finish(lane, with: done, at: moment)
+                advance()
+            }
+        }
+    }
+
+    private func report(_ event: Archiver.Event) {
+        switch event {
+        case .failed(let error): log.warning("the archive failed: \(error)")
+        case .recovered: log.notice("the archive works again")
+        case .storedBase(let object):
+            log.info(
+                "archived a base",
+                metadata: ["timeline": "\(object.timeline)", "revision": "\(object.end.revision)", "bytes": "\(object.bytes)"])
+        case .gap(let after, let until):
+            gaps += 1
+            log.warning(
+                "the archive has a gap: the points between these two cannot be restored",
+                metadata: ["after": "\(after)", "until": "\(until)"])
+        case .forked(let timeline):
+            log.warning(
+                "the archive holds entries that this cluster does not have: beginning a new timeline", metadata: ["timeline": "\(timeline)"]
+            )
+        }
+    }
+}

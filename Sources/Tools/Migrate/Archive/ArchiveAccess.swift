@@ -1,0 +1,101 @@
+import Archive
+import ArchiveStores
+import ArgumentParser
+import Base
+import Keyspace
+import Server
+
+/// The options of every command that reads an archive.
+struct ArchiveAccess: ParsableArguments {
+    @Option(help: ArgumentHelp("The key of an encrypted archive. Default: SWIFTWATER_ARCHIVE_KEY_FILE.", valueName: "FILE"))
+    var archiveKeyFile: String?
+    @Option(help: ArgumentHelp("The timeline or cluster ID to use, if the archive has several.", valueName: "NAME")) var timeline: String?
+
+    var isUsed: Bool { archiveKeyFile != nil || timeline != nil }
+
+    func open(_ url: String, in program: Program) throws(ArchiveError) -> Archive {
+        let keyFile = archiveKeyFile ?? program.environment("SWIFTWATER_ARCHIVE_KEY_FILE").flatMap { $0.isEmpty ? nil : $0 }
+        return try ArchiveURL(url).open(keyFile: keyFile)
+    }
+
+    /// Replays the archive up to `target`, with a progress bar.
+    func restore(
+        _ url: String, to target: RestoreTarget, preferring cluster: ClusterID? = nil, in program: Program, into keyspace: inout Keyspace
+    ) throws(Failure) -> (timeline: Timeline, point: ArchivePoint, isAtEnd: Bool) {
+        let bar = ProgressBar()
+        defer { bar.clear() }
+        do {
+            let archive = try open(url, in: program)
+            let plan = try archive.plan(target, named: timeline, preferring: cluster)
+            var done = 0
+            let point = try archive.restore(plan, into: &keyspace) { bytes in
+                done += bytes
+                bar.show(UInt64(done), of: UInt64(plan.bytes), "replayed \(ProgressBar.size(UInt64(done))) of the archive")
+            }
+            return (plan.base.timeline, point, point.index == plan.end)
+        } catch {
+            throw Failure(error, at: url)
+        }
+    }
+}
+
+extension Failure {
+    init(_ error: ArchiveError, at url: String) {
+        let code: ExitCode =
+            switch error.kind {
+            case .usage: .usage
+            case .damaged: .damaged
+            case .unavailable: .noAnswer
+            case .denied, .notHeld: .clusterError
+            }
+        // A URL that cannot be used may hold a password.
+        self.init(error.kind == .usage ? "\(error)" : "\(url): \(error)", code: code)
+    }
+}
+
+extension RestoreTarget {
+    /// RFC 3339, or a duration and `ago`.
+    init(time text: String, of option: String, nowMs: UInt64 = wallMilliseconds()) throws(UsageError) {
+        let words = text.lowercased().split(whereSeparator: \.isWhitespace)
+        let forms = "use RFC 3339, such as \(WallTime.text(nowMs).prefix(19))Z, or a duration, such as '10m ago'"
+        let shown = "\(option) \(Quoting.word(Bytes(utf8: text)))"
+        if words.last == "ago" {
+            let units = ["second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "day": "d"]
+            let duration = words.dropLast().map { word in
+                let (number, unit) = (word.prefix { !$0.isLetter }, word.drop { !$0.isLetter })
+                return number + (units[String(unit.hasSuffix("s") ? unit.dropLast() : unit)] ?? String(unit))
+            }.joined()
+            guard duration.last?.isLetter == true, let age = Durations.parse(duration, hours: 24 * 366 * 50) else {
+                throw UsageError("\(shown) is not a time", hint: forms)
+            }
+            self = .time(nowMs - min(nowMs, age.milliseconds))
+            return
+        }
+        let ms: UInt64
+        do { ms = words == ["now"] ? nowMs : try WallTime.parse(text.split(whereSeparator: \.isWhitespace).joined(separator: " ")) } catch {
+            guard error == .ambiguous else { throw UsageError("\(shown) is not a time", hint: forms) }
+            throw UsageError(
+                "\(shown) is ambiguous without a time zone", hint: "end the time of day with Z for UTC, or an offset like +02:00")
+        }
+        guard ms <= nowMs else { throw UsageError("\(shown) is in the future: it is now \(WallTime.text(nowMs))") }
+        self = .time(ms)
+    }
+
+    /// Lets `--at 10m ago` work without quotes.
+    static func joiningAgo(_ words: [String]) -> [String] {
+        words.reduce(into: []) { joined, word in
+            let follows = ["--at", "--to"].contains { (name: String) in
+                joined.dropLast().last == name || joined.last?.hasPrefix(name + "=") == true
+            }
+            if word == "ago", follows, joined.last?.hasSuffix("ago") == false {
+                joined[joined.count - 1] += " ago"
+            } else {
+                joined.append(word)
+            }
+        }
+    }
+}
+
+extension ArchivePoint {
+    var json: JSONText { .of([("revision", revision), ("time", WallTime.text(wallMs)), ("index", index.rawValue)]) }
+}

@@ -1,0 +1,101 @@
+import Archive
+import ArgumentParser
+import Base
+
+/// `swiftwater archive status|verify URL`
+struct ArchiveArguments: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "swiftwater archive",
+        abstract: "Show or verify what swiftwaterd --archive has stored.",
+        discussion: """
+              swiftwater archive status URL     the spans that can be restored
+              swiftwater archive verify URL     also read and check every object
+
+            URL is file:///directory or s3://bucket/prefix. S3 takes the usual AWS_ variables and credentials file. Neither command \
+            needs a running cluster, and status needs no key. Both exit with 65 if they find an object missing or damaged. A gap, \
+            which an outage of the archive can leave, is shown but is no error.
+            """)
+
+    enum Action: String, Subcommand { case status, verify }
+
+    @Argument(help: "status or verify.") var action: Action
+    @Argument(help: "The archive.") var url: String
+    @OptionGroup var access: ArchiveAccess
+}
+
+extension ArchiveArguments: Tool {
+    static let showsActivity = true
+
+    private struct Finding {
+        let catalog: Catalog
+        var problems: [ArchiveError]
+        var isVerified = false
+    }
+
+    func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
+        let findings: [Finding]
+        do { findings = try examine(try access.open(url, in: program)) } catch { return Failure(error, at: url).printed }
+        var printed =
+            connection.output == .json
+            ? Printed(line: JSONText.of([("url", url), ("timelines", findings.map(json))]).text)
+            : Printed(lines: Array(findings.map(lines).joined(separator: [""])))
+        let problems = findings.flatMap(\.problems)
+        if !problems.isEmpty {
+            printed.errors = problems.prefix(20).map { "swiftwater: \($0)\n" }.joined()
+            if problems.count > 20 { printed.errors += "swiftwater: and \(problems.count - 20) more problems\n" }
+            printed.code = .damaged
+        }
+        return printed
+    }
+
+    private func examine(_ archive: Archive) throws(ArchiveError) -> [Finding] {
+        let readable = action == .verify ? try archive.readableTimelines(named: access.timeline) : []
+        let bar = ProgressBar()
+        defer { bar.clear() }
+        return try archive.timelines(named: access.timeline).map { timeline throws(ArchiveError) in
+            let catalog = try archive.catalog(of: timeline)
+            guard readable.contains(timeline) else { return Finding(catalog: catalog, problems: catalog.losses) }
+            let total = catalog.bytes
+            var done = 0
+            let problems = try archive.verify(catalog) { bytes in
+                done += bytes
+                bar.show(UInt64(done), of: UInt64(total), "verified \(ProgressBar.size(UInt64(done))) of \(timeline)")
+            }
+            return Finding(catalog: catalog, problems: problems, isVerified: true)
+        }
+    }
+
+    private func lines(_ finding: Finding) -> [String] {
+        let catalog = finding.catalog
+        func counted(_ count: Int, _ noun: String) -> String { "\(BenchReport.grouped(UInt64(count))) \(noun)\(count == 1 ? "" : "s")" }
+        var lines = [
+            "timeline \(catalog.timeline): \(counted(catalog.bases.count, "base")), \(counted(catalog.segments.count, "log object")), "
+                + "\(ProgressBar.size(UInt64(catalog.bytes))), \(catalog.timeline.keyID == nil ? "not encrypted" : "encrypted")"
+        ]
+        for span in catalog.spans {
+            lines.append("  restorable from \(span.first) to \(span.last)")
+            if span.hole == .gap { lines.append("  gap: the cluster discarded the next entries before it could archive them") }
+            if case .missing = span.hole { lines.append("  MISSING: the next entries were archived, and are gone") }
+        }
+        if catalog.spans.isEmpty { lines.append("  nothing can be restored") }
+        guard action == .verify else { return lines }
+        guard finding.isVerified else { return lines + ["  not verified: it is not under this key"] }
+        return lines + [
+            finding.problems.isEmpty ? "  verified: every object is intact" : "  DAMAGED: \(counted(finding.problems.count, "problem"))"
+        ]
+    }
+
+    private func json(_ finding: Finding) -> JSONText {
+        let catalog = finding.catalog
+        let spans = catalog.spans.map { span in
+            let next = span.hole.map { $0 == .gap ? "gap" : "missing" } ?? "end"
+            return JSONText.of([("from", span.first.json), ("to", span.last.json), ("followed_by", next)])
+        }
+        return .of([
+            ("timeline", "\(catalog.timeline)"), ("cluster_id", "\(catalog.timeline.cluster)"),
+            ("encrypted", catalog.timeline.keyID != nil),
+            ("bases", catalog.bases.count), ("log_objects", catalog.segments.count), ("bytes", catalog.bytes), ("spans", spans),
+            ("verified", finding.isVerified && finding.problems.isEmpty), ("problems", finding.problems.map(\.description)),
+        ])
+    }
+}

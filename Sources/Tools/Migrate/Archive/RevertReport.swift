@@ -1,0 +1,59 @@
+import Base
+
+/// What a revert prints.
+struct RevertReport {
+    let prefix: String
+    let revision: UInt64
+    let plan: RevertPlan
+    let isJSON: Bool
+
+    private static let shownKeys = 20
+
+    private func keys(_ kind: RevertPlan.Change.Kind) -> [Bytes] { plan.changes.filter { $0.kind == kind }.map(\.key) }
+
+    /// `isComplete`: lists every key.
+    func preview(isComplete: Bool) -> Printed {
+        guard !isJSON else { return Printed(line: json(RevertWriter.Outcome()).text) }
+        let subject = prefix.isEmpty ? "the whole store" : Quoting.word(Bytes(utf8: prefix))
+        var lines = [
+            plan.changes.isEmpty
+                ? "nothing to change: \(subject) at revision \(revision)" : "to put \(subject) back to revision \(revision):"
+        ]
+        lines += list(keys(.restore), "+", "to restore", isComplete)
+        lines += list(keys(.overwrite), "~", "to overwrite", isComplete)
+        lines += list(keys(.delete), "-", "to delete, created since", isComplete)
+        let fate = plan.detaches ? "restored without a lease" : "left alone (--without-leases restores them)"
+        return Printed(lines: lines + list(plan.orphans, "!", "whose lease has ended, \(fate)", isComplete))
+    }
+
+    func result(_ outcome: RevertWriter.Outcome, rerun: String) -> Printed {
+        let lines =
+            list(outcome.conflicts, "!", "changed after the preview, left alone", true)
+            + list(outcome.orphans, "!", "whose lease ended after the preview, left alone", true)
+            + ["reverted \(countedKeys(outcome.written))"]
+        var printed = isJSON ? Printed(line: json(outcome).text) : Printed(lines: lines)
+        var failure = outcome.failure.map { Failure($0.message, hint: "to finish, run: \(rerun)", code: $0.code) }
+        if failure == nil, !outcome.conflicts.isEmpty {
+            failure = Failure("\(countedKeys(outcome.conflicts.count)) changed after the preview", hint: "for a new preview, run: \(rerun)")
+        }
+        if let failure { (printed.errors, printed.code) = (failure.printed.errors, failure.code) }
+        return printed
+    }
+
+    private func list(_ keys: [Bytes], _ sign: String, _ heading: String, _ isComplete: Bool) -> [String] {
+        guard !keys.isEmpty else { return [] }
+        let shown = keys.prefix(isComplete ? .max : Self.shownKeys)
+        return ["\(countedKeys(keys.count)) \(heading):"] + shown.map { "  \(sign) \(Quoting.word($0))" }
+            + (shown.count < keys.count
+                ? ["  and \(BenchReport.grouped(UInt64(keys.count - shown.count))) more (--dry-run lists all)"] : [])
+    }
+
+    private func json(_ outcome: RevertWriter.Outcome) -> JSONText {
+        let lists =
+            RevertPlan.Change.Kind.allCases.map { ($0.rawValue, keys($0)) }
+            + [("lease_ended", plan.orphans + outcome.orphans), ("changed_meanwhile", outcome.conflicts)]
+        var fields: [(String, any JSONValue)] = [("prefix", prefix), ("revision", revision), ("written", outcome.written)]
+        for (name, keys) in lists { fields.append((name, keys.map(ResultPrinter.json))) }
+        return .of(fields)
+    }
+}

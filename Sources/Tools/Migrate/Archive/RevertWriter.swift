@@ -1,0 +1,90 @@
+import Base
+import Client
+import Glibc
+import Keyspace
+
+/// Makes the changes of a revert, each in a transaction of its own. Kubernetes resumes a watch by revision, so it would miss events
+/// if several keys shared one.
+struct RevertWriter: Sendable {
+    struct Outcome: Sendable {
+        var written = 0
+        /// Keys that somebody changed after the preview.
+        var conflicts: [Bytes] = []
+        /// Keys whose lease ended after the preview.
+        var orphans: [Bytes] = []
+        var failure: Failure?
+    }
+
+    private enum Fate: Sendable { case written, conflict, orphan, failed(ClientError) }
+
+    private static let atOnce = (writes: 200, bytes: 4 << 20)
+
+    private let client: Client
+    private let detaches: Bool
+
+    init(_ client: Client, detaches: Bool) { (self.client, self.detaches) = (client, detaches) }
+
+    func write(_ changes: [RevertPlan.Change]) -> Outcome {
+        let interruption = BatchWriter.Interruption()
+        let interrupts = Interrupts([SIGINT, SIGTERM]) { _ in interruption.request() }
+        let bar = ProgressBar()
+        defer {
+            interrupts.end()
+            bar.clear()
+        }
+        var (outcome, rest) = (Outcome(), changes[...])
+        while !rest.isEmpty, outcome.failure == nil {
+            guard !interruption.isRequested else {
+                outcome.failure = Failure("interrupted", code: .noAnswer)
+                break
+            }
+            var bytes = 0
+            let group = rest.prefix(Self.atOnce.writes).prefix { change in
+                defer { bytes += change.key.count + (change.value?.size ?? 0) }
+                return bytes < Self.atOnce.bytes
+            }
+            rest.removeFirst(group.count)
+            let fates = blocking {
+                var fates: [Fate] = []
+                for task in group.map({ change in Task { await write(change, interruption) } }) { fates.append(await task.value) }
+                return fates
+            }
+            for (change, fate) in zip(group, fates) {
+                switch fate {
+                case .written: outcome.written += 1
+                case .conflict: outcome.conflicts.append(change.key)
+                case .orphan: outcome.orphans.append(change.key)
+                case .failed(var error):
+                    // Other keys have been written, so the message must not claim that nothing changed.
+                    error.isWrite = false
+                    let code: ExitCode = if case .rejected = error.kind { .clusterError } else { .noAnswer }
+                    outcome.failure = outcome.failure ?? Failure("cannot write \(Quoting.word(change.key)): \(error)", code: code)
+                }
+            }
+            bar.show(UInt64(changes.count - rest.count), of: UInt64(changes.count), "reverted \(countedKeys(outcome.written))")
+        }
+        return outcome
+    }
+
+    private func write(_ change: RevertPlan.Change, _ interruption: BatchWriter.Interruption) async -> Fate {
+        var lease = change.lease
+        while true {
+            let operation = change.value.map { Operation.setting(change.key, to: $0, lease == 0 ? nil : .granted(id: lease)) }
+            do throws(ClientError) {
+                let isUnchanged = Condition(.key(change.key), .equal, .modified(change.modified))
+                return try await client.transact(if: [isUnchanged], then: [operation ?? .delete(key: change.key)]).succeeded
+                    ? .written : .conflict
+            } catch {
+                if error.isRateLimit, !interruption.isRequested {
+                    await sleep(.milliseconds(250))
+                    continue
+                }
+                guard lease != 0, case .rejected = error.kind, case .success(false) = await client.isAlive(lease: lease) else {
+                    return .failed(error)
+                }
+                guard detaches else { return .orphan }
+                lease = 0
+            }
+        }
+    }
+}

@@ -1,0 +1,127 @@
+@_spi(Sabotage) import Archive
+@_spi(Sabotage) import Base
+import Keyspace
+import Node
+@_spi(Sabotage) import Replica
+
+/// The archive that all members share, and what each of their processes knows of it.
+final class SimulatedArchive {
+    struct Process {
+        var incarnation: UInt32
+        var archiver: Archiver
+        var times = AppliedTimes(capacity: 1_024)
+    }
+
+    struct Job {
+        var member: Int
+        var incarnation: UInt32
+        var lane: Archiver.Lane
+        var job: ArchiveJob
+        var done: ArchiveJob.Done?
+    }
+
+    /// Members' wall clocks are ahead by up to this much.
+    static let skewMs: UInt64 = 40
+
+    let store = MemoryStore()
+    var archive: Archive { Archive(store, cipher: nil) }
+    var limits = ArchiveLimits()
+    var dice: SplitMix64
+    /// By a member's number.
+    var processes: [Process?]
+    var jobs = Slab<Job>()
+    var awayUntil: UInt64 = 0
+    /// When any member first applied each entry.
+    var appliedMs: [UInt64] = []
+    var ticks = 0
+
+    init(_ plan: Plan, members: Int) {
+        dice = SplitMix64(seed: Stream.archive.seed(of: plan.seed))
+        processes = Array(repeating: nil, count: members + 1)
+        limits.retention = .seconds([5, 20, 600][Int(dice.next(below: 3))])
+        limits.segmentBytes = [2 << 10, 64 << 10][Int(dice.next(below: 2))]
+        limits.replayCost = [128 << 10, 1 << 20][Int(dice.next(below: 2))]
+        (limits.shipPause, limits.lookPause) = (.milliseconds(300), .seconds(2))
+        (limits.firstBackoff, limits.longestBackoff) = (.milliseconds(50), .milliseconds(300))
+        limits.sabotage = plan.replicaLimits.sabotage
+    }
+}
+
+// What `ArchiveRunner` does around an `Archiver`, with a store that is slow, away, and takes uploads from the dead.
+extension World {
+    var archiveMs: UInt64 { 1_700_000_000_000 + now / 1_000_000 }
+
+    private func moment(of member: SimulatedMember) -> Archiver.Moment {
+        Archiver.Moment(now: member.clock.instant(at: now), wallMs: archiveMs + UInt64(member.number) * 17 % SimulatedArchive.skewMs)
+    }
+
+    func tickArchive(_ shared: SimulatedArchive) {
+        queue.add(.archiveTick, at: now + 100_000_000)
+        if !isCalm, shared.dice.next(below: 200) == 0 { shared.awayUntil = now + shared.dice.next(below: 15_000_000_000) }
+        for member in members { advanceArchiver(of: member, shared) }
+        shared.ticks += 1
+        if shared.ticks.isMultiple(of: 150) { checkRestores(shared) }
+    }
+
+    /// After each turn.
+    func noteForArchive(_ member: SimulatedMember, _ process: SimulatedMember.Process, _ shared: SimulatedArchive) {
+        while shared.appliedMs.count < oracle.digests.count { shared.appliedMs.append(archiveMs) }
+        if shared.processes[member.number]?.incarnation != member.incarnation {
+            shared.processes[member.number] = .init(incarnation: member.incarnation, archiver: Archiver(cluster: 1, limits: shared.limits))
+        }
+        guard !process.node.replica.isWarmingUp else { return }
+        let (index, revision, wallMs) = (process.node.replica.appliedIndex, process.node.replica.revision, moment(of: member).wallMs)
+        shared.processes[member.number].update { $0.times.note(applied: index, revision: revision, wallMs: wallMs) }
+    }
+
+    private func advanceArchiver(
+        of member: SimulatedMember, _ shared: SimulatedArchive,
+        after change: (inout SimulatedArchive.Process, SimulatedMember.Process) -> Void = { _, _ in }
+    ) {
+        guard member.isUp, !member.isPaused, let process = member.process,
+            shared.processes[member.number]?.incarnation == member.incarnation, var own = shared.processes[member.number].take()
+        else { return }
+        defer { shared.processes[member.number] = own }
+        change(&own, process)
+        // Nobody may wait for an answer when the run ends.
+        guard now + 500_000_000 < (plan.storm + plan.calm).nanoseconds else { return }
+        own.archiver.advance(process.node.replica, at: moment(of: member))
+        process.node.replica.neededByArchive = own.archiver.neededEntry
+        for event in exchange(&own.archiver.events, with: []) { note(member.number, "archive: \(event)") }
+        for order in exchange(&own.archiver.orders, with: []) {
+            switch order {
+            case .ask(let lane, let body):
+                ask(member, body, for: .archiver(lane), until: member.clock.instant(at: now) + .milliseconds(400))
+            case .run(let lane, let job):
+                let slowest: UInt64 = !isCalm && shared.dice.next(below: 20) == 0 ? 3_000_000_000 : 20_000_000
+                let number = shared.jobs.add(.init(member: member.number, incarnation: member.incarnation, lane: lane, job: job))
+                queue.add(.archiveJob, at: now + shared.dice.next(below: slowest), number: number)
+            }
+        }
+    }
+
+    func give(_ result: Answer.Result, toArchiverOf member: SimulatedMember, _ lane: Archiver.Lane) {
+        guard let archive else { return }
+        advanceArchiver(of: member, archive) { own, process in
+            own.archiver.answer(lane, with: result, process.node.replica, own.times, at: moment(of: member))
+        }
+    }
+
+    /// A job takes effect at one time, also if its member has died meanwhile, and its result arrives at a later one.
+    func continueArchiveJob(_ number: Int, _ shared: SimulatedArchive) {
+        var job = shared.jobs.take(number)
+        let member = members[job.member - 1]
+        if let done = job.done, !member.isPaused || member.incarnation != job.incarnation {
+            guard member.incarnation == job.incarnation else { return }
+            return advanceArchiver(of: member, shared) { own, _ in own.archiver.finish(job.lane, with: done, at: moment(of: member)) }
+        }
+        if job.done == nil {
+            let isShaky = !isCalm && shared.dice.next(below: 30) == 0
+            shared.store.callsUntilOutage = !isCalm && now < shared.awayUntil ? 0 : isShaky ? Int(shared.dice.next(below: 5)) : nil
+            job.done = job.job.run(on: shared.archive)
+            shared.store.callsUntilOutage = nil
+            if case .stored(let object) = job.done { checkStored(object, by: member, shared) }
+        }
+        queue.add(.archiveJob, at: now + 1_000_000 + shared.dice.next(below: 50_000_000), number: shared.jobs.add(job))
+    }
+}

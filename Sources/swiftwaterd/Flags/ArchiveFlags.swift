@@ -1,0 +1,31 @@
+import ArgumentParser
+import Base
+import Server
+
+struct ArchiveFlags: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Continuously archive the store to file:///directory or s3://bucket/prefix. Give every member the same one.", valueName: "url"))
+    var archive: String?
+
+    @Option(help: ArgumentHelp("With --archive: how far back a restore can go. Default: 7d.", valueName: "time"))
+    var archiveRetention: Duration?
+
+    @Option(
+        help: ArgumentHelp(
+            "With --archive: encrypt it with the 32-byte key in this file, such as from `openssl rand -hex 32`.", valueName: "file"),
+        completion: .file())
+    var archiveKeyFile: String?
+
+    func apply(to options: inout MemberOptions) throws(StartFailure) {
+        guard let archive else {
+            guard archiveRetention == nil else { throw .usage("--archive-retention requires --archive") }
+            guard archiveKeyFile == nil else { throw .usage("--archive-key-file requires --archive") }
+            return
+        }
+        let retention = archiveRetention?.interval ?? ArchiveOptions.defaultRetention
+        guard retention >= .seconds(1) else { throw .usage("--archive-retention must be at least 1s") }
+        options.archive = try ArchiveOptions(
+            url: archive, keyFile: archiveKeyFile, retention: retention, dataDirectory: options.dataDirectory)
+    }
+}

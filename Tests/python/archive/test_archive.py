@@ -1,0 +1,227 @@
+"""A cluster archives to a directory, and is restored from it."""
+
+import json
+import os
+import shutil
+import subprocess
+import time
+import urllib.request
+import zlib
+
+import pytest
+from playwright.sync_api import expect, sync_playwright
+
+from archive_rig import Keys, now
+from cluster import ROOT
+from expect import eventually
+
+GOLDEN = ROOT / "Tests/ArchiveTests/Golden"
+
+
+def test_a_revision_and_a_time_are_restored_across_leaders(archiving):
+    cluster, _ = archiving.cluster(members=3)
+    points = []
+    for turn in range(2):
+        leader = cluster.leader()
+        keys = Keys(cluster.endpoints[leader])
+        for i in range(30):
+            revision = keys.put(b"k%d" % (i % 7), b"%d" % turn * i, lease=keys.grant(600) if i == 29 else 0)
+        points.append((revision - 3, now(), keys.all(revision - 3), keys.all()))
+        keys.delete(b"k1")
+        cluster.kill(leader)
+        cluster.restart(leader)
+        cluster.wait_until_ready()
+    cluster.wait_for_archive()
+    latest = Keys(cluster.endpoints[0]).all()
+    for i in range(3):
+        cluster.kill(i)
+        shutil.rmtree(cluster.directory / f"n{i + 1}")
+    assert archiving.restore() == latest
+    for revision, when, at_revision, at_time in points:
+        assert archiving.restore("--at-revision", revision) == at_revision
+        assert archiving.restore("--at", when) == at_time
+    assert "every object is intact" in archiving.run("archive", "verify", archiving.url).stdout
+
+
+def test_a_lease_ends_in_a_restore_only_where_it_ended_in_the_log(archiving):
+    cluster, keys = archiving.cluster()
+    revision = keys.put(b"short", b"v", lease=keys.grant(3))
+    eventually(lambda: not keys.all(), "the lease ends")
+    cluster.wait_for_archive()
+    done = archiving.run("--output", "json", "restore", archiving.url, "--at-revision", revision, "--data-dir", archiving.directory / "d")
+    assert json.loads(done.stdout)["archive"]["keys"] == 1
+    assert archiving.restore() == {}
+
+
+def test_a_stopping_member_archives_its_last_writes(archiving):
+    cluster, keys = archiving.cluster()
+    keys.put(b"last", b"word")
+    assert cluster.stop() == [0]
+    assert archiving.restore()[b"last"][0] == b"word"
+
+
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_damage_is_reported_and_nothing_is_restored(archiving, is_encrypted):
+    key = ["--archive-key-file", archiving.key()] if is_encrypted else []
+    cluster, keys = archiving.cluster(*key)
+    secret = os.urandom(300)
+    for i in range(3):
+        keys.put(b"k%d" % i, secret)
+        cluster.wait_for_archive()
+    cluster.stop()
+    (base,), segment = archiving.objects("base"), archiving.objects("log")[-2]
+    assert (secret in segment.read_bytes()) != is_encrypted
+    for path in (base, segment):
+        whole = path.read_bytes()
+        altered = whole[:50] + bytes([whole[50] ^ 1]) + whole[51:]
+        for content, words in [(None, "missing"), (b"", "cut short"), (whole[:-1], "cut short"), (whole + b"\0", "follow its end"),
+                               (altered, "fails its"), (archiving.objects("log")[-1].read_bytes(), "fails its")]:
+            path.unlink() if content is None else path.write_bytes(content)
+            assert words in archiving.refusal(*key, status=65)
+            assert words in archiving.run("archive", "verify", archiving.url, *key, status=65).stderr
+            path.write_bytes(whole)
+    assert ("wrong key" if is_encrypted else "not encrypted") in archiving.refusal("--archive-key-file", archiving.key("other"), status=2)
+    if is_encrypted:
+        assert "--archive-key-file" in archiving.refusal(status=2)
+    assert len(archiving.restore(*key)) == 3
+
+
+def test_an_archive_that_is_away_stops_nothing_and_leaves_a_reported_gap(archiving):
+    cluster, keys = archiving.cluster("--snapshot-after", "64KiB")
+    before = keys.put(b"before", b"v")
+    cluster.wait_for_archive()
+    archiving.archive.rename(archiving.directory / "away")
+    archiving.archive.touch()
+    within, when = keys.put(b"within", b"v"), now()
+    eventually(lambda: cluster.status()["archive"]["problem"], "the failure shows")
+    assert "failing: cannot" in cluster.cli("status")
+    metrics = urllib.request.urlopen(f"http://{cluster.endpoints[0]}/metrics").read().decode()
+    assert "swiftwater_archive_failing 1" in metrics and "swiftwater_archive_lag_seconds 0\n" not in metrics
+    # Only a member that runs with --archive keeps its log for it.
+    flags, cluster.flags = cluster.flags, ["--snapshot-after", "64KiB"]
+    cluster.kill(0)
+    cluster.restart(0)
+    for count in range(400):
+        keys.put(b"filler", os.urandom(500_000))
+        if count % 20 == 19 and cluster.status()["first_log_index"] > 100:
+            break
+    keys.delete(b"filler")
+    cluster.kill(0)
+    archiving.archive.unlink()
+    (archiving.directory / "away").rename(archiving.archive)
+    cluster.flags = flags
+    cluster.restart(0)
+    cluster.wait_until_ready()
+    assert cluster.wait_for_archive()["gaps"] == 1
+    first, second = archiving.timelines()[0]["spans"]
+    assert (first["to"]["revision"], first["followed_by"]) == (before, "gap")
+    for point in (["--at-revision", within], ["--at", when]):
+        refusal = archiving.refusal(*point, status=2)
+        assert all(words in refusal for words in ("gap", f"revision {before} (", f"revision {second['from']['revision']} ("))
+    assert set(archiving.restore()) == {b"before", b"within"}
+    archiving.run("archive", "verify", archiving.url)
+
+
+def test_retention_removes_only_what_no_kept_point_needs(archiving):
+    cluster, keys = archiving.cluster("--archive-retention", "3s")
+    (first,) = archiving.objects("base")
+    count = 0
+    while first.exists():
+        keys.put(b"k%d" % (count := count + 1), b"v")
+        time.sleep(0.1)
+        assert count < 600
+    cluster.stop()
+    span, = archiving.timelines()[0]["spans"]
+    assert archiving.restore("--at", "3s", "ago")
+    assert len(archiving.restore("--at-revision", span["from"]["revision"])) == span["from"]["revision"] - 1 > 0
+    assert "before the start" in archiving.refusal("--at-revision", 1, status=2)
+    assert len(archiving.restore()) == count
+
+
+def test_a_restored_cluster_and_a_rolled_back_one_get_timelines_of_their_own(archiving):
+    cluster, keys = archiving.cluster()
+    early = keys.put(b"early", b"v")
+    cluster.stop()
+    shutil.copytree(cluster.directory / "n1", cluster.directory / "copy")
+    with archiving.restored(flags=["--archive", archiving.url]) as member:
+        member.wait_until_ready()
+        Keys(member.endpoints[0]).put(b"restored", b"v")
+        restored = member.wait_for_archive()["timeline"]
+    assert set(archiving.restore("--at-revision", early)) == {b"early"}
+    timelines = []
+    for word in (b"lost", b"rolled back"):
+        cluster.start(0)
+        cluster.wait_until_ready()
+        keys.put(word, b"v")
+        timelines.append(cluster.wait_for_archive()["timeline"])
+        cluster.stop()
+        shutil.rmtree(cluster.directory / "n1")
+        shutil.copytree(cluster.directory / "copy", cluster.directory / "n1")
+    refusal = archiving.refusal(status=64)
+    for timeline, word in zip([restored, *timelines], (b"restored", b"lost", b"rolled back"), strict=True):
+        assert timeline in refusal
+        assert set(archiving.restore("--timeline", timeline)) == {b"early", word}
+
+
+@pytest.mark.parametrize(("words", "said"), [
+    (["--at", "2026-01-02T03:04:05"], "ambiguous"), (["--at", "2026-01-02"], "ambiguous"), (["--at", "yesterday"], "not a time"),
+    (["--at", "2999-01-01T00:00:00Z"], "future"), (["--at", "1m ago", "--at-revision", "1"], "not both")])
+def test_a_point_must_be_unambiguous(archiving, words, said):
+    assert said in archiving.refusal(*words, status=64)
+
+
+@pytest.mark.parametrize(("flags", "said"), [
+    (["--archive", "/plain/path"], "file:///directory"), (["--archive", "file://relative"], "three slashes"),
+    (["--archive", "s3://user:hunter2@host/bucket"], "bucket's name"), (["--archive", "s3://b?endpoint=http://127.0.0.1:1"], "credentials"),
+    (["--archive", "file:///a", "--archive-key-file", __file__], "32 bytes"), (["--archive-retention", "1d"], "requires --archive")])
+def test_a_member_refuses_settings_that_cannot_work(archiving, flags, said):
+    done = subprocess.run([archiving.binaries / "swiftwaterd", "--check-config", *flags], capture_output=True, text=True)
+    assert done.returncode == 64 and said in done.stderr and "hunter2" not in done.stderr
+
+
+def test_the_golden_archives_are_restored(archiving):
+    for name, key in [("plain", []), ("encrypted", ["--archive-key-file", GOLDEN / "key"])]:
+        url = (GOLDEN / name).as_uri()
+        archiving.run("archive", "verify", url, *key)
+        assert archiving.restore(*key, url=url) == {b"a": (b"three", 2, 4, 2, 0), b"c": (b"x" * 2000, 6, 6, 1, 0)}
+        assert archiving.restore(*key, "--at-revision", 3, url=url) == {b"a": (b"one", 2, 2, 1, 0), b"b": (b"two", 3, 3, 1, 0)}
+
+
+def crc32c(data):
+    crc = 0xffffffff
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+    return crc ^ 0xffffffff
+
+
+def test_the_golden_objects_are_as_the_format_is_documented():
+    contents = b""
+    for path in sorted((GOLDEN / "plain").glob("*/*/*")):
+        data = path.read_bytes()
+        assert data[:24] == b"SWAR\1\0\0\0" + bytes(16)
+        stored, word = int.from_bytes(data[24:28], "little"), int.from_bytes(data[28:32], "little")
+        assert word >> 30 & 1 and len(data) == 32 + stored + 4
+        assert int.from_bytes(data[-4:], "little") == crc32c(data[:24] + "/".join(path.parts[-3:]).encode() + data[24:-4])
+        content = zlib.decompress(data[32:-4]) if word >> 31 else data[32:-4]
+        assert len(content) == word & (1 << 30) - 1
+        contents += content
+    assert b"three" in contents and b"x" * 2000 in contents
+
+
+def test_the_dashboard_shows_the_archive_and_its_failure(archiving):
+    cluster, keys = archiving.cluster()
+    with sync_playwright() as playwright:
+        page = playwright.chromium.launch(executable_path=shutil.which("chromium")).new_page()
+        page.goto(f"http://{cluster.endpoints[0]}/")
+        expect(page.locator("#archive")).to_contain_text("revision 1 · up to date", timeout=30_000)
+        shutil.rmtree(archiving.archive)
+        archiving.archive.touch()
+        keys.put(b"k", b"v")
+        expect(page.locator("#archive")).to_contain_text("Not a directory", timeout=30_000)
+        expect(page.locator("#health h2")).to_have_text("Archive behind", timeout=30_000)
+        page.screenshot(path=archiving.directory / "archive.png")
+    archiving.archive.unlink()
+    cluster.wait_for_archive()
+    assert set(archiving.restore()) == {b"k"}
