@@ -149,6 +149,8 @@ actor Life {
 
     private nonisolated func end(_ code: Int32) -> Never {
         lines.flush(within: Self.lastWords)
+        // An upload may still be running, and OpenSSL's exit handler would free what it uses.
+        if options.archive != nil { _exit(code) }
         exit(code)
     }
 }

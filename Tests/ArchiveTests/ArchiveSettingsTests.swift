@@ -52,7 +52,7 @@ struct ArchiveSettingsTests {
 
     @Test("AWS's files are read by section")
     func profiles() {
-        let text = "# a\r\n[default]\r\nregion=a\r\n[profile  b] ; c\r\ns3 =\r\n  region = nested\r\nRegion: b=c \r\n;region=d\r\n"
+        let text = "# a\r\n[default]\r\nregion=a\r\n[profile  b] ; c\r\ns3 =\r\n  region = nested\r\nRegion: 'b=c' # d\r\n;region=d\r\n"
         #expect(AWSProfile.settings(in: text, sections: ["profile b"]) == ["region": "b=c"])
     }
 

@@ -39,7 +39,8 @@ def cost(rig: Rig, options: Namespace, subject: str) -> Figures:
     url, key = new_archive(rig)
     with Swiftwater(rig, tls="mutual", flags=["--archive", url, *key] if subject == "with" else []) as cluster:
         report = Workload(cluster, options.seconds).report()
-    return {"rate": float(report["ops_per_second"]), "cpu_us": float(report["cpu_us_per_request"]), "p99_ms": report["all"]["p99_us"] / 1000}
+    return {"rate": float(report["ops_per_second"]), "cpu_us": float(report["cpu_us_per_request"]),
+            "p99_ms": report["all"]["p99_us"] / 1000}
 
 
 def restore(rig: Rig, options: Namespace) -> Figures:
@@ -57,10 +58,10 @@ def restore(rig: Rig, options: Namespace) -> Figures:
         cluster.fill(options.entries, 256)
         wait_until_archived()
         revision = member.revision()
-    (timeline,) = json.loads(rig.cli("archive", "status", url).result())["timelines"]
+    (timeline,) = json.loads(rig.cli("archive", "status", url, "--output", "json").result())["timelines"]
     require(timeline["bases"] == 1, "a second base was taken, so fewer entries would be replayed: raise --gib or lower --entries")
     began = time.monotonic()
-    restored = json.loads(rig.cli("restore", url, *key, "--data-dir", rig.data / "restored").result(3600))
+    restored = json.loads(rig.cli("restore", url, *key, "--output", "json", "--data-dir", rig.data / "restored").result(3600))
     seconds = time.monotonic() - began
     require(restored["archive"]["point"]["revision"] == revision, "the restore ended at another revision")
     return {"seconds": seconds, "archive_mib": timeline["bytes"] / MIB, "keys": restored["archive"]["keys"]}

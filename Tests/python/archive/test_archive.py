@@ -11,7 +11,7 @@ import zlib
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from archive_rig import Keys, now
+from archive_rig import Keys, Members, now
 from cluster import ROOT
 from expect import eventually
 
@@ -225,3 +225,42 @@ def test_the_dashboard_shows_the_archive_and_its_failure(archiving):
     archiving.archive.unlink()
     cluster.wait_for_archive()
     assert set(archiving.restore()) == {b"k"}
+
+
+def test_users_are_archived_and_a_forced_cluster_goes_on_archiving(archiving):
+    cluster, _ = archiving.cluster()
+    cluster.cli("user", "add", "root", input="secret\n")
+    cluster.cli("user", "grant", "root", "root")
+    cluster.cli("auth", "enable")
+    cluster.stop()
+    shutil.rmtree(archiving.archive)
+    for word, flags in [("restarted", []), ("forced", ["--force-new-cluster"])]:
+        cluster.flags += flags
+        cluster.start(0)
+        cluster.cli("--user", "root:secret", "--timeout", "30s", "set", word, "v")
+
+        def is_archived():
+            (member,) = json.loads(cluster.cli("--user", "root:secret", "--output", "json", "status"))["members"]
+            return member["archive"]["revision"] == member["revision"] and member["archive"]["timeline"]
+        timeline = eventually(is_archived, "it is archived", 30)
+        cluster.stop()
+    archiving.run("archive", "verify", archiving.url)
+    done = archiving.run("restore", archiving.url, "--timeline", timeline, "--data-dir", archiving.directory / "d")
+    assert "2 keys" in done.stdout and "authentication is on; users: 1" in done.stdout
+
+
+def test_the_archive_does_not_fill_its_disk(archiving):
+    class Confined(Members):
+        def arguments(self, i):
+            mount = 'mkdir "$0" && mount -t tmpfs -o size=10m none "$0" && exec "$@"'
+            return ["unshare", "-Urm", "sh", "-c", mount, archiving.archive, *super().arguments(i)]
+
+    with Confined(archiving.binaries, 1, ["--archive", archiving.url]) as cluster:
+        cluster.wait_until_ready()
+        cluster.wait_for_archive()
+        keys = Keys(cluster.endpoints[0])
+        for _ in range(30):
+            keys.put(b"k", os.urandom(500_000))
+        eventually(lambda: "almost full" in cluster.status()["archive"]["problem"], "the archive stops", 30)
+        keys.put(b"k", b"still writable")
+        assert shutil.disk_usage(f"/proc/{cluster.processes[0].pid}/root{archiving.archive}").free >= 1 << 20

@@ -67,7 +67,8 @@ def test_credentials_come_from_a_profile_and_wrong_ones_are_named(s3, archiving,
     for name in s3.environment:
         monkeypatch.delenv(name)
     (archiving.directory / ".aws").mkdir()
-    (archiving.directory / ".aws/config").write_text(f"[profile backup]\nendpoint_url = {s3.endpoint}\n[default]\nendpoint_url={s3.endpoint}\n")
+    (archiving.directory / ".aws/config").write_text(
+        f"[profile backup]\nendpoint_url = {s3.endpoint}\n[default]\nendpoint_url={s3.endpoint}\n")
     (archiving.directory / ".aws/credentials").write_text(
         f"[default]\naws_access_key_id={s3.USER}\naws_secret_access_key=wrong\n"
         f"[backup]\naws_access_key_id = {s3.USER}\naws_secret_access_key = {s3.SECRET}\n")

@@ -82,7 +82,8 @@ def test_keys_keep_a_living_lease_and_are_left_out_when_it_has_ended(archiving):
 def test_the_archive_serves_when_history_is_compacted_and_an_interrupted_revert_is_finished(archiving):
     cluster, keys = archiving.cluster()
     prefix = "it's $HOME/"
-    cluster.cli("import", "--file", "-", input="".join(json.dumps({"key": f"{prefix}{i}", "value": {"data": f"{i}"}}) + "\n" for i in range(5000)))
+    lines = [json.dumps({"key": f"{prefix}{i}", "value": {"data": f"{i}"}}) for i in range(20_000)]
+    cluster.cli("import", "--file", "-", input="\n".join(lines))
     before, when = keys.values(), now()
     keys.kv.Compact(rpc.CompactionRequest(revision=keys.delete(prefix.encode())))
     errors = revert(cluster, prefix, "--to", when, "--yes").communicate()[1]
@@ -94,7 +95,7 @@ def test_the_archive_serves_when_history_is_compacted_and_an_interrupted_revert_
     process.send_signal(signal.SIGINT)
     cluster.processes[0].send_signal(signal.SIGCONT)
     errors = process.communicate()[1]
-    assert process.returncode == 3 and len(keys.all()) < 5000
+    assert process.returncode == 3 and len(keys.all()) < len(lines)
     command = errors.split("to finish, run: swiftwater")[1].strip()
     subprocess.run(["bash", "-c", f"{shlex.quote(str(cluster.binaries / 'swiftwater'))} {command} --yes"], check=True, capture_output=True)
     assert keys.values() == before

@@ -103,7 +103,8 @@ def main():
             last = span["to"]["revision"]
             equal(rig.restore(*key), writer.model(last))
             lost = [at for *_, at in writer.writes[last - 1:] if at]
-            print(f"{len(writer.writes)} writes; {len(lost)} were lost with the cluster, those of its last {destroyed - min(lost, default=destroyed):.2f} s")
+            seconds = destroyed - min(lost, default=destroyed)
+            print(f"{len(writer.writes)} writes; {len(lost)} were lost with the cluster, those of its last {seconds:.2f} s")
             for revision in random.sample(range(1, last + 1), options.restores):
                 equal(rig.restore(*key, "--at-revision", revision), writer.model(revision))
             print(f"{options.restores} restores to random revisions equal the model")

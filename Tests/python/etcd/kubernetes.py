@@ -159,7 +159,7 @@ def check_revert(plane):
     watch = plane.api().open("GET", f"{maps}?labelSelector=ours&watch=1&resourceVersion={emptied['metadata']['resourceVersion']}")
     command = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], "revert", "/registry/configmaps/undo/m", "--yes",
                "--to", made[-1]["metadata"]["resourceVersion"], "--from", (cluster.directory / "archive").as_uri()]
-    eventually(lambda: subprocess.run(command, capture_output=True).returncode == 0, "the archive has the revision, and the revert succeeds", 30)
+    eventually(lambda: subprocess.run(command, capture_output=True).returncode == 0, "the revert finds the revision", 30)
     equal([json.loads(watch.readline())["type"] for _ in made], ["ADDED"] * len(made))
     found = api("GET", f"{maps}?labelSelector=ours")["items"]
     equal({item["metadata"]["uid"]: item["data"] for item in found}, {item["metadata"]["uid"]: item["data"] for item in made})

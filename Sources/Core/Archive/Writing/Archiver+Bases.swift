@@ -13,7 +13,7 @@ struct BaseLane: Sendable {
 
     enum Step: Sendable {
         case idle
-        /// The entry that was applied when it was asked for.
+        /// The end of the log when it was asked for.
         case freezing(Index)
         /// A base in mid-timeline waits until the log has reached it. Then a hole before any such base proves a loss.
         case waiting(Draft, BackupEncoder)
@@ -37,6 +37,7 @@ struct BaseLane: Sendable {
 extension Archiver {
     mutating func advanceBases(_ replica: borrowing Replica, isLeading: Bool, at moment: Moment) {
         if duty != nil, let end, end.index.next < replica.firstIndex { needsBase = true }
+        if duty != nil, bases.problem != nil, !isBaseDue(replica, at: moment) { bases.problem = nil }
         switch bases.step {
         case .waiting(let draft, let encoder):
             guard duty == draft.term, timeline == draft.object.timeline, needsBase == draft.isStart else { return bases.step = .idle }
@@ -44,7 +45,7 @@ extension Archiver {
             bases.step = .uploading(draft)
             run(.base(draft.object, encoder), on: .base)
         case .idle where duty != nil && moment.now >= bases.due && isBaseDue(replica, at: moment):
-            bases.step = .freezing(replica.appliedIndex)
+            bases.step = .freezing(replica.logEnds.last)
             orders.append(.ask(.base, .freeze(.local, for: .inspect)))
         // Also while nothing can be stored: this is what frees a full archive.
         case .idle where isLeading && moment.now >= bases.pruneDue:

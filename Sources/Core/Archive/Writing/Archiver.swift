@@ -42,9 +42,17 @@ public struct Archiver: Sendable {
         case survey(Term?)
         case confirmation(Term, Catalog)
         case comparison(Term, Catalog)
-        /// The store's revision is known only at the entry that was applied when the read began.
-        case entries(through: Index, revision: UInt64)
+        case entries(Batch)
         case upload(isFull: Bool)
+    }
+
+    /// The entries of the next segment, which may take several reads.
+    struct Batch {
+        /// What was applied when the first read began. Later entries may yet be replaced.
+        let through: Index
+        let revision: UInt64
+        var entries: [Entry] = []
+        var bytes = 0
     }
 
     /// The host takes these after each call.
@@ -99,10 +107,12 @@ public struct Archiver: Sendable {
             step = .survey(leading)
             return run(.survey(cluster), on: .log)
         }
-        guard hasMoreToShip(replica), let end else { return }
+        guard !needsBase, let end else { return }
+        // An upload that seemed to fail may have arrived.
+        guard hasMoreToShip(replica) else { return succeed() }
         due = isFinishing ? moment.now : moment.now + limits.shipPause
         let through = limits.sabotage == .uncommittedArchived ? replica.logEnds.last : replica.appliedIndex
-        step = .entries(through: through, revision: replica.revision)
+        step = .entries(Batch(through: through, revision: replica.revision))
         orders.append(.ask(.log, .log(from: end.index.next, maxBytes: limits.segmentBytes)))
     }
 
@@ -116,8 +126,10 @@ public struct Archiver: Sendable {
         case (.confirmation(let term, let catalog), .outcome):
             // This member has now applied all that was committed when the archive was listed.
             guard let last = catalog.end, last.index >= replica.firstIndex, last.index <= replica.appliedIndex else {
-                let isFork = catalog.end.map { $0.index > replica.appliedIndex || $0.term > replica.term } ?? false
-                return take(catalog, in: term, isFork: isFork)
+                let isAhead = catalog.end.map {
+                    $0.index > replica.appliedIndex || $0.term > replica.term || $0.revision > replica.revision
+                }
+                return take(catalog, in: term, isFork: isAhead ?? false)
             }
             step = .comparison(term, catalog)
             orders.append(.ask(.log, .log(from: last.index, maxBytes: 1)))
@@ -125,9 +137,7 @@ public struct Archiver: Sendable {
             // Without an entry, it is not on this disk yet.
             guard let entry = entries.first, let last = catalog.end else { return due = moment.now + limits.firstBackoff }
             take(catalog, in: term, isFork: entry.index == last.index && !last.isEntry(entry))
-        case (.entries(let through, let revision), .log(let entries, _)):
-            ship(entries.prefix { $0.index <= through }, through: through, revision: revision, times, at: moment)
-            if let first = entries.first, first.index != end?.index.next { needsBase = true }
+        case (.entries(let batch), .log(let entries, _)): gather(entries, into: batch, times, at: moment)
         case (.confirmation, _): due = moment.now + limits.firstBackoff
         case (_, .failed(let failure)): fail(ArchiveError(.unavailable, failure.message), at: moment)
         default: preconditionFailure("the log lane got an answer that it did not ask for")
@@ -157,32 +167,46 @@ public struct Archiver: Sendable {
         }
     }
 
-    private mutating func take(_ catalog: Catalog, in term: Term, isFork: Bool) {
-        let old = catalog.timeline
-        let catalog =
-            isFork
-            ? Catalog(Timeline(cluster: cluster, keyID: old.keyID, generation: old.generation + 1), bases: [], segments: []) : catalog
-        if isFork { events.append(.forked(catalog.timeline)) }
+    private mutating func take(_ found: Catalog, in term: Term, isFork: Bool) {
+        var catalog = found
+        if isFork {
+            let next = Timeline(cluster: cluster, keyID: found.timeline.keyID, generation: found.timeline.generation + 1)
+            catalog = Catalog(next, bases: [], segments: [])
+            events.append(.forked(next))
+        }
         (duty, timeline, end) = (term, catalog.timeline, catalog.end)
         needsBase = catalog.spans.isEmpty || catalog.spans.last?.hole != nil
         bases.newest = catalog.bases.last?.end
         bases.replayCost = catalog.chain.reduce(0) { $0 + limits.cost(of: $1) }
     }
 
-    private mutating func ship(
-        _ entries: ArraySlice<Entry>, through: Index, revision: UInt64, _ times: borrowing AppliedTimes, at moment: Moment
-    ) {
-        guard let end, let timeline, entries.first?.index == end.index.next, let last = entries.last else {
+    private mutating func gather(_ read: [Entry], into begun: Batch, _ times: borrowing AppliedTimes, at moment: Moment) {
+        guard let end, let timeline else { return }
+        var batch = begun
+        let through = batch.through
+        // The log has been cut, or the entries are not on this disk yet.
+        let isNext = read.first?.index == (batch.entries.last?.index ?? end.index).next
+        for entry in read.prefix(while: { isNext && $0.index <= through }) {
+            batch.entries.append(entry)
+            batch.bytes += entry.packed.count
+        }
+        guard let last = batch.entries.last else {
+            if !read.isEmpty, !isNext { needsBase = true }
             return due = moment.now + limits.firstBackoff
+        }
+        let isFull = batch.bytes >= limits.segmentBytes
+        if isNext, last.index < through, !isFull {
+            orders.append(.ask(.log, .log(from: last.index.next, maxBytes: limits.segmentBytes - batch.bytes)))
+            return step = .entries(batch)
         }
         let marks = times.marks(after: end.index, through: last.index)
         let point = ArchivePoint(
             index: last.index, term: last.term, logMs: last.timeMs, wallMs: times.wallMs(of: last.index) ?? moment.wallMs,
-            revision: last.index == through ? revision : marks.last?.revision ?? end.revision)
+            revision: last.index == through ? batch.revision : marks.last?.revision ?? end.revision)
         let segment = Segment(
             previousTerm: end.term, previousLogMs: end.logMs, stamps: marks.map { .init(index: $0.index, wallMs: $0.wallMs) },
-            entries: Array(entries))
-        step = .upload(isFull: last.index < through)
+            entries: batch.entries)
+        step = .upload(isFull: isFull)
         run(.ship(ArchiveObject(.segment, of: timeline, after: end.index, end: point), segment), on: .log)
     }
 

@@ -71,7 +71,11 @@ struct AWSProfile: Sendable {
                 let words = line.dropFirst().prefix { $0 != "]" }.split(whereSeparator: \.isWhitespace)
                 isWanted = sections.contains(words.joined(separator: " ").filter { $0 != "\"" })
             } else if let split = line.firstIndex(where: { $0 == "=" || $0 == ":" }) {
-                let value = line[split...].dropFirst().trimmed
+                let words = line[split...].dropFirst().split(whereSeparator: \.isWhitespace)
+                var value = words.prefix { !$0.hasPrefix("#") && !$0.hasPrefix(";") }.joined(separator: " ")
+                if value.count > 1, value.first == value.last, value.first == "\"" || value.first == "'" {
+                    value = String(value.dropFirst().dropLast())
+                }
                 if value.isEmpty { nesting = indent } else if isWanted { settings[line[..<split].trimmed.lowercased()] = value }
             }
         }
