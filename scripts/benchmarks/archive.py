@@ -49,7 +49,7 @@ def restore(rig: Rig, options: Namespace) -> Figures:
         member = cluster.leader()
 
         def wait_until_archived() -> None:
-            wait_for("the archive", lambda: member.metrics()["swiftwater_archive_revision"] == member.revision() or None, 600, 0.5)
+            wait_for("the archive", lambda: member.metrics()["archive_revision"] == member.revision(), 600, 0.5)
 
         Dataset(math.ceil(options.gib * GIB / 4096), 4096).write(member.send)
         cluster.flags = ["--archive", url, *key]

@@ -79,7 +79,7 @@ struct EnvelopeWriter {
         let all = pieces.count == 1 ? pieces[0] : Bytes(joining: pieces)
         let plain = all[0..<min(count, Envelope.chunkBytes)]
         (unwritten, isDone) = (all[plain.count..<count], plain.count == count)
-        let packed = Compression.zlib.pack(plain)
+        let packed = Self.isWorthPacking(plain) ? Compression.zlib.pack(plain) : nil
         var flags: Envelope.Flags = isDone ? .last : []
         if packed != nil { flags.insert(.packed) }
         var writer = ByteWriter()
@@ -87,6 +87,13 @@ struct EnvelopeWriter {
         writer.write(UInt32(plain.count) | flags.rawValue)
         let head = writer.finish()
         return Bytes(joining: [header.take() ?? Bytes(), head] + envelope.seal(packed ?? plain, head: head))
+    }
+
+    /// Values that are encrypted or compressed already take longest to pack, and gain nothing. A sample tells.
+    private static func isWorthPacking(_ plain: Bytes) -> Bool {
+        let (middle, sample) = (plain.count / 2, 64 << 10)
+        guard plain.count >= 4 * sample else { return true }
+        return Compression.zlib.pack(plain[middle..<middle + sample]).map { $0.count < sample / 10 * 9 } ?? false
     }
 }
 
