@@ -80,7 +80,8 @@ class Keys:
     """etcd's API of one member."""
 
     def __init__(self, endpoint):
-        channel = grpc.insecure_channel(endpoint, options=[("grpc.max_receive_message_length", -1), ("grpc.max_reconnect_backoff_ms", 200)])
+        channel = grpc.insecure_channel(endpoint, options=[("grpc.max_receive_message_length", -1), ("grpc.max_reconnect_backoff_ms", 200),
+                                                           ("grpc.use_local_subchannel_pool", 1)])
         self.kv, self.leases, self.watches = rpc_grpc.KVStub(channel), rpc_grpc.LeaseStub(channel), rpc_grpc.WatchStub(channel)
 
     def put(self, key, value, lease=0):

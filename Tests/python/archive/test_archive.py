@@ -26,6 +26,8 @@ def test_a_revision_and_a_time_are_restored_across_leaders(archiving):
         keys = Keys(cluster.endpoints[leader])
         for i in range(30):
             revision = keys.put(b"k%d" % (i % 7), b"%d" % turn * i, lease=keys.grant(600) if i == 29 else 0)
+        # The next leader would date these writes by when it applied them.
+        cluster.wait_for_archive()
         points.append((revision - 3, now(), keys.all(revision - 3), keys.all()))
         keys.delete(b"k1")
         cluster.kill(leader)
@@ -101,6 +103,8 @@ def test_an_archive_that_is_away_stops_nothing_and_leaves_a_reported_gap(archivi
     flags, cluster.flags = cluster.flags, ["--snapshot-after", "64KiB"]
     cluster.kill(0)
     cluster.restart(0)
+    cluster.wait_until_ready()
+    keys = Keys(cluster.endpoints[0])
     for count in range(400):
         keys.put(b"filler", os.urandom(500_000))
         if count % 20 == 19 and cluster.status()["first_log_index"] > 100:
@@ -152,7 +156,7 @@ def test_a_restored_cluster_and_a_rolled_back_one_get_timelines_of_their_own(arc
     for word in (b"lost", b"rolled back"):
         cluster.start(0)
         cluster.wait_until_ready()
-        keys.put(word, b"v")
+        Keys(cluster.endpoints[0]).put(word, b"v")
         timelines.append(cluster.wait_for_archive()["timeline"])
         cluster.stop()
         shutil.rmtree(cluster.directory / "n1")

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from archive_rig import S3
+from archive_rig import S3, Keys
 from expect import eventually
 
 
@@ -34,6 +34,7 @@ def test_a_large_base_and_a_long_listing(s3, archiving):
     cluster.restart(0)
     cluster.wait_until_ready()
     timeline = cluster.wait_for_archive()["timeline"]
+    keys = Keys(cluster.endpoints[0])
     keys.put(b"after", b"the base")
     cluster.wait_for_archive()
     folder = f"{s3.endpoint}/bucket/a%20prefix/%C3%BC%2B%26/{timeline}/log"

@@ -185,7 +185,7 @@ def check_an_archive_that_is_away_and_returns_with_a_hole(world):
         base.unlink()
     archive.unlink()
     away.rename(archive)
-    world.fires("ArchiveGap", instance="n1")
+    world.fires("ArchiveGap")
     world.ends("ArchiveBehind")
 
 
