@@ -19,12 +19,7 @@ public struct Archive: Sendable {
         return found.sorted { $0.name < $1.name }.compactMap { ArchiveObject(kind, of: timeline, name: $0.name, bytes: $0.bytes) }
     }
 
-    public func catalog(of timeline: Timeline) throws(ArchiveError) -> Catalog {
-        // Bases are listed on both sides of the log, so that neither retention nor a new base makes objects seem to be missing.
-        let before = try objects(.base, of: timeline)
-        let segments = try objects(.segment, of: timeline)
-        return Catalog(timeline, bases: try bases(of: timeline, listedBefore: before, segments), segments: segments)
-    }
+    public func catalog(of timeline: Timeline) throws(ArchiveError) -> Catalog { try catalog(of: timeline) { _ in false } }
 
     /// The newest base and all after it.
     func tail(of timeline: Timeline) throws(ArchiveError) -> Catalog { try catalog(of: timeline) { _ in true } }
@@ -34,15 +29,10 @@ public struct Archive: Sendable {
         let before = try objects(.base, of: timeline)
         let start = before.last { mayStart($0.end) }?.end.index
         let segments = try objects(.segment, of: timeline, after: start)
-        let bases = try bases(of: timeline, listedBefore: before, segments).filter { $0.end.index >= start ?? 0 }
+        // Bases are listed again, since retention may have removed some with their segments. One that is newer than both listings is
+        // left out, since the segments that lead to it are not known. Either would make objects seem to be missing.
+        let known = max(before.last?.end.index ?? 0, segments.last?.end.index ?? 0)
+        let bases = try objects(.base, of: timeline, through: known).filter { $0.end.index >= start ?? 0 }
         return Catalog(timeline, bases: bases, segments: segments)
-    }
-
-    /// A base that came after `segments` were listed is left out: the segments that lead to it are not known.
-    private func bases(of timeline: Timeline, listedBefore: [ArchiveObject], _ segments: [ArchiveObject]) throws(ArchiveError)
-        -> [ArchiveObject]
-    {
-        let known = max(listedBefore.last?.end.index ?? 0, segments.last?.end.index ?? 0)
-        return try objects(.base, of: timeline, through: known)
     }
 }

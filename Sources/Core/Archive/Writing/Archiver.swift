@@ -10,7 +10,7 @@ public import Replica
 ///
 /// There are two lanes, so that a base does not hold up the log. Each has at most one order outstanding.
 public struct Archiver: Sendable {
-    public enum Lane: Int, Sendable { case log, base }
+    public enum Lane: Sendable { case log, base }
 
     public enum Order: Sendable {
         /// Submit it as the member, and pass the result to `answer`.
