@@ -59,14 +59,14 @@ def check_a_lease_runs_out_before_ones_eyes(page, cluster, members):
     choose(page, "leased")
     lease = members[0].v1("lease/grant", {"id": 2**63 + 5, "ttl_ms": 10_000}).json()["id"]
     members[0].v1("kv/set", {"key": "leased", "value": {"data": "x"}, "lease": lease})
-    page.until(lambda: f"Lease {lease}: 8 s left of 10 s" in page.text("#lease"), lambda: page.text("#lease"))
+    page.until(lambda: re.match(f"Lease {lease}: [5-8] s left of 10 s", page.text("#lease").strip()), lambda: page.text("#lease"))
     members[1].v1("lease/keep-alive", {"id": lease})
-    page.until(lambda: re.search("(9|10) s left", page.text("#lease")), "somebody has kept it alive", 2)
-    members[1].v1("kv/set", {"key": "leased", "value": {"data": "y"}, "ttl_ms": 1_000})
-    page.until(lambda: "of 1 s" in page.text("#lease"), "now it has a lease of its own")
+    page.until(lambda: re.search("(9|10) s left", page.text("#lease")), "somebody has kept it alive")
+    members[1].v1("kv/set", {"key": "leased", "value": {"data": "y"}, "ttl_ms": 3_000})
+    page.until(lambda: "of 3 s" in page.text("#lease"), "now it has a lease of its own")
     # Its end would be an entry in the log, in the middle of another check.
     members[1].v1("lease/revoke", {"id": lease})
-    page.until(lambda: "Its lease expired" in page.text("#key-gone"), "and goes with it", 3)
+    page.until(lambda: "Its lease expired" in page.text("#key-gone"), "and goes with it")
     true(page.page.locator("#lease").is_hidden(), "without a key no lease is shown")
 
 

@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 
 import httpx
 import pytest
@@ -14,6 +15,21 @@ pytestmark = pytest.mark.cluster(members=1)
 MANY = int(os.environ.get("SWIFTWATER_BROWSER_KEYS", 5_100))
 MARKUP = "<img src=x onerror=alert(1)>"
 CLIENT = httpx.Client(timeout=60, headers={"Connection": "close"})
+# Scripts that delay one source of news in the page, for longer than it waits between two questions about a lease.
+DELAYS = {
+    "watch": """
+        const listen = EventSource.prototype.addEventListener;
+        EventSource.prototype.addEventListener = function (type, listener) {
+          listen.call(this, type, this.url.includes('/kv/watch') ? (event) => setTimeout(listener, 1500, event) : listener);
+        };""",
+    "time-to-live": """
+        const ask = fetch;
+        window.fetch = async (url, options) => {
+          const response = await ask(url, options);
+          if (url.endsWith('/time-to-live')) await new Promise((resolve) => setTimeout(resolve, 1500));
+          return response;
+        };""",
+}
 
 
 @pytest.fixture
@@ -127,6 +143,22 @@ def test_a_lease_is_revoked_by_its_exact_id(cluster, tab):
     confirm(tab, "deletes 1 key", "Revoke")
     expect(tab.locator("#leases-note")).to_contain_text("not found or expired")
     assert post(cluster, "kv/keys")["keys"] == ["kept"]
+
+
+@pytest.mark.parametrize("late, expires", [("watch", True), ("time-to-live", True), ("watch", False)])
+def test_an_expired_lease_is_told_from_a_revoked_one_on_a_slow_network(cluster, tab, late, expires):
+    post(cluster, "lease/grant", id=7, ttl_ms=600_000)
+    put(cluster, "leased", lease=7)
+    tab.add_init_script(DELAYS[late])
+    visit(tab, cluster, "keys?key=leased")
+    expect(tab.locator("#lease")).to_contain_text("of 10 min")
+    expect(tab.locator("#versions li")).to_have_count(1)
+    if expires:
+        put(cluster, "leased", ttl_ms=6_000)
+    else:
+        post(cluster, "lease/revoke", id=7)
+    expect(tab.locator("#key-gone")).to_have_text(re.compile(r"revision \d+\." + (r" Its lease expired\.$" if expires else "$")))
+    expect(tab.locator("#lease")).to_be_hidden()
 
 
 def test_roles_are_listed_and_denied_requests_are_not_retried(cluster, tab):

@@ -19,6 +19,7 @@ export class LeaseView {
   follow(key) {
     this.key = key;
     this.lease = null;
+    this.endsAt = Infinity;
     this.isKnown = key === null;
   }
 
@@ -29,8 +30,8 @@ export class LeaseView {
   }
 
   get left() { return Math.max(0, this.endsAt - Date.now()); }
-  // What is left was told a moment ago.
-  get isOver() { return this.lease !== null && this.left < 100; }
+  // Whether the time is up. A revoked lease keeps its deadline, so it does not pass for an expired one.
+  get isOver() { return this.left < 100; }
 
   async look() {
     const { key } = this;
@@ -42,10 +43,13 @@ export class LeaseView {
         this.isKnown = true;
         lease = (await this.api.kv('get', { key })).lease ?? null;
       }
+      // Counting from the question, not the answer, keeps a slow response from moving the deadline.
+      const began = Date.now();
       const answer = lease && await this.api.ask('/v1/lease/time-to-live', { id: lease });
       if (key !== this.key) return;
-      this.lease = lease;
-      if (lease) [this.ttl, this.endsAt] = [answer.ttl_ms, Date.now() + answer.left_ms];
+      this.lease = answer?.ttl_ms ? lease : null;
+      if (this.lease) [this.ttl, this.endsAt] = [answer.ttl_ms, began + answer.left_ms];
+      else if (!lease) this.endsAt = Infinity;
     } catch (error) {
       // Nobody answers now, as the head of the page says: it is asked again.
       if (!error.isFinal) this.isKnown = false;

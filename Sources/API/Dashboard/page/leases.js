@@ -85,11 +85,12 @@ export class LeasesView {
   // Returns whether the lease still exists.
   async refresh(row) {
     try {
+      const began = Date.now();
       const lease = await this.api.ask('/v1/lease/time-to-live', { id: row.id, with_keys: !row.isDenied });
       if (!row.lease || !isSame(lease.keys, row.lease.keys)) $('.links', row.node).replaceChildren(...keyLinks(lease));
       text(row.node.cells[2], duration(lease.ttl_ms));
       $('progress', row.node).max = Math.max(1, lease.ttl_ms);
-      Object.assign(row, { lease, endsAt: Date.now() + lease.left_ms });
+      Object.assign(row, { lease, endsAt: began + lease.left_ms });
       return lease.ttl_ms > 0;
     } catch (error) {
       if (error.status !== 403 || row.isDenied) throw error;
