@@ -186,7 +186,7 @@ public actor Member {
         OneShot(loop).start(after: .seconds(1)) { [engine] in engine.input.closesQueues = true }
         await withCheckedContinuation { continuation in grpc.server.shutdown(grace: .seconds(2)) { continuation.resume() } }
         await wait(until: deadline + .milliseconds(500)) { isHTTPOpen }
-        await wait(until: min(loop.now + .seconds(1), deadline + .seconds(2))) { archive?.hasMoreToShip == true }
+        await wait(until: min(loop.now + .seconds(2), deadline + .seconds(2))) { archive?.hasMoreToShip == true }
         archive?.stop()
         peers.close()
         // The threads deliver their last outcomes as they stop. A turn on those would hand them new work.

@@ -55,9 +55,14 @@ def test_a_lease_ends_in_a_restore_only_where_it_ended_in_the_log(archiving):
     assert archiving.restore() == {}
 
 
-def test_a_stopping_member_archives_its_last_writes(archiving):
-    cluster, keys = archiving.cluster()
+# With the short retention, it removes expired objects several times between two uploads.
+@pytest.mark.parametrize("retention", ["7d", "1s"])
+def test_a_stopping_member_archives_its_last_writes(archiving, retention):
+    cluster, keys = archiving.cluster("--archive-retention", retention)
+    keys.put(b"first", b"word")
+    cluster.wait_for_archive()
     keys.put(b"last", b"word")
+    time.sleep(0.4)
     assert cluster.stop() == [0]
     assert archiving.restore()[b"last"][0] == b"word"
 

@@ -44,7 +44,7 @@ extension Archiver {
             guard draft.isStart || end?.index ?? 0 >= draft.object.end.index else { return }
             bases.step = .uploading(draft)
             run(.base(draft.object, encoder), on: .base)
-        case .idle where duty != nil && moment.now >= bases.due && isBaseDue(replica, at: moment):
+        case .idle where duty != nil && !needsSurvey && moment.now >= bases.due && isBaseDue(replica, at: moment):
             bases.step = .freezing(replica.logEnds.last)
             orders.append(.ask(.base, .freeze(.local, for: .inspect)))
         // Also while nothing can be stored: this is what frees a full archive.
@@ -99,8 +99,8 @@ extension Archiver {
             (bases.problem, bases.due) = (error, moment.now + pause)
             events.append(.failed(error))
         case (.pruning, .failed(let error)): events.append(.failed(ArchiveError(error.kind, "cannot remove expired objects: \(error)")))
-        // The survey that follows notices objects that somebody else has removed.
-        case (.pruning, .pruned): if !isFinishing { duty = nil }
+        // The duty stays, so that a member that stops before the survey still ships its last entries.
+        case (.pruning, .pruned): needsSurvey = true
         default: preconditionFailure("the base lane got a result that it did not ask for")
         }
     }

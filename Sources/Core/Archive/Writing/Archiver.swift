@@ -69,8 +69,10 @@ public struct Archiver: Sendable {
     var duty: Term?
     /// The archive cannot be continued from `end`.
     var needsBase = false
+    /// The archive is to be listed again, to notice objects that somebody else has removed.
+    var needsSurvey = false
     var due = Instant.zero
-    private(set) var isFinishing = false
+    private var isFinishing = false
     private var step = Step.idle
     private var ledTerm: Term?
     private var failures = 0
@@ -101,7 +103,7 @@ public struct Archiver: Sendable {
         if duty != leading, !isFinishing { duty = nil }
         if !isFinishing { advanceBases(replica, isLeading: leading != nil, at: moment) }
         guard case .idle = step, moment.now >= due else { return }
-        guard duty != nil else {
+        guard duty != nil, isFinishing || !needsSurvey else {
             // A follower has nothing to learn until it has applied more.
             guard !isFinishing, leading != nil || logProblem != nil || end?.index ?? 0 < replica.appliedIndex else { return }
             step = .survey(leading)
@@ -148,10 +150,14 @@ public struct Archiver: Sendable {
         guard lane == .log else { return finishOnBaseLane(done, at: moment) }
         let begun = step
         step = .idle
+        if case .survey = begun { needsSurvey = false }
         switch (begun, done) {
         case (_, .failed(let error)): fail(error, at: moment)
+        // It ends where this member left it, so there is nothing to compare.
+        case (.survey(let term?), .surveyed(let catalog)) where duty == term && (catalog.timeline, catalog.end) == (timeline, end):
+            take(catalog, in: term, isFork: false)
         case (.survey(let term?), .surveyed(let catalog)):
-            (timeline, end) = (catalog.timeline, catalog.end)
+            (duty, timeline, end) = (nil, catalog.timeline, catalog.end)
             step = .confirmation(term, catalog)
             orders.append(.ask(.log, .read(.single(.ping), .linearizable)))
         case (.survey, .surveyed(let catalog)):
