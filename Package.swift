@@ -109,6 +109,7 @@ let package = Package(
         .target(name: "CArguments", path: "Sources/C/CArguments", publicHeadersPath: "."),
         .target(name: "CCurl", path: "Sources/C/CCurl", publicHeadersPath: "."),
         .target(name: "CMemory", path: "Sources/C/CMemory", publicHeadersPath: "."),
+        .target(name: "CPage", path: "Sources/C/CPage", publicHeadersPath: "."),
         .target(name: "CProto", dependencies: ["CProtobufC"], path: "Sources/C/CProto"),
 
         // Pure: no Foundation, no clock, no randomness, no I/O, no async.
@@ -146,9 +147,10 @@ let package = Package(
         .target(
             name: "Gateway",
             dependencies: [
-                "Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Server", deque, logging,
+                "Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Server", "CPage", deque,
+                logging,
             ],
-            path: "Sources/API", exclude: ["Native", "Etcd"], resources: [.embedInCode("Dashboard/page")], swiftSettings: settings),
+            path: "Sources/API", exclude: ["Native", "Etcd", "Dashboard/page"], swiftSettings: settings),
         room("Tools/ClientCompat", ["Base", "Keyspace"]),
         room("Tools/Client", ["ClientCompat", "Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
         room(
