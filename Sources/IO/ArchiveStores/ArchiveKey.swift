@@ -20,9 +20,10 @@ public struct ArchiveKey: ArchiveCipher {
 
     init?(_ content: Bytes) {
         let text = SmallFile.text(of: content).filter { !$0.isWhitespace }
-        let digits = text.utf8.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
+        let digits = text.utf8.compactMap { Character(Unicode.Scalar($0)).hexDigitValue }.map { UInt8($0) }
         if digits.count == text.utf8.count, digits.count == 2 * Sealing.keyBytes {
-            key = Bytes(stride(from: 0, to: digits.count, by: 2).map { UInt8(16 * digits[$0] + digits[$0 + 1]) })
+            let bytes: [UInt8] = stride(from: 0, to: digits.count, by: 2).map { (at: Int) in digits[at] << 4 | digits[at + 1] }
+            key = Bytes(bytes)
         } else if let decoded = Bytes(base64: text), decoded.count == Sealing.keyBytes {
             key = decoded
         } else if content.count == Sealing.keyBytes {

@@ -4,6 +4,7 @@ A failure does not stop the run, unless it is a build's. The last line has the t
 """
 
 import argparse
+import ctypes.util
 import dataclasses
 import os
 import shutil
@@ -80,6 +81,13 @@ def step(name: str, *command: str) -> Phase:
     return Phase(name, list(command), has_tests=False)
 
 
+def compile_step(name: str, *flags: str) -> Phase:
+    """The compiler is faster with jemalloc, which the build needs anyway, and with huge pages."""
+    library = ctypes.util.find_library("jemalloc")
+    allocator = [f"LD_PRELOAD={library}", "MALLOC_CONF=thp:always,metadata_thp:always"] if library else []
+    return step(name, "env", *allocator, "swift", "build", *flags)
+
+
 def setup(*groups: str) -> Phase:
     return Phase(f"setup-{groups[0]}", ["scripts/setup", *groups], has_tests=False, is_supervised=False)
 
@@ -87,7 +95,7 @@ def setup(*groups: str) -> Phase:
 def run_suites(run: Run, phases: list[Phase], build: plan.Build, serial: bool) -> None:
     """The Swift tests compile, and whatever only computes runs, in the processor time that the other suites leave."""
     def build_tests() -> bool:
-        phase = dataclasses.replace(step("build-tests", "swift", "build", *build.flags, "--build-tests"), stage=Stage.IDLE)
+        phase = dataclasses.replace(compile_step("build-tests", *build.flags, "--build-tests"), stage=Stage.IDLE)
         return any(plan.is_swift(phase.name) for phase in phases) and run.phase(phase)
 
     def stage(which: Stage, lanes: int) -> None:
@@ -124,7 +132,7 @@ def execute(run: Run, names: list[str], build: plan.Build, options: argparse.Nam
         ready = pool.submit(run.phase, setup("test", *(name for name in ("lint", "patroni") if name in names)))
         checked = pool.submit(lambda: run.lanes(checks if ready.result() else [], 1))
         copy = step("copy", "install", "-D", "-t", str(programs), f"{build.directory}/swiftwater", f"{build.directory}/swiftwaterd")
-        built = not builds or run.phase(step("build", "swift", "build", *build.flags)) and run.phase(copy)
+        built = not builds or run.phase(compile_step("build", *build.flags)) and run.phase(copy)
         if built and ready.result():
             run_suites(run, tests, build, options.serial)
         checked.result()

@@ -1,5 +1,6 @@
 """Runs phases, keeps their logs, and prints the summary."""
 
+import contextlib
 import dataclasses
 import os
 import queue
@@ -7,6 +8,7 @@ import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from outcome import Outcome, judge
 from suites import ROOT, Stage
@@ -29,6 +31,16 @@ class Phase:
     timeout: float = 0
     # False for package installation: the services that it may start are not ours to end.
     is_supervised: bool = True
+
+
+def processor_seconds(pid: int) -> float:
+    """Waits for a child to end, without reaping it, and returns the processor time that it and its descendants used."""
+    with contextlib.suppress(OSError):
+        os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+        fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
+        return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+    # An interrupt has reaped it.
+    return 0
 
 
 class Run:
@@ -63,12 +75,13 @@ class Run:
                     lines.append(line)
                     if phase.name in self.live:
                         print(line, end="", flush=True)
+            busy = processor_seconds(process.pid)
         output = "".join(lines)
         outcome = judge(output, process.returncode, may_be_empty=not phase.has_tests or phase.may_skip and "\nSKIP  " in output)
         with self.lock:
             if (self.verbose or outcome.failed) and phase.name not in self.live:
                 print(f"\n== {phase.name} ==\n{output}")
-            self.record(phase.name, outcome, time.monotonic() - began)
+            self.record(phase.name, outcome, time.monotonic() - began, busy)
         return not outcome.failed
 
     def lanes(self, phases: list[Phase], count: int) -> None:
@@ -87,11 +100,11 @@ class Run:
         with ThreadPoolExecutor(count) as pool:
             list(pool.map(run, phases))
 
-    def record(self, name: str, outcome: Outcome, seconds: float = 0) -> None:
+    def record(self, name: str, outcome: Outcome, seconds: float = 0, busy: float = 0) -> None:
         verdict = "skipped" if outcome.skips else "ok"
         if outcome.passed or outcome.failed:
             verdict = f"{outcome.passed} passed {outcome.failed:4} failed"
-        row = f"{name:22} {verdict:>24} {seconds:6.0f} s"
+        row = f"{name:22} {verdict:>24} {seconds:6.0f} s {busy:6.0f} s CPU"
         self.results.append((name, row, outcome))
         print(f"-- {row}", flush=True)
 

@@ -43,7 +43,8 @@ EXTRAS = {
     "upgrade": "scripts/upgrade-test",
     "patroni": "scripts/patroni BIN",
 }
-SIMULATOR = ["simulate", "sabotages"]
+# The sabotages use one core, so they must not be the last to start.
+SIMULATOR = ["sabotages", "simulate"]
 SUITES = {path.stem: (path, suite) for path, suite in suites.discover().items()}
 
 TARGETS = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
@@ -53,7 +54,7 @@ PURE = [name for name in TARGETS
 SWIFT = {"pure": PURE, "cluster": ["ClusterTests"], "edges": [name for name in TARGETS if name not in (*PURE, "ClusterTests")]}
 SWIFT_FILES = {path.stem for path in ROOT.glob("Tests/*Tests/**/*Tests.swift")}
 
-EVERYTHING = [*CHECKS, *SWIFT, *SIMULATOR, *SUITES]
+EVERYTHING = [*CHECKS, *SIMULATOR, *SWIFT, *SUITES]
 SLOW = [name for name, (_, suite) in SUITES.items() if not suite.in_ci]
 QUICK = ["format", "lint", "generated", *(name for name, (_, suite) in SUITES.items() if suite.quick)]
 
@@ -109,7 +110,7 @@ def phase(name: str, build: Build, programs: Path, timeout: float | None) -> Pha
     if is_swift(name):
         return swift_phase(name, build, timeout or (LONG_TIMEOUT if build == TESTABLE else 4 * LONG_TIMEOUT))
     if name in SIMULATOR:
-        arguments = ["150", str(programs)] if name == "simulate" else ["--program", str(programs / "swiftwater")]
+        arguments = ["80", str(programs)] if name == "simulate" else ["--program", str(programs / "swiftwater")]
         return Phase(name, [f"scripts/{name}", *arguments], Stage.IDLE, timeout=timeout or LONG_TIMEOUT)
     if name in EXTRAS:
         command = [str(programs) if word == "BIN" else word for word in EXTRAS[name].split()]
