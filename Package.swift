@@ -49,7 +49,7 @@ func busyRoom(_ folder: String, _ dependencies: [Target.Dependency]) -> Target {
 }
 
 /// Tests that compute much. The others take longer to optimize than to run.
-let optimizedTests = ["BaseTests", "ConsensusTests", "KeyspaceTests", "LogFormatTests", "StorageTests", "SimulationTests", "HouseTests"]
+let optimizedTests = ["KeyspaceTests", "HouseTests"]
 
 func tests(_ name: String, _ dependencies: [Target.Dependency], resources: [Resource] = []) -> Target {
     .testTarget(

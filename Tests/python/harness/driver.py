@@ -30,7 +30,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="NAME", help="a suite, a Swift test target or file, or a group")
     parser.add_argument("--list", action="store_true", help="print the names")
     extent = parser.add_mutually_exclusive_group()
-    extent.add_argument("--all", action="store_true", help="also test the Swift libraries, an upgrade, Patroni and etcd's installers")
+    extent.add_argument("--all", action="store_true", help="also run the slow suites that CONTRIBUTING.md lists")
     extent.add_argument("--quick", action="store_true", help="linters and short suites, on your most recent build")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--programs", type=Path, metavar="DIR", help="test the programs in DIR; no build and no Swift tests")

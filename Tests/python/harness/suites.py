@@ -59,10 +59,10 @@ PROGRAMS = {
     "page": Suite("BIN .build/test-logs/page"),
     "users": Suite(),
     "page_hostile": Suite(),
-    "page_lab": Suite("BIN .build/test-logs/page"),
+    "page_lab": Suite("BIN .build/test-logs/page", in_ci=False),
     "fuzz_tls": Suite(),
-    "lab_report": Suite(),
-    "fuzz_http": Suite(),
+    "lab_report": Suite(in_ci=False),
+    "fuzz_http": Suite(in_ci=False),
     "configuration": Suite(quick=True),
     "watching": Suite(quick=True),
     "telemetry": Suite(),
@@ -94,7 +94,7 @@ PROGRAMS = {
     "leases": Suite(stage=Stage.LIGHT),
     "monitoring": Suite(stage=Stage.LIGHT),
     "http_endings": Suite(stage=Stage.LIGHT),
-    "packages": Suite(stage=Stage.LIGHT),
+    "packages": Suite(stage=Stage.LIGHT, in_ci=False),
 }
 
 # The test_*.py files that differ from their folder's default. They start before the programs of their stage.
