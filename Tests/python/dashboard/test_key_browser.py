@@ -15,7 +15,7 @@ pytestmark = pytest.mark.cluster(members=1)
 MANY = int(os.environ.get("SWIFTWATER_BROWSER_KEYS", 5_100))
 MARKUP = "<img src=x onerror=alert(1)>"
 CLIENT = httpx.Client(timeout=60, headers={"Connection": "close"})
-# Scripts that delay one source of news in the page, for longer than it waits between two questions about a lease.
+# Scripts that delay the page's watch events, or its lease responses, by more than its polling interval.
 DELAYS = {
     "watch": """
         const listen = EventSource.prototype.addEventListener;

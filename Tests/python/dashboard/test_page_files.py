@@ -1,11 +1,10 @@
 """The files that are built into swiftwaterd are those of the source tree."""
 
-from pathlib import Path
-
 import httpx
 import pytest
+from suites import ROOT
 
-PAGE = Path(__file__).resolve().parents[3] / "Sources/API/Dashboard/page"
+PAGE = ROOT / "Sources/API/Dashboard/page"
 TYPES = {".css": "text/css", ".html": "text/html", ".js": "text/javascript", ".json": "application/json", ".svg": "image/svg+xml"}
 
 

@@ -30,7 +30,7 @@ export class LeaseView {
   }
 
   get left() { return Math.max(0, this.endsAt - Date.now()); }
-  // Whether the time is up. A revoked lease keeps its deadline, so it does not pass for an expired one.
+  // A revoked lease keeps its last known deadline, so it is not mistaken for an expired one.
   get isOver() { return this.left < 100; }
 
   async look() {
@@ -43,7 +43,7 @@ export class LeaseView {
         this.isKnown = true;
         lease = (await this.api.kv('get', { key })).lease ?? null;
       }
-      // Counting from the question, not the answer, keeps a slow response from moving the deadline.
+      // Measured from the request, so that a slow response does not extend the deadline.
       const began = Date.now();
       const answer = lease && await this.api.ask('/v1/lease/time-to-live', { id: lease });
       if (key !== this.key) return;
