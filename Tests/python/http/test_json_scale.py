@@ -9,9 +9,9 @@ import json
 import os
 import resource
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
+from process_memory import memory_of
 
 WATCHERS = int(os.environ.get("JSON_WATCHERS", "1500"))
 LIST_MB = int(os.environ.get("JSON_LIST_MB", "60"))
@@ -56,7 +56,7 @@ def next_changes(watcher):
 
 
 def resident_mb(cluster):
-    return int(Path(f"/proc/{cluster.processes[0].pid}/status").read_text().split("VmRSS:")[1].split()[0]) >> 10
+    return memory_of(cluster.processes[0]) >> 20
 
 
 @pytest.mark.cluster(members=1)

@@ -9,6 +9,7 @@ import grpc
 import pytest
 from etcd_services import rpc
 from expect import eventually
+from process_memory import memory_of
 from sized import Sized, count, fill
 
 from conftest import programs_directory
@@ -31,7 +32,7 @@ def restart_and_compare(cluster, i):
     peak, deadline = 0, time.monotonic() + 60
     while log(cluster, i).count("ready to serve") < 2:
         assert time.monotonic() < deadline, cluster.logs()
-        peak = max(peak, cluster.mebibytes("RssAnon")[i])
+        peak = max(peak, memory_of(cluster.processes[i], "RssAnon") >> 20)
         time.sleep(0.005)
     cluster.connect()
     assert len({store.maintenance.HashKV(rpc.HashKVRequest(), timeout=20, wait_for_ready=True).hash for store in cluster.stores}) == 1

@@ -25,6 +25,7 @@ from etcd_stores import wait_until_ready
 from expect import equal, eventually, true
 from hostile import call, until_closed
 from http2 import ACK, DATA, HEADERS, PING, PREFACE, SETTINGS, WINDOW, decoded, frame, request_headers
+from process_memory import memory_of
 from runner import Runner, checks_of
 
 KEYS = 50_000
@@ -37,7 +38,7 @@ def fill(store, value):
 
 
 def peak_mib(cluster):
-    return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{cluster.processes[0].pid}/status").read_text())[1]) >> 10
+    return memory_of(cluster.processes[0], "VmHWM") >> 20
 
 
 def processor_seconds(cluster):

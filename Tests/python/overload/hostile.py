@@ -22,6 +22,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import cluster as clusters  # noqa: E402
 from expect import eventually  # noqa: E402
 from http2 import CONTINUATION, DATA, HEADERS, PING, PREFACE, RST, SETTINGS, WINDOW, frame, literal, request_headers  # noqa: E402
+from process_memory import memory_of  # noqa: E402
 from runner import Runner, checks_of  # noqa: E402
 
 MEMORY_LIMIT = 600 << 20
@@ -42,8 +43,7 @@ class World:
 
     def memory(self):
         """The largest resident size among the members, in bytes."""
-        return max(int(line.split()[1]) * 1024 for process in self.cluster.processes
-                   for line in pathlib.Path(f"/proc/{process.pid}/status").read_text().splitlines() if line.startswith("VmRSS"))
+        return max(map(memory_of, self.cluster.processes))
 
     def honest(self):
         """An honest client at every member, on connections that it had before and on new ones."""
@@ -433,7 +433,7 @@ def check_cancelled_listings_keep_no_version_of_the_store(world):
                     revision = member.kv.Transact(pb.TransactRequest(operations=sets[first:first + 50]), timeout=20).revision
                 connection.sendall(frame(RST, 0, late, cancel))
                 member.kv.Compact(pb.CompactRequest(revision=revision), timeout=20)
-                sizes.append(member.resident_bytes() >> 20)
+                sizes.append(memory_of(member.process) >> 20)
     print(f"      {sizes[14]} MiB after 15 rounds, {sizes[-1]} MiB after 40")
     if min(sizes[-5:]) - max(sizes[:15]) > 60:
         raise AssertionError(f"MiB after each round: {sizes}")

@@ -6,7 +6,6 @@ import concurrent.futures
 import contextlib
 import http.client
 import json
-import pathlib
 import resource
 import select
 import signal
@@ -22,6 +21,7 @@ from expect import equal, eventually, true
 from http2 import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW, frame, literal
 from http_api import HTTPCluster, ready_cluster
 from http_raw import ask_and_end, connect, has_ended, list_answer, metric, request, wait_until_idle
+from process_memory import memory_of
 from runner import Runner
 
 MIB = 1 << 20
@@ -29,8 +29,7 @@ MIB = 1 << 20
 
 def memory(cluster, i=0):
     """Resident bytes of the i-th member."""
-    status = pathlib.Path(f"/proc/{cluster.processes[i].pid}/status").read_text()
-    return int(status.split("VmRSS:")[1].split()[0]) << 10
+    return memory_of(cluster.processes[i])
 
 
 def probe(member, paths=("/livez", "/readyz", "/metrics")):

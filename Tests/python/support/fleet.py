@@ -82,12 +82,6 @@ class Member:
     def status(self, timeout=1):
         return self.cluster.Status(cluster_pb2.StatusRequest(), timeout=timeout)
 
-    def resident_bytes(self):
-        for line in pathlib.Path(f"/proc/{self.process.pid}/status").read_text().splitlines():
-            if line.startswith("VmRSS:"):
-                return int(line.split()[1]) * 1024
-        raise Wrong(f"{self.name} has no memory")
-
 
 class Fleet:
     """Members n1, n2, …; a context manager that leaves no process behind, and no data unless something was wrong."""

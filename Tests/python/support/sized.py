@@ -1,12 +1,11 @@
 """Clusters with flags and a memory cap, and ways to fill them through etcd's API."""
 
 import concurrent.futures
-import pathlib
-import re
 
 from cluster import Cluster
 from etcd_services import Store, rpc
 from etcd_stores import wait_until_ready
+from process_memory import memory_of
 
 
 class Sized(Cluster):
@@ -42,8 +41,7 @@ class Sized(Cluster):
         return next(store for i, store in enumerate(self.stores) if (s := self.status(i)).leader != s.header.member_id)
 
     def mebibytes(self, field):
-        statuses = [pathlib.Path(f"/proc/{process.pid}/status").read_text() for process in self.processes]
-        return [int(re.search(rf"{field}:\s*(\d+)", status)[1]) >> 10 for status in statuses]
+        return [memory_of(process, field) >> 20 for process in self.processes]
 
 
 def puts(folder, numbers, size=1, lease=0):
