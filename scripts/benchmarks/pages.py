@@ -48,7 +48,7 @@ def streams(cluster: Swiftwater, pages: int) -> Iterator[None]:
 @contextlib.contextmanager
 def browser(cluster: Swiftwater, pages: int) -> Iterator[None]:
     from playwright.sync_api import sync_playwright  # type: ignore[import-not-found]
-    chromium = shutil.which("chromium") or shutil.which("chromium-browser")
+    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("chromium-headless-shell")
     require(chromium, "chromium not found; run scripts/setup test")
     with sync_playwright() as playwright, playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox"]) as window:
         tabs = [window.new_page() for _ in range(pages)]

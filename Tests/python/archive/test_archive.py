@@ -12,6 +12,7 @@ import pytest
 from playwright.sync_api import expect, sync_playwright
 
 from archive_rig import Keys, Members, now
+from chromium_tab import launch
 from cluster import ROOT
 from expect import eventually
 
@@ -222,7 +223,7 @@ def test_the_golden_objects_are_as_the_format_is_documented():
 def test_the_dashboard_shows_the_archive_and_its_failure(archiving):
     cluster, keys = archiving.cluster()
     with sync_playwright() as playwright:
-        page = playwright.chromium.launch(executable_path=shutil.which("chromium")).new_page()
+        page = launch(playwright).new_page()
         page.goto(f"http://{cluster.endpoints[0]}/")
         expect(page.locator("#archive")).to_contain_text("revision 1 · up to date", timeout=30_000)
         shutil.rmtree(archiving.archive)

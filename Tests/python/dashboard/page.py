@@ -2,7 +2,6 @@
 
 import pathlib
 import re
-import shutil
 import subprocess
 import sys
 import time
@@ -14,6 +13,7 @@ import page_truth
 import page_values
 from checks_http import equal, true
 from checks_http_quorum import leader_of
+from chromium_tab import launch
 from http_api import HTTPCluster
 from playwright.sync_api import sync_playwright
 from runner import Runner, checks_of
@@ -332,12 +332,11 @@ def check_it_follows_the_cluster_when_its_own_member_is_killed(page, cluster, me
 def main(binaries, directory=None):
     directory = pathlib.Path(directory or "page-screenshots")
     directory.mkdir(parents=True, exist_ok=True)
-    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or sys.exit("there is no chromium here: scripts/setup installs it")
     runner = Runner()
     with FaultyCluster(binaries) as cluster, sync_playwright() as playwright:
         members = [checks_http.Member(address) for address in cluster.http]
         runner.check("the cluster gets a leader", checks_http.wait_until_ready, members)
-        browser = playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox"])
+        browser = launch(playwright)
         page = Page(browser, cluster.dashboard())
         for title, check in checks_of(page_keys, page_values, sys.modules[__name__], page_truth, page_design):
             if not runner.check(title, check, page, cluster, members):

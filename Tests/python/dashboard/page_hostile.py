@@ -2,11 +2,11 @@
 
 import http.server
 import json
-import shutil
 import sys
 import threading
 
 import httpx
+from chromium_tab import launch
 from expect import equal, eventually, true
 from playwright.sync_api import sync_playwright
 from runner import Runner
@@ -218,10 +218,9 @@ def check_without_enable_faults_nobody_stops_anything_over_http(browser, cluster
 
 
 def main(binaries):
-    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or sys.exit("there is no chromium here: scripts/setup installs it")
     runner = Runner()
     with UpCluster(binaries) as cluster, sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox", "--host-resolver-rules=MAP evil.example 127.0.0.1"])
+        browser = launch(playwright, "--host-resolver-rules=MAP evil.example 127.0.0.1")
         for name, check in [(name, value) for name, value in globals().items() if name.startswith("check_")]:
             runner.check(name.removeprefix("check_").replace("_", " "), check, browser, cluster)
         browser.close()

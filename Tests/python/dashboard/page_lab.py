@@ -3,10 +3,10 @@
 
 import os
 import pathlib
-import shutil
 import signal
 import sys
 
+from chromium_tab import launch
 from expect import equal, true
 from page import Page
 from page_design import photograph
@@ -228,10 +228,9 @@ def screenshots(page, cluster, directory):
 def main(binaries, directory=None):
     directory = pathlib.Path(directory or "page-screenshots")
     directory.mkdir(parents=True, exist_ok=True)
-    chromium = shutil.which("chromium") or shutil.which("chromium-browser") or sys.exit("there is no chromium here: scripts/setup installs it")
     runner = Runner()
     with UpCluster(binaries, nodes=5) as cluster, sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox"])
+        browser = launch(playwright)
         page = Page(browser, cluster.dashboard())
         for name, check in [(name, value) for name, value in globals().items() if name.startswith("check_")]:
             if not runner.check(name.removeprefix("check_").replace("_", " "), check, page, cluster):

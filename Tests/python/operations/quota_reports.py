@@ -4,13 +4,13 @@
 """
 
 import base64
-import shutil
 import re
 import sys
 
 import httpx
 from playwright.sync_api import expect, sync_playwright
 
+from chromium_tab import launch
 from cluster import Cluster
 from command_line import ask, told
 from expect import equal, true
@@ -84,7 +84,7 @@ def main():
     with World(sys.argv[1]) as world, sync_playwright() as playwright:
         ask(world, "set", "ready", "yes", "--if-absent")
         world.http = httpx.Client(base_url=f"http://{world.endpoints[0]}", timeout=60)
-        world.page = playwright.chromium.launch(executable_path=shutil.which("chromium")).new_page()
+        world.page = launch(playwright).new_page()
         world.page.goto(f"http://{world.endpoints[0]}/")
         for title, check in checks_of(sys.modules[__name__]):
             runner.check(title, check, world)

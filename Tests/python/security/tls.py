@@ -151,11 +151,12 @@ def check_clients(cluster, certificates):
 
 def check_page(cluster, certificates):
     """The dashboard, with a certificate of the browser's: it hears all members."""
+    from chromium_tab import launch
     from playwright.sync_api import sync_playwright
     own = [{"origin": f"https://{endpoint}", "certPath": certificates.file("ann.crt"), "keyPath": certificates.file("ann.key")}
            for endpoint in cluster.endpoints]
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox"])
+        browser = launch(playwright)
         page = browser.new_context(client_certificates=own, ignore_https_errors=True).new_page()
         page.goto(f"https://{cluster.endpoints[0]}/")
         roles = page.locator("#members tbody tr td:nth-child(2)")

@@ -10,7 +10,6 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import signal
 import socket
 import ssl
@@ -259,9 +258,10 @@ def check_a_user_over_its_quota_slows_itself_alone(world):
 
 
 def check_the_page_signs_in_and_shows_what_one_may_see(world):
+    from chromium_tab import launch
     from playwright.sync_api import expect, sync_playwright
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox"])
+        browser = launch(playwright)
         page = browser.new_context(ignore_https_errors=True).new_page()
         expect.set_options(timeout=20_000)
         page.goto(f"https://{world.endpoints[0]}/")
