@@ -47,7 +47,7 @@ extension ClusterTests {
                     try await cluster.killAll()
                     kept += await load.stop()
                     for name in cluster.names { try cluster.start(name) }
-                    try await cluster.waitForLeader()
+                    try await cluster.waitUntilAllCaughtUp()
                     #expect(try await WriteLoad.lost(kept, at: cluster.client(cluster.names[round % 3])) == [])
                 }
                 print("kill -9 of all members: \(kept.count) acknowledged writes, all there")
@@ -144,7 +144,7 @@ extension ClusterTests {
                 await #expect(throws: CallFailure.self) { try await cluster.client(leader).get("color", seconds: 2) }
                 #expect(try await cluster.client(leader).getLocal("color") == "green")
                 for name in others { try cluster.start(name) }
-                try await cluster.waitForLeader()
+                try await cluster.waitUntilAllCaughtUp()
                 // The write of unknown outcome may have been kept or not; what was acknowledged may not be lost.
                 #expect(["green", "red"].contains(try await cluster.client(others[0]).get("color")))
             }

@@ -43,6 +43,7 @@ extension ClusterTests {
                 isStopped.withLock { $0 = true }
                 await writers.value
                 #expect(failures.now == [])
+                try await cluster.waitUntilCaughtUp("n1")
                 for writer in 0..<8 {
                     let wanted = (1...appended.now[writer]).map { "\($0)," }.joined()
                     #expect(try await cluster.client("n1").get("log-\(writer)", seconds: 20) == wanted)

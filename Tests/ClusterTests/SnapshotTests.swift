@@ -30,8 +30,7 @@ extension ClusterTests {
                 try await cluster.killAll()
                 await load.stop()
                 for name in cluster.names { try cluster.start(name, more: Self.often) }
-                try await cluster.waitForLeader()
-                for name in cluster.names { try await cluster.waitUntilCaughtUp(name) }
+                try await cluster.waitUntilAllCaughtUp()
                 #expect(starts.count > 2, "\(starts)")
                 for name in cluster.names {
                     #expect(try await load.wrong(at: cluster.client(name)) == [])

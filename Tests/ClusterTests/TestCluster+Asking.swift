@@ -37,6 +37,12 @@ extension TestCluster {
         return leader.now!
     }
 
+    /// Waits until every running member has caught up. A leader needs only a majority, so the others may not even listen yet.
+    func waitUntilAllCaughtUp() async throws {
+        try await waitForLeader(within: 30)
+        for name in names where isRunning(name) { try await waitUntilCaughtUp(name) }
+    }
+
     /// Waits until a member has applied all that the leader had committed when this was called.
     func waitUntilCaughtUp(_ name: String, within seconds: Double = 30) async throws {
         let leader = try await waitForLeader()

@@ -53,7 +53,7 @@ final class TestCluster: Sendable {
         founders = members
     }
 
-    /// Starts a cluster, waits until it takes writes, and takes it down afterwards whatever happened. When the
+    /// Starts a cluster, waits until every member serves, and takes it down afterwards whatever happened. When the
     /// body fails, the members' last words are part of the error.
     static func run(
         members: Int = 3, newcomers: Int = 0, tampering: [String: Tampering] = [:], more: [String] = [],
@@ -62,7 +62,7 @@ final class TestCluster: Sendable {
         let cluster = try TestCluster(members: members, newcomers: newcomers)
         try await cluster.withCleanUp {
             for name in cluster.names.prefix(members) { try cluster.start(name, tampering: tampering[name], more: more) }
-            try await cluster.waitForLeader(within: 30)
+            try await cluster.waitUntilAllCaughtUp()
             try await body(cluster)
         }
     }
