@@ -36,7 +36,7 @@ class S3:
     def __init__(self, directory):
         self.directory = directory
         self.minio = shutil.which("minio", path=f"{ROOT}/.venv/minio/bin:{os.environ['PATH']}")
-        self.port, self.console = free_ports(2, skip=20)
+        self.port, self.console = free_ports(2)
         self.endpoint = f"http://127.0.0.1:{self.port}"
         self.environment = {"AWS_ENDPOINT_URL": self.endpoint, "AWS_ACCESS_KEY_ID": self.USER, "AWS_SECRET_ACCESS_KEY": self.SECRET}
         self.start()
@@ -160,7 +160,7 @@ class Rig:
 
     @contextlib.contextmanager
     def restored(self, *words, url=None, flags=()):
-        data, endpoint = self.directory / "restored", f"127.0.0.1:{free_ports(1, skip=10)[0]}"
+        data, endpoint = self.directory / "restored", f"127.0.0.1:{free_ports(1)[0]}"
         self.run("restore", url or self.url, "--data-dir", data, "--advertise", endpoint, *words)
         with Restored(self.binaries, data, endpoint, flags) as member:
             member.wait_until_ready()

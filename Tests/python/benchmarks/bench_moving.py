@@ -20,7 +20,7 @@ def measure(binaries, mebibytes):
         print(f"{what}: {time.monotonic() - began:.1f} s", flush=True)
         return result
 
-    with Etcd(1, ["--quota-backend-bytes", str(8 << 30)], skip=20) as etcd:
+    with Etcd(1, ["--quota-backend-bytes", str(8 << 30)]) as etcd:
         wait_until_ready(etcd.endpoints[0])
         client = Client(etcd.endpoints)
 

@@ -189,7 +189,7 @@ def check_about(stores):
 def main():
     runner = Runner()
     arguments = {"arguments": ["--unsafe-no-fsync"], "program": ETCD}
-    with Etcd(1, skip=50, **arguments) as etcd, (Etcd(1, **arguments) if sys.argv[1] == "etcd" else Cluster(sys.argv[1], members=1)) as cluster:
+    with Etcd(1, **arguments) as etcd, (Etcd(1, **arguments) if sys.argv[1] == "etcd" else Cluster(sys.argv[1], members=1)) as cluster:
         endpoints = [etcd.endpoints[0], cluster.endpoints[0]]
         for endpoint in endpoints:
             wait_until_ready(endpoint)

@@ -517,7 +517,7 @@ def main():
         sys.exit(__doc__)
     word = sys.argv[2] if len(sys.argv) > 2 else ""
     runner = Runner()
-    with Etcd(1, ["--unsafe-no-fsync"], skip=100) as etcd, Cluster(sys.argv[1]) as cluster:
+    with Etcd(1, ["--unsafe-no-fsync"]) as etcd, Cluster(sys.argv[1]) as cluster:
         for endpoint in etcd.endpoints + cluster.endpoints:
             wait_until_ready(endpoint)
         # First, as long as the store is small.

@@ -187,7 +187,7 @@ def main():
         return 0
     runner = Runner()
     runner.check("every etcdctl command is compared or has a reason not to be", table)
-    with Etcd(3, skip=100) as etcd, (Etcd(3) if options.binaries == "etcd" else Cluster(options.binaries)) as cluster:
+    with Etcd(3) as etcd, (Etcd(3) if options.binaries == "etcd" else Cluster(options.binaries)) as cluster:
         theirs, ours = Session(etcd), Session(cluster)
         for line in SCRIPT.strip().splitlines():
             wanted, found = theirs.run(line), ours.run(line)

@@ -75,7 +75,7 @@ class Node:
 class Servers:
     def __init__(self, endpoints):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="patroni-"))
-        ports = free_ports(6, skip=300)
+        ports = free_ports(6)
         self.nodes = [Node(number, endpoints, self.directory, ports[2 * number:]) for number in range(3)]
         if os.getuid() == 0:
             owner = pwd.getpwnam("postgres")

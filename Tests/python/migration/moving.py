@@ -217,7 +217,8 @@ def go_back(etcd, ours, move, writers):
         mirror.wait()
         here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"meanwhile", value=str(before).encode()))
         here.ask(services.KVStub, "DeleteRange", rpc.DeleteRangeRequest(key=b"key/1", range_end=b"key/11"))
-        mirror = ours.mirror(to="--to-etcd")
+        # It is frozen below, and a request under way must not time out meanwhile.
+        mirror = ours.mirror(to="--to-etcd", timeout="120s")
     eventually(lambda: [pair.value for pair in there.read(key=b"meanwhile").kvs] == [str(before).encode()], "the last mirror writes", 30)
     here.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE + 1, TTL=5))
     here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"reused/again", lease=REUSED_LEASE + 1))
@@ -242,7 +243,8 @@ def go_back(etcd, ours, move, writers):
             writer.join()
         # Neither a mirror that lags nor one that is started again overwrites what clients have written to etcd.
         mirror.send_signal(signal.SIGCONT)
-        true("another mirror" in mirror.communicate(timeout=30)[0], "the first mirror ends")
+        said = mirror.communicate(timeout=30)
+        true("another mirror" in said[0], f"the first mirror ends with {said}")
     finally:
         mirror.kill()
     for options in (), ("--switch-over",):
@@ -275,7 +277,7 @@ def check_large_values_on_the_way_back(there, ours):
 
 def main():
     runner = Runner()
-    with Etcd(3, skip=20) as etcd:
+    with Etcd(3) as etcd:
         for endpoint in etcd.endpoints:
             wait_until_ready(endpoint)
         client, put = fill(etcd)

@@ -47,9 +47,9 @@ class Moved(Cluster):
         return [str(self.binaries / "swiftwaterd"), "--name", f"n{i + 1}", "--data-dir", str(self.directory / f"n{i + 1}"), "--listen",
                 self.endpoints[i], *more]
 
-    def mirror(self, *options, to="--from-etcd"):
+    def mirror(self, *options, to="--from-etcd", timeout="3s"):
         """`swiftwater mirror` as a process; without options it goes on until it is killed, or nothing is left to do."""
-        more = ["--output", "json", *options] if options else ["--timeout", "3s"]
+        more = ["--output", "json", *options] if options else ["--timeout", timeout]
         command = [str(self.binaries / "swiftwater"), "--endpoints", ",".join(self.endpoints), "mirror", to, self.source, *more]
         return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 

@@ -157,7 +157,7 @@ class Firewall:
 def check_a_leader_whose_port_is_shut_by_a_firewall_hands_over(binaries):
     with world(binaries) as members:
         founders, outer = members.founders(), members.ports[0]
-        members.ports[0] = free_ports(1, skip=10)[0]
+        members.ports[0] = free_ports(1)[0]
         members.start(1, "--advertise", f"127.0.0.1:{outer}", *founders)
         members.start(2, *founders)
         members.start(3, *founders)

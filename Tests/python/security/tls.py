@@ -626,7 +626,7 @@ def check_half_written(cluster, certificates):
 
 def check_greetings_at_the_http_port(binaries, certificates):
     """They never end. They leave the member the descriptors that its disk needs, and another host its place."""
-    port = free_ports(1, skip=20)[0]
+    port = free_ports(1)[0]
 
     class Narrow(SecureCluster):
         def arguments(self, i):

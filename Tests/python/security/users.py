@@ -350,7 +350,7 @@ SCRIPT = """auth status; auth enable; user add root:r; auth enable; --user root:
 
 
 def check_a_lone_member_shows_nothing_when_its_last_entry_may_turn_authentication_on(world):
-    endpoints = [f"127.0.0.1:{port}" for port in free_ports(3, skip=40)]
+    endpoints = [f"127.0.0.1:{port}" for port in free_ports(3)]
     with SecureCluster(world.binaries, world.certificates, endpoints=endpoints) as other:
         root = Caller(world, world.certificates.channel(endpoints[0], "root"))
         patiently(lambda: root.change("ADD_USER", user="root", password=PASSWORD), 30)
@@ -373,7 +373,7 @@ def check_etcdctl_answers_as_with_etcd(world):
         done = subprocess.run([programs / "etcdctl", "--endpoints", store.endpoints[0], *line.split()], input="typed\n", capture_output=True, text=True, check=False)
         return line, done.returncode, done.stdout, re.findall("^Error.*", done.stderr, re.M)
 
-    with Etcd(1, ["--bcrypt-cost", "4"], skip=50, program=str(programs / "etcd")) as etcd, Cluster(world.binaries, members=1) as ours:
+    with Etcd(1, ["--bcrypt-cost", "4"], program=str(programs / "etcd")) as etcd, Cluster(world.binaries, members=1) as ours:
         for store in (etcd, ours):
             wait_until_ready(store.endpoints[0])
         pairs = [(said(etcd, line), said(ours, line)) for line in re.split(r"; |\n +", SCRIPT)]

@@ -9,6 +9,8 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
+# A port that is free now may belong to a member that has not started yet, or is about to restart.
+PORTS_GIVEN = set()
 
 
 def generate_stubs():
@@ -25,18 +27,22 @@ def generate_stubs():
 
 
 def free_ports(count, skip=0):
-    """Ports below the ephemeral range, so that no outgoing connection takes one between our look and the bind. The first
-    `skip` are left to others. Suites that run side by side each begin at a SWIFTWATER_FIRST_PORT of their own."""
+    """Ports below the ephemeral range, so that no outgoing connection takes one between our look and the bind. No port is
+    given twice. The first `skip` are left to other processes. Suites that run side by side each begin at a
+    SWIFTWATER_FIRST_PORT of their own."""
     low = int(pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
     ports = []
     if count == 0:
         return ports
     for port in range(int(os.environ.get("SWIFTWATER_FIRST_PORT", max(10000, low - 4000))) + skip, low):
+        if port in PORTS_GIVEN:
+            continue
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))
             except OSError:
                 continue
+        PORTS_GIVEN.add(port)
         ports.append(port)
         if len(ports) == count:
             return ports

@@ -123,7 +123,7 @@ def output(done):
 class EtcdRig:
     def __init__(self, binaries):
         assert (ETCD_BIN / "etcdutl").exists(), f"no etcdutl in {ETCD_BIN}: run scripts/setup test, or set ETCD_BIN"
-        self.binaries, self.processes, self.ports = binaries, [], set()
+        self.binaries, self.processes = binaries, []
         self.directory = Path(tempfile.mkdtemp(prefix="swiftwater-etcd-"))
         self.link = self.directory / "bin/etcd"
         self.link.parent.mkdir()
@@ -134,9 +134,7 @@ class EtcdRig:
         return ETCD_BIN / "etcd" if real else self.link
 
     def port(self):
-        port = min(set(free_ports(len(self.ports) + 1)) - self.ports)
-        self.ports.add(port)
-        return port
+        return free_ports(1)[0]
 
     def member(self, name="m1", flags=None, scheme="http", peer_scheme="http"):
         """A member that is not started yet, and would found a cluster of one."""

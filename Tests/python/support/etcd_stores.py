@@ -40,9 +40,9 @@ def etcd_stubs():
 class Etcd(Cluster):
     """Members of real etcd, started and stopped as ours are."""
 
-    def __init__(self, members=1, arguments=(), skip=0, ports=(), program=ETCD):
+    def __init__(self, members=1, arguments=(), ports=(), program=ETCD):
         self.program, self.more = program, list(arguments)
-        addresses = [f"127.0.0.1:{port}" for port in ports or free_ports(2 * members, skip)]
+        addresses = [f"127.0.0.1:{port}" for port in ports or free_ports(2 * members)]
         self.peers = [f"http://{address}" for address in addresses[members:]]
         super().__init__("/", members, addresses[:members])
 
