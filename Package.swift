@@ -51,10 +51,13 @@ func busyRoom(_ folder: String, _ dependencies: [Target.Dependency]) -> Target {
 /// Tests that compute much. The others take longer to optimize than to run.
 let optimizedTests = ["KeyspaceTests", "HouseTests"]
 
+/// Emitting the module in a job of its own would expand every macro twice.
+let unoptimized = SwiftSetting.unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"])
+
 func tests(_ name: String, _ dependencies: [Target.Dependency], resources: [Resource] = []) -> Target {
     .testTarget(
         name: name, dependencies: dependencies, resources: resources,
-        swiftSettings: settings + (optimizedTests.contains(name) ? [] : [.unsafeFlags(["-Onone"])]))
+        swiftSettings: settings + (optimizedTests.contains(name) ? [] : [unoptimized]))
 }
 
 /// A dependency of the SwiftwaterNIO product. SwiftPM neither fetches nor builds it unless the NIO trait is on.
@@ -212,7 +215,7 @@ let package = Package(
             resources: [.copy("Golden")]),
         .testTarget(
             name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],
-            swiftSettings: settings + [.unsafeFlags(["-Onone"])]),
+            swiftSettings: settings + [unoptimized]),
         tests("SimulationTests", ["Simulation", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
         tests("EventLoopTests", ["EventLoop", "Admission", "CUV", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
@@ -229,7 +232,7 @@ let package = Package(
         // Without package access, these tests see only what another package would.
         .testTarget(
             name: "ClientCompatTests", dependencies: ["Client", "FakeMember"], packageAccess: false,
-            swiftSettings: [.unsafeFlags(["-Onone"])]),
+            swiftSettings: [unoptimized]),
         tests(
             "ToolsTests",
             [

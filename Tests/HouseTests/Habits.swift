@@ -18,7 +18,8 @@ func promiseFindings(in file: SourceFile) -> [Finding] {
 func leakFindings(in file: SourceFile) -> [Finding] {
     guard Rooms.pure.contains(file.room), file.room != "Simulation", !file.isTest else { return [] }
     var findings: [Finding] = []
-    for (offset, line) in file.codeLines.enumerated() where line.contains(#/[\w)\]][?!]\.[\w.]+(\[.*\])? [-+*|&]?= /#) {
+    let assignment = #/[\w)\]][?!]\.[\w.]+(\[.*\])? [-+*|&]?= /#
+    for (offset, line) in file.codeLines.enumerated() where line.contains(assignment) {
         findings.append(Finding(file: file.path, line: offset + 1, message: "an assignment that leaks: write x.update { $0.part = value }"))
     }
     return findings

@@ -4,10 +4,12 @@ import Testing
 /// The laws of the house that a program can check. Every check is also shown something that breaks its
 /// law, in `FixtureTests`: a check that cannot fail proves nothing.
 @Suite struct HouseTests {
+    /// Read once, because every test gets an instance of its own.
+    private static let tree = Result { try Tree.swiftFiles() }
     let files: [SourceFile]
 
     init() throws {
-        files = try Tree.swiftFiles()
+        files = try Self.tree.get()
         try #require(files.count > 20, "the tree was not found at \(Tree.root.path)")
     }
 
