@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import struct
 import subprocess
 import time
 import urllib.request
@@ -163,6 +164,8 @@ def test_a_restored_cluster_and_a_rolled_back_one_get_timelines_of_their_own(arc
         cluster.start(0)
         cluster.wait_until_ready()
         Keys(cluster.endpoints[0]).put(word, b"v")
+        # Until it has compared its log with the archive, a member shows the newest timeline that it found.
+        eventually(lambda: cluster.wait_for_archive()["timeline"] not in timelines, "a timeline of its own", 60)
         timelines.append(cluster.wait_for_archive()["timeline"])
         cluster.stop()
         shutil.rmtree(cluster.directory / "n1")
@@ -218,6 +221,29 @@ def test_the_golden_objects_are_as_the_format_is_documented():
         assert len(content) == word & (1 << 30) - 1
         contents += content
     assert b"three" in contents and b"x" * 2000 in contents
+
+
+@pytest.mark.parametrize(("change", "timelines"), [("none", 1), ("damage", 1), ("another value", 2)])
+def test_an_entry_of_the_same_index_term_and_time_is_compared_by_content(archiving, change, timelines):
+    cluster, keys = archiving.cluster()
+    keys.put(b"k", b"ours")
+    cluster.wait_for_archive()
+    cluster.kill(0)
+    path = archiving.objects("log")[-1]
+    data = path.read_bytes()
+    content = zlib.decompress(data[32:-4]) if data[31] >> 7 else data[32:-4]
+    assert content.count(b"ours") == 1
+    if change != "none":
+        chunk = struct.pack("<II", len(content), len(content) | 1 << 30) + content.replace(b"ours", b"else")
+        tag = crc32c(data[:24] + "/".join(path.parts[-3:]).encode() + chunk)
+        path.write_bytes(data[:24] + chunk + struct.pack("<I", tag ^ (change == "damage")))
+    cluster.restart(0)
+    cluster.wait_until_ready()
+    Keys(cluster.endpoints[0]).put(b"later", b"v")
+    timeline = cluster.wait_for_archive()["timeline"]
+    assert len(archiving.timelines()) == timelines
+    if change != "damage":
+        assert archiving.restore("--timeline", timeline)[b"k"][0] == b"ours"
 
 
 def test_the_dashboard_shows_the_archive_and_its_failure(archiving):

@@ -4,7 +4,7 @@ public import Base
 public struct ArchivePoint: Hashable, Sendable, CustomStringConvertible {
     public var index: Index
     public var term: Term
-    /// The entry's own time. With the term, it tells this entry from one that another history has at the same index.
+    /// The entry's own time. With the term, it tells this entry from most that another history has at the same index.
     public var logMs: UInt64
     /// When the entry had been applied, by the wall clock of the member that archived it.
     public var wallMs: UInt64

@@ -6,6 +6,8 @@ public struct ArchiveJob: Sendable {
     enum Work: Sendable {
         /// Find the cluster's newest timeline, and its end.
         case survey(ClusterID)
+        /// Check that the segment ends with this entry.
+        case compare(ArchiveObject, Entry)
         case ship(ArchiveObject, Segment)
         case base(ArchiveObject, BackupEncoder)
         /// Remove what no point from the cutoff on needs.
@@ -14,6 +16,7 @@ public struct ArchiveJob: Sendable {
 
     public enum Done: Sendable {
         case surveyed(Catalog)
+        case compared(differs: Bool)
         case stored(ArchiveObject)
         case pruned
         case failed(ArchiveError)
@@ -34,6 +37,7 @@ public struct ArchiveJob: Sendable {
                 let newest = try archive.timelines().last { ($0.cluster, $0.keyID) == (first.cluster, first.keyID) }
                 guard let newest else { return .surveyed(Catalog(first, bases: [], segments: [])) }
                 return .surveyed(try archive.tail(of: newest))
+            case .compare(let object, let entry): return .compared(differs: try archive.contradicts(entry, in: object))
             case .ship(let object, let segment):
                 var content = Optional(segment.encode())
                 return .stored(try archive.put(object, objection: objection) { content.take() })
@@ -64,6 +68,20 @@ public struct ArchiveJob: Sendable {
 }
 
 extension Archive {
+    /// A segment that is damaged, has just expired, or that these credentials may not read contradicts nothing.
+    func contradicts(_ entry: Entry, in object: ArchiveObject) throws(ArchiveError) -> Bool {
+        var differs = false
+        do throws(ArchiveError) {
+            try read(segments: [object]) { _, segment in
+                differs = segment.entries.last?.packed != entry.packed
+                return false
+            }
+        } catch {
+            if error.kind == .unavailable { throw error }
+        }
+        return differs
+    }
+
     /// Returns the object with its size.
     func put(_ object: ArchiveObject, objection: () -> String? = { nil }, content: () -> Bytes?) throws(ArchiveError) -> ArchiveObject {
         var (stored, envelope) = (object, EnvelopeWriter(path: object.path, cipher: cipher))

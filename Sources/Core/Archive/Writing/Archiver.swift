@@ -42,6 +42,7 @@ public struct Archiver: Sendable {
         case survey(Term?)
         case confirmation(Term, Catalog)
         case comparison(Term, Catalog)
+        case contentComparison(Term, Catalog)
         case entries(Batch)
         case upload(isFull: Bool)
     }
@@ -138,7 +139,12 @@ public struct Archiver: Sendable {
         case (.comparison(let term, let catalog), .log(let entries, _)):
             // Without an entry, it is not on this disk yet.
             guard let entry = entries.first, let last = catalog.end else { return due = moment.now + limits.firstBackoff }
-            take(catalog, in: term, isFork: entry.index == last.index && !last.isEntry(entry))
+            guard last.isEntry(entry), let segment = catalog.segments.last, segment.end.isEntry(entry) else {
+                return take(catalog, in: term, isFork: entry.index == last.index && !last.isEntry(entry))
+            }
+            // A cluster that was rolled back repeats its terms and its log's times, so another write can get the same name.
+            step = .contentComparison(term, catalog)
+            run(.compare(segment, entry), on: .log)
         case (.entries(let batch), .log(let entries, _)): gather(entries, into: batch, times, at: moment)
         case (.confirmation, _): due = moment.now + limits.firstBackoff
         case (_, .failed(let failure)): fail(ArchiveError(.unavailable, failure.message), at: moment)
@@ -164,6 +170,7 @@ public struct Archiver: Sendable {
             (timeline, end, bases.problem) = (catalog.timeline, catalog.end, nil)
             if ledTerm == nil { due = moment.now + limits.lookPause }
             succeed()
+        case (.contentComparison(let term, let catalog), .compared(let differs)): take(catalog, in: term, isFork: differs)
         case (.upload(let isFull), .stored(let object)):
             end = object.end
             bases.replayCost += limits.cost(of: object)
