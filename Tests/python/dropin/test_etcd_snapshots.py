@@ -10,11 +10,9 @@ import urllib.request
 import grpc
 import pytest
 from etcd_rig import SCALE, output, wait_for
-from etcd_stores import etcd_stubs
+from etcd_stores import PATIENT, etcd_stubs
 
 rpc, stubs = etcd_stubs()
-# etcdctl allows a sign-in two seconds by default, too little on a busy machine.
-PATIENT = ["--dial-timeout=30s", "--command-timeout=30s"]
 
 
 def channel(member):

@@ -6,6 +6,7 @@ import ssl
 
 import pytest
 from etcd_rig import http_get, leader, wait_for
+from etcd_stores import PATIENT
 from installer_pki import authority, enable_users, showing
 
 
@@ -107,7 +108,7 @@ def test_a_certificate_is_only_the_user_of_its_common_name(etcd, ca):
     enable_users(member)
     assert "permission denied" in member.try_ctl("get", "secret").stderr
     assert "permission denied" in member.try_ctl(*ca.issue("nameless", name="").for_etcdctl, "get", "secret").stderr
-    assert "42" in member.ctl("--user=root:pw", "get", "secret")
+    assert "42" in member.ctl("--user=root:pw", *PATIENT, "get", "secret")
     assert "42" in member.ctl(*root.for_etcdctl, "get", "secret")
     member.kill()
     member.flags["client-cert-auth"] = "false"

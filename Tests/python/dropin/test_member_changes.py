@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 from etcd_rig import ETCD_BIN, http_get, initial_cluster, leader, output, wait_for
+from etcd_stores import PATIENT
 
 QUICK = {"heartbeat-interval": 50, "election-timeout": 400}
 # The strict check makes every change wait until the members have been connected for some seconds.
@@ -57,7 +58,7 @@ def test_a_learner_keeps_its_id_and_votes_only_when_promoted(etcd):
     first.ctl("auth", "enable")
     second = etcd.member(".".join(["n" * 60] * 4), LAX)
     assert "user name is empty" in refusal(first, "add", "x", f"--peer-urls={second.peer_url}")
-    first.ctl_flags = second.ctl_flags = ["--user=root:secret"]
+    first.ctl_flags = second.ctl_flags = ["--user=root:secret", *PATIENT]
     added = add(first, second, [first], "--learner")
     own = f"{added['ID']:x}"
     assert added == {"ID": added["ID"], "peerURLs": [second.peer_url], "isLearner": True}

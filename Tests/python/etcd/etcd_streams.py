@@ -23,7 +23,7 @@ from raw_protobuf import field
 from cluster import Cluster, generate_stubs
 from etcd_hostile import WATCH, Streams, framed, peak_mib
 from etcd_services import SECONDS, Store, Watches, election_pb2, lock_pb2, rpc, stubs
-from etcd_stores import ETCDCTL, wait_until_ready
+from etcd_stores import ETCDCTL, PATIENT, wait_until_ready
 from expect import equal, eventually, true
 from hostile import call
 from http2 import DATA, HEADERS, WINDOW, frame, request_headers
@@ -157,7 +157,8 @@ def check_one_connection_holds_thousands_of_watch_streams():
 def check_a_watch_outlives_a_password_change_but_not_its_user():
     with running() as (cluster, store):
         def etcdctl(command, text=None):
-            subprocess.run([ETCDCTL, "--endpoints", cluster.endpoints[0], *command.split()], input=text, check=True, capture_output=True)
+            subprocess.run([ETCDCTL, "--endpoints", cluster.endpoints[0], *PATIENT, *command.split()],
+                           input=text, check=True, capture_output=True)
 
         def sign_in(name):
             return [("token", stubs.AuthStub(store.channel).Authenticate(rpc.AuthenticateRequest(name=name, password="pw")).token)]

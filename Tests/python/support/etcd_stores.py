@@ -18,6 +18,8 @@ from cluster import ROOT, Cluster, free_ports
 # What scripts/setup fetched, or another one that somebody wants to compare with.
 ETCD = os.environ.get("ETCD") or str(ROOT / ".venv/etcd/usr/bin/etcd")
 ETCDCTL = os.environ.get("ETCDCTL") or "etcdctl"
+# etcdctl allows a sign-in two seconds by default, too little on a busy machine.
+PATIENT = ["--dial-timeout=30s", "--command-timeout=30s"]
 
 
 def is_before_3_6(program=ETCD):
