@@ -105,7 +105,7 @@ def run_suites(run: Run, phases: list[Phase], build: plan.Build, serial: bool) -
     with ThreadPoolExecutor() as pool:
         built = pool.submit(build_tests)
         idle = pool.submit(stage, Stage.IDLE, 2)
-        stage(Stage.PAIRED, 2)
+        stage(Stage.USUAL, 3)
         stage(Stage.ALONE, 1)
         stage(Stage.LIGHT, 5)
         idle.result()

@@ -23,7 +23,7 @@ PORTS = 12000
 class Phase:
     name: str
     command: list[str]
-    stage: Stage = Stage.PAIRED
+    stage: Stage = Stage.USUAL
     # False for builds and linters, which only have an exit status.
     has_tests: bool = True
     may_skip: bool = False

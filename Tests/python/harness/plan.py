@@ -38,6 +38,7 @@ CHECKS = {
 }
 # Too slow for CI, so they run only with --all or by name. BIN stands for the directory of the programs.
 EXTRAS = {
+    "long-simulate": "scripts/simulate 400 BIN",
     "library": "scripts/test-library all BIN",
     "consumers": "scripts/python consumers BIN",
     "upgrade": "scripts/upgrade-test",
@@ -55,7 +56,7 @@ SWIFT = {"pure": PURE, "cluster": ["ClusterTests"], "edges": [name for name in T
 SWIFT_FILES = {path.stem for path in ROOT.glob("Tests/*Tests/**/*Tests.swift")}
 
 EVERYTHING = [*CHECKS, *SIMULATOR, *SWIFT, *SUITES]
-SLOW = [name for name, (_, suite) in SUITES.items() if not suite.in_ci]
+SLOW = ["manifests", *(name for name, (_, suite) in SUITES.items() if not suite.in_ci)]
 QUICK = ["format", "lint", "generated", *(name for name, (_, suite) in SUITES.items() if suite.quick)]
 
 
@@ -83,7 +84,7 @@ def build_for(names: list[str]) -> Build:
     suitable = [DEBUG, RELEASE, TESTABLE]
     if any(map(is_swift, names)):
         suitable.remove(RELEASE)
-    slow_in_debug = {*EVERYTHING, "upgrade", "patroni", "ClusterTests", "SimulationTests"} - {*QUICK, *CHECKS, "edges"}
+    slow_in_debug = {*EVERYTHING, "long-simulate", "upgrade", "patroni", "ClusterTests", "SimulationTests"} - {*QUICK, *CHECKS, "edges"}
     if slow_in_debug.intersection(names):
         suitable.remove(DEBUG)
     return max(suitable, key=Build.made_at)
@@ -110,7 +111,7 @@ def phase(name: str, build: Build, programs: Path, timeout: float | None) -> Pha
     if is_swift(name):
         return swift_phase(name, build, timeout or (LONG_TIMEOUT if build == TESTABLE else 4 * LONG_TIMEOUT))
     if name in SIMULATOR:
-        arguments = ["80", str(programs)] if name == "simulate" else ["--program", str(programs / "swiftwater")]
+        arguments = ["40", str(programs)] if name == "simulate" else ["--program", str(programs / "swiftwater")]
         return Phase(name, [f"scripts/{name}", *arguments], Stage.IDLE, timeout=timeout or LONG_TIMEOUT)
     if name in EXTRAS:
         command = [str(programs) if word == "BIN" else word for word in EXTRAS[name].split()]

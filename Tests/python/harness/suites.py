@@ -18,7 +18,7 @@ PROGRAM_TIMEOUT = 600
 
 
 class Stage(enum.Enum):
-    PAIRED = "two at a time: suites with real processes mostly wait"
+    USUAL = "three at a time: suites with real processes mostly wait"
     ALONE = "one at a time: they measure how long clients wait, or must keep up with etcd"
     LIGHT = "five at a time, beside the Swift tests that use sockets"
     IDLE = "throughout, at idle priority: they only compute"
@@ -29,7 +29,7 @@ class Stage(enum.Enum):
 class Suite:
     # BIN stands for the directory of swiftwater and swiftwaterd.
     arguments: str = "BIN"
-    stage: Stage = Stage.PAIRED
+    stage: Stage = Stage.USUAL
     # Part of `scripts/test --quick`: short, and passes with a debug build.
     quick: bool = False
     # Programs from conda-forge, without which the suite is skipped.
@@ -51,6 +51,7 @@ PROGRAMS = {
     "etcd_compare": Suite("BIN --requests 10000", quick=True),
     "etcd_json": Suite(quick=True),
     "kubernetes": Suite(needs=("kube-apiserver", "kube-controller-manager")),
+    "hostile_requests": Suite(),
     "bad_starts": Suite(),
     "mishaps": Suite(),
     "etcd_clients": Suite(),
@@ -72,7 +73,6 @@ PROGRAMS = {
     "readme": Suite(),
     "command_line": Suite(quick=True),
     "cancelling": Suite(),
-    "hostile_requests": Suite(),
     "http_api": Suite(quick=True),
     "large_requests": Suite(),
     "memory_cap": Suite(),
@@ -97,8 +97,9 @@ PROGRAMS = {
     "packages": Suite(stage=Stage.LIGHT, in_ci=False),
 }
 
-# The test_*.py files that differ from their folder's default. They start before the programs of their stage.
+# The test_*.py files that are long, or differ from their folder's default. They start before the programs of their stage.
 TEST_FILES = {
+    "test_key_browser": Suite(quick=True),
     "test_io_threads": Suite(stage=Stage.LIGHT),
     "test_kubeadm": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver"), needs_root=True),
     "test_kubeadm_takeover": Suite(stage=Stage.LIGHT, needs=("kubeadm", "kube-apiserver"), needs_root=True, in_ci=False),

@@ -92,8 +92,10 @@ def test_all_adds_the_slow_suites(repository):
     write("Tests/python/subject/test_slow.py", "def test_slow(): pass")
     with open("Tests/python/harness/suites.py", "a") as file:
         file.write('TEST_FILES = {"test_slow": Suite(in_ci=False)}')
-    assert run()[0] == (0, "233 passed, 0 failed")
-    assert run("--all")[0] == (0, "4234 passed, 0 failed")
+    for words, passed in ([], 233), (["--all"], 4334):
+        result, output = run(*words)
+        assert result == (0, f"{passed} passed, 0 failed")
+        assert ("-- manifests" in output) == bool(words)
 
 
 def test_a_failed_build_ends_the_run(repository):
