@@ -74,6 +74,27 @@ struct ArchiveFormatTests {
         #expect(count == 3)
     }
 
+    @Test("Only a segment that can be read contradicts an entry, and an outage is an error")
+    func comparison() throws {
+        struct Unreadable: ObjectStore {
+            let kind: ArchiveError.Kind
+            func get(_: [ObjectPart]) throws(ArchiveError) -> [Bytes] { throw ArchiveError(kind, "no") }
+            func folders() -> [String] { [] }
+            func list(_: String, after: String, before: String) -> [(name: String, bytes: Int)] { [] }
+            func put(_: String, next: () throws(ArchiveError) -> Bytes?) {}
+            func remove(_: [String]) {}
+            func discardDrafts(in: String) {}
+        }
+        let archive = try ArchiveURL("file://\(Self.golden)/plain").open(keyFile: nil)
+        let object = try #require(try archive.catalog(of: try #require(try archive.timelines().first)).segments.last)
+        let other = Entry(term: object.end.term, index: object.end.index, kind: .command, timeMs: object.end.logMs, data: "other")
+        #expect(try archive.contradicts(other, in: object))
+        for kind in [ArchiveError.Kind.denied, .damaged] {
+            #expect(try !Archive(Unreadable(kind: kind), cipher: nil).contradicts(other, in: object))
+        }
+        #expect(throws: ArchiveError.self) { try Archive(Unreadable(kind: .unavailable), cipher: nil).contradicts(other, in: object) }
+    }
+
     /// Each object as (after, last).
     func spans(bases: [(Index, Index)], log: [(Index, Index)]) -> [String] {
         func objects(_ kind: ArchiveObject.Kind, _ bounds: [(Index, Index)]) -> [ArchiveObject] {
