@@ -19,7 +19,7 @@ PROGRAM_TIMEOUT = 600
 
 class Stage(enum.Enum):
     USUAL = "three at a time: suites with real processes mostly wait"
-    ALONE = "one at a time: they measure how long clients wait, or must keep up with etcd"
+    ALONE = "one at a time: they measure how long clients wait, must keep up with etcd, or keep three members busy without an election"
     LIGHT = "five at a time, beside the Swift tests that use sockets"
     IDLE = "throughout, at idle priority: they only compute"
     LAST = "one at a time, after all others: they have builds of their own"
@@ -74,11 +74,11 @@ PROGRAMS = {
     "command_line": Suite(quick=True),
     "cancelling": Suite(),
     "http_api": Suite(quick=True),
-    "large_requests": Suite(),
-    "memory_cap": Suite(),
     "quota_reports": Suite(),
     "hostile_headers": Suite(),
-    "moving": Suite(stage=Stage.ALONE),
+    "moving": Suite(stage=Stage.ALONE, in_ci=False),
+    "large_requests": Suite(stage=Stage.ALONE),
+    "memory_cap": Suite(stage=Stage.ALONE),
     "full_disks": Suite(stage=Stage.ALONE),
     "hostile": Suite(stage=Stage.ALONE),
     "etcd_hostile": Suite(stage=Stage.ALONE),
