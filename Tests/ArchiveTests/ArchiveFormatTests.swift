@@ -86,7 +86,8 @@ struct ArchiveFormatTests {
             func discardDrafts(in: String) {}
         }
         let archive = try ArchiveURL("file://\(Self.golden)/plain").open(keyFile: nil)
-        let object = try #require(try archive.catalog(of: try #require(try archive.timelines().first)).segments.last)
+        let timeline = try #require(try archive.timelines().first)
+        let object = try #require(try archive.catalog(of: timeline).segments.last)
         let other = Entry(term: object.end.term, index: object.end.index, kind: .command, timeMs: object.end.logMs, data: "other")
         #expect(try archive.contradicts(other, in: object))
         for kind in [ArchiveError.Kind.denied, .damaged] {
