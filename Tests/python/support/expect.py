@@ -18,10 +18,15 @@ def short(value):
     return text if len(text) <= 200 else f"{text[:200]}… ({len(text)} characters)"
 
 
-def eventually(condition, what, seconds=10):
+def eventually(condition, what, seconds=60, pause=0.02, ignoring=()):
+    """Returns the first true result. An exception in `ignoring` means "not yet". The limit only ends a test that hangs."""
     until = time.monotonic() + seconds
-    while not (result := condition()):
+    while True:
+        try:
+            if result := condition():
+                return result
+        except ignoring as error:
+            result = error
         if time.monotonic() > until:
-            raise AssertionError(f"not within {seconds} s: {what}")
-        time.sleep(0.01)
-    return result
+            raise AssertionError(f"not within {seconds} s: {what} (last result: {short(result)})")
+        time.sleep(pause)
