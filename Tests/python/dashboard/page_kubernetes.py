@@ -3,7 +3,7 @@
 import json
 
 from chromium_tab import open_tab
-from cluster import ROOT
+from rig import ROOT
 from expect import equal, eventually
 from page_design import SCREENS
 from playwright.sync_api import expect
