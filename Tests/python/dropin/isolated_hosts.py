@@ -6,7 +6,8 @@ import os
 
 import pytest
 
-from etcd_rig import EtcdMember, output, wait_for
+from etcd_rig import EtcdMember, output
+from expect import eventually
 
 
 def set_network(namespace):
@@ -27,9 +28,9 @@ class Host(EtcdMember):
         (self.root / "etc/nsswitch.conf").write_text("hosts: files\n")
         self.resolve({})
         script = 'cd "$0"; ip link set lo up; mount --bind var/lib /var/lib; mount --bind etc /etc; touch booted; exec sleep infinity'
-        self.pid = rig.spawn("namespaces", "unshare", "--net", "--mount", "sh", "-ec", script, self.root).pid
-        wait_for((self.root / "booted").exists, f"{name} has its namespaces")
-        self.prefix = ["nsenter", f"--target={self.pid}", "--net", "--mount"]
+        self.holder = rig.spawn("namespaces", "unshare", "--net", "--mount", "sh", "-ec", script, self.root).pid
+        eventually((self.root / "booted").exists, f"{name} has its namespaces")
+        self.prefix = ["nsenter", f"--target={self.holder}", "--net", "--mount"]
 
     def resolve(self, addresses):
         (self.root / "etc/hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{ip} {name}\n" for name, ip in addresses.items()))
@@ -43,7 +44,7 @@ class Host(EtcdMember):
             # Without a fixed address, a bridge takes that of a port.
             self.ip("link add lan address 02:00:00:00:00:01 type bridge")
         else:
-            hub.ip(f"link add port{self.pid} type veth peer name lan netns {self.pid}", f"link set port{self.pid} master lan up")
+            hub.ip(f"link add port{self.holder} type veth peer name lan netns {self.holder}", f"link set port{self.holder} master lan up")
         self.move_to(self.address)
 
     def move_to(self, address):
@@ -53,7 +54,7 @@ class Host(EtcdMember):
     @contextlib.contextmanager
     def network(self):
         """Moves this thread, and the threads that it starts, into the host's network."""
-        with open("/proc/thread-self/ns/net") as before, open(f"/proc/{self.pid}/ns/net") as own:
+        with open("/proc/thread-self/ns/net") as before, open(f"/proc/{self.holder}/ns/net") as own:
             set_network(own)
             try:
                 yield

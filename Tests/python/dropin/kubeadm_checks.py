@@ -5,7 +5,8 @@ import os
 import pytest
 
 import suites
-from etcd_rig import SCALE, wait_for
+from etcd_rig import SCALE
+from expect import eventually
 from kubeadm_nodes import KubeadmCluster
 from kubernetes import MAPS
 
@@ -41,4 +42,4 @@ def stored(node):
 def assert_healthy_voters(plane):
     found = [(member["name"], member["peerURLs"], member["clientURLs"], member.get("isLearner")) for member in plane.members()]
     assert found == [(node.name, [node.peer_url], [node.client_url], None) for node in plane.nodes]
-    wait_for(lambda: all(all(node.probes().values()) for node in plane.nodes), "every probe passes")
+    eventually(lambda: all(all(node.probes().values()) for node in plane.nodes), "every probe passes")

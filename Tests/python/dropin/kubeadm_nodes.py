@@ -7,7 +7,8 @@ import ssl
 
 import yaml
 
-from etcd_rig import http_get, output, wait_for
+from etcd_rig import http_get, output
+from expect import eventually
 from isolated_hosts import Host
 from kubernetes import API, program
 
@@ -90,7 +91,7 @@ class KubeadmCluster:
     def start_api(self):
         name, *flags = self.first.container("kube-apiserver")["command"]
         self.api_process = self.rig.spawn(name, *self.first.prefix, program(name), *flags)
-        wait_for(lambda: http_get(f"https://{self.first.address}:6443/readyz", self.context)[0] == 200, "kube-apiserver is ready", 120)
+        eventually(lambda: http_get(f"https://{self.first.address}:6443/readyz", self.context)[0] == 200, "kube-apiserver is ready", 120)
 
     def kill_api(self):
         self.api_process.kill()
@@ -123,7 +124,7 @@ class KubeadmCluster:
             "discovery": {"file": {"kubeConfigPath": ADMIN}}})
         node.phases("join", "control-plane-prepare certs", "control-plane-prepare control-plane")
         joining = self.rig.spawn("kubeadm", *node.kubeadm, "join", "phase", "etcd-join", "--config=/kubeadm.yaml", "--v=5")
-        wait_for(lambda: node.manifest("etcd"), "kubeadm adds a learner", 60)
+        eventually(lambda: node.manifest("etcd"), "kubeadm adds a learner", 60)
         (learner,) = [member for member in self.members() if member.get("isLearner")]
         assert learner["peerURLs"] == [node.peer_url] and "name" not in learner
         node.start(real, wait=False)

@@ -4,7 +4,8 @@ import json
 import shutil
 from pathlib import Path
 
-from etcd_rig import initial_cluster, output, wait_for
+from etcd_rig import initial_cluster, output
+from expect import eventually
 
 FLAGS = {"heartbeat-interval": 30, "election-timeout": 300, "strict-reconfig-check": "false"}
 # Bitnami's image erases the data directory when it reads one of these.
@@ -23,7 +24,7 @@ def ask(member, *words):
         assert member.is_running, member.log()[-3000:]
         done = member.try_ctl(*words)
         return done.returncode == 0 and done
-    return wait_for(answer, f"{member.name} answers {words}", 60).stdout
+    return eventually(answer, f"{member.name} answers {words}", 60).stdout
 
 
 def put(member, text, key="k"):
@@ -35,7 +36,7 @@ def value(member):
 
 
 def logs(member, text):
-    wait_for(lambda: text in member.log(), f"{member.name} logs {text!r}")
+    eventually(lambda: text in member.log(), f"{member.name} logs {text!r}")
 
 
 def refusal(member):
@@ -93,7 +94,7 @@ def listed(member, by):
 def remove(member, by):
     def is_removed():
         return all(by.try_ctl("member", "remove", number).returncode == 0 for number in listed(member, by))
-    wait_for(is_removed, f"{member.name} is removed")
+    eventually(is_removed, f"{member.name} is removed")
 
 
 def add_again(member, to):
@@ -101,7 +102,7 @@ def add_again(member, to):
     remove(member, to[0])
     shutil.rmtree(member.data / "member", ignore_errors=True)
     words = ["member", "add", member.name, f"--peer-urls={member.peer_url}"]
-    wait_for(lambda: to[0].try_ctl(*words).returncode == 0 or listed(member, to[0]), f"{member.name} is added")
+    eventually(lambda: to[0].try_ctl(*words).returncode == 0 or listed(member, to[0]), f"{member.name} is added")
     member.flags |= {"initial-cluster": initial_cluster([*to, member]), "initial-cluster-state": "existing"}
     logs(member.start(), "ready to serve client requests")
     return member

@@ -3,7 +3,8 @@
 import contextlib
 
 import pytest
-from etcd_rig import http_get, initial_cluster, leader, wait_for
+from etcd_rig import http_get, initial_cluster, leader
+from expect import eventually
 from mixed_load import ALL, Session
 from switch_steps import kill
 
@@ -25,7 +26,7 @@ def test_members_agree_on_the_most_advanced_copy(etcd):
     members = etcd.cluster(3, FLAGS | {"snapshot-count": 20}, real=True)
     learner = add(etcd, members, "learner", "--learner").start(real=True, wait=False)
     members[0].ctl("put", "early", "1")
-    wait_for(lambda: local_keys(learner), "the learner has started")
+    eventually(lambda: local_keys(learner), "the learner has started")
     # The old leader gets the longest log, with an end that no other member has.
     divergent = leader(members)
     others, call = [member for member in members if member is not divergent], Session(divergent)
@@ -43,11 +44,11 @@ def test_members_agree_on_the_most_advanced_copy(etcd):
 
     for member in divergent, others[0]:
         member.start(wait=False)
-    wait_for(lambda: f"waiting for {others[1].name} at" in divergent.log(), "it says whom it waits for")
+    eventually(lambda: f"waiting for {others[1].name} at" in divergent.log(), "it says whom it waits for")
     assert http_get(divergent.client_url + "/livez")[0] == 200
     assert divergent.try_ctl("get", "early", "--consistency=s", "--command-timeout=200ms").returncode != 0
     others[1].start(wait=False)
-    wait_for(lambda: any((member.data / "member/swiftwater/converted-from-etcd").exists() for member in members), "one has converted")
+    eventually(lambda: any((member.data / "member/swiftwater/converted-from-etcd").exists() for member in members), "one has converted")
     kill(members)
     etcd.start(members)
     ids = {name: number for number, name, *_ in expected["members"]}
@@ -55,7 +56,7 @@ def test_members_agree_on_the_most_advanced_copy(etcd):
         assert Session(member).dump() == expected | {"ids": (expected["ids"][0], ids[member.name])}
     divergent.ctl("put", "new", "1")
     learner.start(wait=False)
-    wait_for(lambda: local_keys(learner) == ["early", "late", "new"], "the learner has caught up")
+    eventually(lambda: local_keys(learner) == ["early", "late", "new"], "the learner has caught up")
 
 
 def test_a_promoted_learner_stays_a_voter(etcd):
@@ -63,14 +64,14 @@ def test_a_promoted_learner_stays_a_voter(etcd):
     first = etcd.member(flags=FLAGS | {"snapshot-count": 5}).start(real=True)
     second = add(etcd, [first], "second", "--learner").start(real=True, wait=False)
     call = Session(first)
-    [learner] = wait_for(lambda: [m.ID for m in call("MemberList").members if m.isLearner and m.name], "the learner has started")
-    wait_for(lambda: first.try_ctl("member", "promote", "%x" % learner).returncode == 0, "it is promoted")
+    [learner] = eventually(lambda: [m.ID for m in call("MemberList").members if m.isLearner and m.name], "the learner has started")
+    eventually(lambda: first.try_ctl("member", "promote", "%x" % learner).returncode == 0, "it is promoted")
     for _ in range(20):
         call("Put", key=b"key")
     first.stop()
     second.kill()
     first.start(wait=False)
-    wait_for(lambda: "waiting for second at" in first.log(), "it waits for the other voter")
+    eventually(lambda: "waiting for second at" in first.log(), "it waits for the other voter")
     assert [member.isLearner for member in Session(second.start())("MemberList").members] == [False, False]
 
 
@@ -143,4 +144,4 @@ def test_a_forced_cluster_keeps_its_data_and_ignores_old_peers(etcd, real):
     survivor.kill()
     survivor.start().ctl("put", "regrown", "1")
     assert "ignoring --force-new-cluster" in survivor.log()
-    wait_for(lambda: local_keys(new) == local_keys(survivor) == ["before", "forced", "regrown"], "both members have the same keys")
+    eventually(lambda: local_keys(new) == local_keys(survivor) == ["before", "forced", "regrown"], "both members have the same keys")

@@ -9,7 +9,8 @@ import grpc
 import httpx
 import pytest
 
-from etcd_rig import SCALE, http_get, initial_cluster, leader, wait_for
+from etcd_rig import SCALE, http_get, initial_cluster, leader
+from expect import eventually
 from etcd_stores import etcd_stubs
 
 pb, rpc = etcd_stubs()
@@ -33,12 +34,12 @@ def scrape(member):
 
 
 def reaches(member, name, value, **labels):
-    wait_for(lambda: scrape(member)(name, **labels) == value, f"{name} {labels} is {value} on {member.name}")
+    eventually(lambda: scrape(member)(name, **labels) == value, f"{name} {labels} is {value} on {member.name}")
 
 
 def grows(member, name, **labels):
     before = scrape(member)(name, **labels)
-    wait_for(lambda: scrape(member)(name, **labels) > before, f"{name} {labels} grows on {member.name}")
+    eventually(lambda: scrape(member)(name, **labels) > before, f"{name} {labels} grows on {member.name}")
 
 
 def probes(member, *paths):
@@ -137,7 +138,7 @@ def test_a_dead_member_and_a_lost_majority_move_their_series(etcd):
     reaches(first, "etcd_network_active_peers", 0, Remote=dead_id)
     assert scrape(first)(FAILURES, To=frozen_id) == before(FAILURES, To=frozen_id)
 
-    frozen.process.send_signal(signal.SIGSTOP)
+    frozen.child.send_signal(signal.SIGSTOP)
     reaches(first, "etcd_server_has_leader", 0)
     write, read = kv.Put.future(pb.PutRequest(key=b"k"), timeout=3), kv.Range.future(pb.RangeRequest(key=b"k"), timeout=3)
     reaches(first, "etcd_server_proposals_pending", 1)
@@ -149,7 +150,7 @@ def test_a_dead_member_and_a_lost_majority_move_their_series(etcd):
     assert probes(first, "/livez", "/health?serializable=true", "/readyz?exclude=linearizable_read") == [200] * 3
     assert first.status()["errors"] == ["etcdserver: no leader"]
 
-    frozen.process.send_signal(signal.SIGCONT)
+    frozen.child.send_signal(signal.SIGCONT)
     reaches(first, "etcd_server_has_leader", 1)
     assert scrape(first)("etcd_server_leader_changes_seen_total") > before("etcd_server_leader_changes_seen_total")
 
@@ -186,7 +187,7 @@ def test_the_size_reaches_the_quota_and_the_alarm_can_be_disarmed(etcd):
 def test_a_founder_that_waits_for_the_others_is_alive_and_has_no_leader(etcd):
     url = f"http://127.0.0.1:{etcd.port()}"
     etcd.founders(3, {"listen-metrics-urls": url})[0].start(wait=False)
-    wait_for(lambda: http_get(f"{url}/livez") == (200, "ok\n"), "the member is alive")
+    eventually(lambda: http_get(f"{url}/livez") == (200, "ok\n"), "the member is alive")
     assert [http_get(url + path)[0] for path in ("/readyz", "/health", "/health?serializable=true")] == [503, 503, 200]
     assert "\netcd_server_has_leader 0\n" in http_get(f"{url}/metrics")[1]
 
@@ -196,15 +197,15 @@ def test_a_learner_is_ready_once_promoted_and_leaves_no_series_when_removed(etcd
     learner.flags["initial-cluster"] = initial_cluster([first, learner])
     added = f"{first.json('member', 'add', 'm2', '--learner', '--peer-urls', learner.peer_url)['member']['ID']:x}"
     learner.start(wait=False)
-    wait_for(lambda: probes(learner, "/readyz?exclude=non_learner") == [200], "the learner has caught up")
+    eventually(lambda: probes(learner, "/readyz?exclude=non_learner") == [200], "the learner has caught up")
     status, text = http_get(f"{learner.client_url}/readyz")
     assert status == 503 and "[-]non_learner failed" in text
     assert [scrape(member)("etcd_server_is_learner") for member in (first, learner)] == [0, 1]
-    wait_for(lambda: first.try_ctl("member", "promote", added).returncode == 0, "the learner is promoted")
+    eventually(lambda: first.try_ctl("member", "promote", added).returncode == 0, "the learner is promoted")
     reaches(learner, "etcd_server_is_learner", 0)
     assert probes(learner, "/readyz") == [200]
     assert scrape(first)("etcd_network_peer_sent_bytes_total", To=added) > 0
-    wait_for(lambda: first.try_ctl("member", "remove", added).returncode == 0, "the member is removed")
+    eventually(lambda: first.try_ctl("member", "remove", added).returncode == 0, "the member is removed")
     assert added not in http_get(f"{first.client_url}/metrics")[1]
 
 
@@ -212,5 +213,5 @@ def test_a_learner_is_ready_once_promoted_and_leaves_no_series_when_removed(etcd
 def test_a_learner_with_native_defaults_is_ready(cluster, etcd):
     address = f"127.0.0.1:{etcd.port()}"
     etcd.spawn("n2", etcd.binaries / "swiftwaterd", "--name=n2", f"--listen={address}", f"--join={cluster.endpoints[0]}", "--learner")
-    wait_for(lambda: http_get(f"http://{address}/readyz") == (200, "ok\n"), "the learner is ready")
+    eventually(lambda: http_get(f"http://{address}/readyz") == (200, "ok\n"), "the learner is ready")
     assert http_get(f"http://{address}/readyz/non_learner")[0] == 503

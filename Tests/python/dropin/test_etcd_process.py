@@ -9,7 +9,8 @@ from datetime import datetime
 from pathlib import Path
 
 import pytest
-from etcd_rig import ETCD_BIN, http_get, output, wait_for
+from etcd_rig import ETCD_BIN, http_get, output
+from expect import eventually
 
 READY = "ready to serve client requests"
 CONNECTED = "established TCP streaming connection with remote peer"
@@ -85,7 +86,7 @@ def test_readiness_waits_for_a_majority(etcd):
         assert manager.recv(100) == b"READY=1"
     assert http_get(f"{first.client_url}/health")[0] == 200
     for phrase in [READY, CONNECTED]:
-        wait_for(lambda phrase=phrase: phrase in first.log(), phrase)
+        eventually(lambda phrase=phrase: phrase in first.log(), phrase)
 
 
 def test_a_member_that_was_removed_while_stopped_never_reports_success(etcd):
@@ -112,7 +113,7 @@ def test_every_output_gets_every_line_as_json(etcd):
     member.env = {"NOTIFY_SOCKET": etcd.directory / "missing"}
     version = json.loads(http_get(f"{member.start().client_url}/version")[1])["etcdserver"]
     assert output(etcd.run(etcd.link, "--version")).startswith(f"etcd Version: {version}\n")
-    wait_for(lambda: "cannot report readiness" in member.log(), "a warning")
+    eventually(lambda: "cannot report readiness" in member.log(), "a warning")
     assert member.stop() == 0
     assert file.read_text() == "earlier\n" + member.log()
     for line in map(json.loads, member.log().splitlines()):
@@ -150,10 +151,10 @@ def test_a_member_restarts_for_repair_as_etcd_and_does_not_force_a_new_cluster_a
     value = "a value that occurs nowhere else"
     damaged.ctl("put", "key", value)
     assert value in damaged.ctl("get", "key")
-    corrupt_memory(damaged.process, value)
+    corrupt_memory(damaged.child, value)
     # Members compare their stores after a snapshot.
     for _ in range(4):
         first.ctl("put", "filler", input="x" * 100_000)
-    wait_for(lambda: damaged.log().count(READY) == 2, "a restart")
-    assert Path(f"/proc/{damaged.process.pid}/comm").read_text() == "etcd\n"
+    eventually(lambda: damaged.log().count(READY) == 2, "a restart")
+    assert Path(f"/proc/{damaged.pid}/comm").read_text() == "etcd\n"
     assert value in damaged.ctl("get", "key") and len(damaged.json("member", "list")["members"]) == 3

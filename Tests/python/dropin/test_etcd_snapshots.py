@@ -9,7 +9,8 @@ import urllib.request
 
 import grpc
 import pytest
-from etcd_rig import SCALE, output, wait_for
+from etcd_rig import SCALE, output
+from expect import eventually
 from etcd_stores import PATIENT, etcd_stubs
 
 rpc, stubs = etcd_stubs()
@@ -22,7 +23,7 @@ def channel(member):
 def native(etcd, name, *flags):
     """Starts swiftwaterd under its own name, on the directory `name`."""
     member = etcd.member(name)
-    member.process = etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name=n1", "--data-dir", name, "--listen", member.endpoint, *flags)
+    member.child = etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name=n1", "--data-dir", name, "--listen", member.endpoint, *flags)
     member.ctl_flags += PATIENT
     return member.wait_until_ready()
 
@@ -236,7 +237,7 @@ def test_the_gateway_sends_a_snapshot_without_a_leader(etcd):
     survivor.ctl("put", "a", "1")
     before = contents(survivor)
     other.kill()
-    wait_for(lambda: not survivor.status().get("leader"), "the leader is lost")
+    eventually(lambda: not survivor.status().get("leader"), "the leader is lost")
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with opener.open(f"{survivor.client_url}/v3/maintenance/snapshot", b"{}", 30) as lines:
         (etcd.directory / "json.db").write_bytes(b"".join(base64.b64decode(json.loads(line)["result"]["blob"]) for line in lines))

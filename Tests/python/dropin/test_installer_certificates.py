@@ -5,7 +5,8 @@ import socket
 import ssl
 
 import pytest
-from etcd_rig import http_get, leader, wait_for
+from etcd_rig import http_get, leader
+from expect import eventually
 from etcd_stores import PATIENT
 from installer_pki import authority, enable_users, showing
 
@@ -51,7 +52,7 @@ def test_a_cluster_with_two_authorities_serves_both_command_lines(etcd, ca):
         assert done.returncode == 0, done.stderr
         return done.stdout
     assert swiftwater("get", "secret") == "42\n"
-    wait_for(lambda: swiftwater("status").count("follower") == 2, "the command line finds every member")
+    eventually(lambda: swiftwater("status").count("follower") == 2, "the command line finds every member")
     assert len(json.loads(swiftwater("--output=json", "status"))["members"]) == 3
     swiftwater("transfer-leadership", last.name)
     assert leader(members) is last
@@ -59,7 +60,7 @@ def test_a_cluster_with_two_authorities_serves_both_command_lines(etcd, ca):
     app, removal = clients.issue("app").for_etcdctl, ["member", "remove", f"{head.status()['header']['member_id']:x}"]
     for command in (["put", "secret", "0"], removal):
         assert "permission denied" in follower.try_ctl(*app, *command).stderr
-    wait_for(lambda: follower.try_ctl(*removal).returncode == 0, "root removes a member through a follower")
+    eventually(lambda: follower.try_ctl(*removal).returncode == 0, "root removes a member through a follower")
 
 
 def test_a_peer_must_connect_from_a_host_that_it_names(etcd, ca):
@@ -69,7 +70,7 @@ def test_a_peer_must_connect_from_a_host_that_it_names(etcd, ca):
     for hosts in (None, "DNS:*.invalid", "IP:127.0.0.9"):
         elsewhere = ca.issue("peer", hosts=hosts)
         assert not accepts(member.peer_url, elsewhere) and accepts(member.client_url, elsewhere), hosts
-    wait_for(lambda: "valid for 127.0.0.9, not 127.0.0.1" in member.log(), "the log names both addresses")
+    eventually(lambda: "valid for 127.0.0.9, not 127.0.0.1" in member.log(), "the log names both addresses")
     member.kill()
     dial = ca.issue("dial", hosts=None, usage="clientAuth")
     member.flags |= {"peer-client-cert-file": dial.crt, "peer-client-key-file": dial.key}
@@ -95,7 +96,7 @@ def test_revocation_lists_and_certificates_are_separate_and_reloaded(etcd, ca):
     ca.revoke("peers", second)
     renewed = ssl.PEM_cert_to_DER_cert(ca.issue("server", name="another name").crt.read_text())
     for url in (member.client_url, member.peer_url):
-        wait_for(lambda url=url: handshake(url, showing(server))[2] == renewed, "the new certificate is served")
+        eventually(lambda url=url: handshake(url, showing(server))[2] == renewed, "the new certificate is served")
     assert not accepts(member.peer_url, second) and accepts(member.client_url, second)
     member.kill()
     damaged = member.flags["client-crl-file"]
@@ -144,7 +145,7 @@ def test_a_member_can_join_but_a_user_cannot(etcd, ca, is_shared):
         listeners = [f"--listen={member.client_url}"] if is_shared else [
             f"--listen-client={member.client_url}", f"--listen-peer={member.peer_url}",
             *(flag.replace("--", "--peer-", 1) for flag in pair.for_swiftwater)]
-        member.process = etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name", name, "--data-dir", member.data, *listeners,
+        member.child = etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name", name, "--data-dir", member.data, *listeners,
                                     *pair.for_swiftwater, *more)
         member.ctl_flags = root.for_etcdctl
         return member
@@ -155,7 +156,7 @@ def test_a_member_can_join_but_a_user_cannot(etcd, ca, is_shared):
     first.ctl("user", "add", "n1", "--no-password")
     app, second = (start(name, "--join", first.client_url if is_shared else first.peer_url) for name in ("app", "n2"))
     assert "42" in second.wait_until_ready().ctl("get", "secret")
-    wait_for(lambda: ("names a user" if is_shared else "permission") in app.log(), "the user learns why it cannot join")
+    eventually(lambda: ("names a user" if is_shared else "permission") in app.log(), "the user learns why it cannot join")
     if is_shared:
         done = etcd.run(etcd.binaries / "swiftwater", "--endpoints", first.endpoint, *root.for_swiftwater,
                         "add-server", "app", app.endpoint)

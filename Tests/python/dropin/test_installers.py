@@ -5,7 +5,8 @@ import shutil
 
 import pytest
 
-from etcd_rig import http_get, initial_cluster, output, wait_for
+from etcd_rig import http_get, initial_cluster, output
+from expect import eventually
 from isolated_hosts import Host
 
 pytestmark = pytest.mark.timeout(300)
@@ -63,13 +64,13 @@ def variables(settings):
 
 
 def retry(host, *words):
-    return wait_for(lambda: (done := host.try_ctl(*words)).returncode == 0 and done, f"etcdctl {' '.join(words)} succeeds").stdout
+    return eventually(lambda: (done := host.try_ctl(*words)).returncode == 0 and done, f"etcdctl {' '.join(words)} succeeds").stdout
 
 
 def assert_all_serve(hosts, key):
     for host in hosts:
         assert retry(host, "get", "--print-value-only", key) == "yes\n"
-    wait_for(lambda: sorted(re.findall(r", started, (\S+), (\S+), \S+, false", hosts[0].ctl("member", "list")))
+    eventually(lambda: sorted(re.findall(r", started, (\S+), (\S+), \S+, false", hosts[0].ctl("member", "list")))
              == [(host.name, host.peer_url) for host in hosts], "every host is a started voter")
 
 
@@ -109,7 +110,7 @@ def is_still_a_member(pod):
     """Bitnami starts a member on trial, reads its log, and deletes its data unless it connects."""
     removed = 'permanently removed from the cluster|ID mismatch|"level":"fatal"'
     pod.start(wait=False)
-    wait_for(lambda: re.search(f"established TCP streaming connection with remote peer|{removed}", pod.log()), "the log has a verdict")
+    eventually(lambda: re.search(f"established TCP streaming connection with remote peer|{removed}", pod.log()), "the log has a verdict")
     pod.stop()
     return not re.search(removed, pod.log())
 
@@ -159,7 +160,7 @@ def start_in_order(pods, real=False):
     for count, pod in enumerate(pods, 1):
         pod.resolve({})
         pod.start(real, wait=False)
-        wait_for(pod.log, f"{pod.name} logs")
+        eventually(pod.log, f"{pod.name} logs")
         publish(pods[:count])
     for pod in pods:
         with pod.wait_until_ready().network():

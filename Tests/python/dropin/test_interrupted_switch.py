@@ -7,7 +7,8 @@ import signal
 from pathlib import Path
 
 import pytest
-from etcd_rig import output, wait_for
+from etcd_rig import output
+from expect import eventually
 from switch_steps import FLAGS, assert_keeps_etcd_out, copy, put, released, value
 
 pytestmark = pytest.mark.timeout(400)
@@ -21,7 +22,7 @@ def served_by_etcd(etcd, member):
     copy(etcd, member.data, real.data)
     real.start(real=True, wait=False)
     words = ["--command-timeout=1s", "get", "k", "--print-value-only"]
-    wait_for(lambda: not real.is_running or "ready to serve client" in real.log() and real.try_ctl(*words).returncode == 0, "a verdict")
+    eventually(lambda: not real.is_running or "ready to serve client" in real.log() and real.try_ctl(*words).returncode == 0, "a verdict")
     found = value(real) if real.is_running else None
     real.kill()
     shutil.rmtree(real.data)
@@ -38,7 +39,7 @@ def kill_everywhere(etcd, member, pattern, has_exchange, run, expected):
         member.env |= {} if has_exchange else {"NO_EXCHANGE": 1}
         is_done = run(member.start(wait=False))
         member.kill()
-        assert member.process.returncode == -signal.SIGKILL
+        assert member.child.returncode == -signal.SIGKILL
         visible = tuple(sorted((path, path.is_dir()) for name in ("snap", "wal") for path in member.data.glob(f"member/{name}/*")))
         if visible not in served:
             served[visible] = served_by_etcd(etcd, member)
@@ -56,7 +57,7 @@ def kill_everywhere(etcd, member, pattern, has_exchange, run, expected):
 
 
 def reaches(member, condition):
-    wait_for(lambda: not member.is_running or condition(), "the member gets there or dies")
+    eventually(lambda: not member.is_running or condition(), "the member gets there or dies")
     return condition()
 
 

@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from etcd_rig import SCALE, wait_for
+from etcd_rig import SCALE
+from expect import eventually
 from kubeadm_checks import OBJECTS, assert_healthy_voters, create, objects, plane_fixture, state, stored  # noqa: F401
 from kubernetes import MAPS, Refused
 
@@ -35,10 +36,10 @@ def kill_under_load(plane):
     with ThreadPoolExecutor() as pool:
         writers = [pool.submit(write, client) for client in range(4)]
         try:
-            wait_for(lambda: len(acknowledged) >= OBJECTS, "the clients write", 60 * SCALE)
+            eventually(lambda: len(acknowledged) >= OBJECTS, "the clients write", 60 * SCALE)
         finally:
             for node in plane.nodes:
-                node.process.kill()
+                node.child.kill()
             # Its cache would otherwise answer in place of the store.
             plane.kill_api()
     for writer in writers:

@@ -4,7 +4,8 @@ import os
 from pathlib import Path
 
 import pytest
-from etcd_rig import SCALE, leader, output, wait_for
+from etcd_rig import SCALE, leader, output
+from expect import eventually
 from kubeadm_checks import OBJECTS, create, objects, plane_fixture, stored  # noqa: F401
 from switch_steps import assert_keeps_etcd_out, kill, logs, tool
 
@@ -48,7 +49,7 @@ def test_every_object_survives_an_upgrade_a_rollback_and_the_way_back(plane, etc
     roll(etcd.binaries, "new-again")
     first = plane.first
     words = [*first.prefix, etcd.binaries / "swiftwater", f"--endpoints={first.client_url}", *first.ctl_flags, "upgrade", "finalize"]
-    wait_for(lambda: etcd.run(*words).returncode == 0, "the upgrade is finalized")
+    eventually(lambda: etcd.run(*words).returncode == 0, "the upgrade is finalized")
     for node in plane.nodes:
         logs(node, "etcd can no longer start")
     check_and_write("finalized")

@@ -5,7 +5,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from etcd_rig import SCALE, output, wait_for
+from etcd_rig import SCALE, output
+from expect import eventually
 from mixed_load import Session
 from switch_steps import FLAGS, refusal
 
@@ -47,7 +48,7 @@ def test_a_slow_copy_finds_every_file_and_starts(etcd, reverse):
             (target / "swiftwater" / path.name).write_bytes(start + source.read())
     if reverse:
         oldest = min(path for path in listing if path.suffix == ".log")
-        wait_for(lambda: not oldest.exists(), "the idle member gives the space back")
+        eventually(lambda: not oldest.exists(), "the idle member gives the space back")
     assert writer.count_in("copy") >= 300
 
 
@@ -64,7 +65,7 @@ def test_cp_succeeds_under_writes(etcd):
             for number in range(5 * SCALE):
                 counts.append(writer.count)
                 output(etcd.run("cp", "-r", writer.member.data, f"copy{number}"))
-                wait_for(lambda: writer.count > counts[-1] + 10, "the writes go on")
+                eventually(lambda: writer.count > counts[-1] + 10, "the writes go on")
         finally:
             done.set()
     writing.result()

@@ -7,7 +7,8 @@ import subprocess
 import grpc
 import pytest
 from cluster import ROOT
-from etcd_rig import http_get, wait_for
+from etcd_rig import http_get
+from expect import eventually
 
 VALUE = "v" * (1 << 20)
 
@@ -25,7 +26,7 @@ def start_until(member, library, call, nth=1):
     member.env |= {"LD_PRELOAD": library, "DISK_CALLS": calls, "DISK_FAIL": call, "DISK_FAIL_NTH": nth, "DISK_FAIL_WITH": 0}
     member.start(wait=False)
     member.env = {}
-    wait_for(lambda: calls.read_text().splitlines().count(call) >= nth, call)
+    eventually(lambda: calls.read_text().splitlines().count(call) >= nth, call)
 
 
 def check_and_stop(member, reason):
@@ -68,7 +69,7 @@ def test_a_member_answers_probes_and_signals_in_every_phase(etcd, library):
         start_until(member, library, "pread snapshot-.dat", nth=2)
         status, extension = manager.recv(200).decode().splitlines()
         assert status.startswith("STATUS=loading the snapshot: ") and extension == "EXTEND_TIMEOUT_USEC=90000000"
-        wait_for(lambda: " of 5 MiB" in member.log(), "progress in the log")
+        eventually(lambda: " of 5 MiB" in member.log(), "progress in the log")
         check_and_stop(member, "loading the snapshot")
     start_until(member, library, "fdatasync segment-.log")
     check_and_stop(member, "replaying the log")

@@ -4,7 +4,8 @@ import json
 import shutil
 
 import pytest
-from etcd_rig import ETCD_BIN, http_get, initial_cluster, leader, output, wait_for
+from etcd_rig import ETCD_BIN, http_get, initial_cluster, leader, output
+from expect import eventually
 from etcd_stores import PATIENT
 
 QUICK = {"heartbeat-interval": 50, "election-timeout": 400}
@@ -35,7 +36,7 @@ def add(via, member, others, *words):
 def start(*members):
     for member in members:
         member.start(wait=False)
-    wait_for(lambda: all("ready to serve client requests" in member.log() for member in members), "the members are ready")
+    eventually(lambda: all("ready to serve client requests" in member.log() for member in members), "the members are ready")
     return members
 
 
@@ -45,7 +46,7 @@ def wipe(member):
 
 
 def write(member):
-    wait_for(lambda: member.try_ctl("--command-timeout=1s", "put", "k", "v").returncode == 0, f"{member.name} takes a write")
+    eventually(lambda: member.try_ctl("--command-timeout=1s", "put", "k", "v").returncode == 0, f"{member.name} takes a write")
 
 
 def native(etcd, endpoint, *words):
@@ -194,7 +195,7 @@ def test_a_native_member_claims_its_place(etcd, flags):
     native(etcd, first, "remove-server", native(etcd, first, "members")["unstarted"][0]["name"])
     added = member("add", "n2", "--learner", f"--peer-urls=http://{second}")["member"]
     spawn("n2", second, *flags.format(first, second).split())
-    wait_for(lambda: http_get(f"http://{second}/readyz")[0] == 200, "n2 is ready")
+    eventually(lambda: http_get(f"http://{second}/readyz")[0] == 200, "n2 is ready")
     assert added | {"name": "n2", "clientURLs": [f"http://{second}"]} in member("list")["members"]
     output(etcd.run(ETCD_BIN / "etcdctl", f"--endpoints={first}", "member", "promote", f"{added['ID']:x}"))
     assert [entry.get("isLearner") for entry in member("list")["members"]] == [None, None]

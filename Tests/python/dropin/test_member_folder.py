@@ -4,7 +4,8 @@ import re
 import shutil
 
 import pytest
-from etcd_rig import ETCD_BIN, output, wait_for
+from etcd_rig import ETCD_BIN, output
+from expect import eventually
 from mixed_load import MixedLoad, Session
 from switch_steps import (FLAGS, add_again, assert_keeps_etcd_out, copy, finalize, kill, listed, logs, put, refusal, released, switched,
                           tool, value)
@@ -43,7 +44,7 @@ def test_the_folder_is_the_whole_member(etcd, member):
     shutil.rmtree(folder)
     copy(etcd, "saved", folder)
     assert "belongs to 'm1'" in etcd.run(etcd.binaries / "swiftwaterd", "--data-dir", member.data, "--name=x", "--check-config").stderr
-    member.process = etcd.spawn(member.name, etcd.binaries / "swiftwaterd", "--data-dir", member.data, "--listen", member.endpoint)
+    member.child = etcd.spawn(member.name, etcd.binaries / "swiftwaterd", "--data-dir", member.data, "--listen", member.endpoint)
     assert value(member) == "after"
 
 
@@ -107,7 +108,7 @@ def test_the_way_back_works_from_a_directory_a_backup_and_an_archive(etcd):
     MixedLoad(member.start(), 1).run(200, flushes=False)
     expected = contents(member)
     assert "in use" in tool(etcd, "etcd-snapshot", member.data, "early.db").stderr
-    wait_for(lambda: f"revision {expected['revision']}," in tool(etcd, "etcd-snapshot", archive, "archive.db").stdout, "all is archived")
+    eventually(lambda: f"revision {expected['revision']}," in tool(etcd, "etcd-snapshot", archive, "archive.db").stdout, "all is archived")
     member.stop()
     output(tool(etcd, "backup", "backup", "--from", member.data))
     [command] = re.findall("^ +swiftwater (.*)", (member.data / "member/snap/db/README").read_text(), re.M)
@@ -133,7 +134,7 @@ def test_a_released_directory_is_guarded_only_once_finalized(etcd, kind):
     assert sorted(member.data.glob("member/**/*")) == before
     assert (early.data / "identity").exists() and not (early.data / "member").exists()
 
-    wait_for(lambda: finalize(member).returncode == 0, "the upgrade is finalized")
+    eventually(lambda: finalize(member).returncode == 0, "the upgrade is finalized")
     late = add_again(etcd.member("late", FLAGS), to=[member, early])
     assert listed(late, member) and (late.data / "member/swiftwater/identity").exists()
     for each in member, early:

@@ -9,7 +9,8 @@ import time
 
 import grpc
 import pytest
-from etcd_rig import SCALE, initial_cluster, wait_for
+from etcd_rig import SCALE, initial_cluster
+from expect import eventually
 from mixed_load import ALL, Session
 from switch_steps import add_again, assert_keeps_etcd_out, kill, restore, switched
 
@@ -48,7 +49,7 @@ class Operator:
         if member not in self.wiped | self.restored:
             return assert_keeps_etcd_out(member)
         member.start(real=True, wait=False)
-        wait_for(lambda: not member.is_running or "now serving peer" in member.log(), "etcd starts or fails", 60)
+        eventually(lambda: not member.is_running or "now serving peer" in member.log(), "etcd starts or fails", 60)
         member.kill()
 
     def probe(self, member):
@@ -90,10 +91,10 @@ class Operator:
 
     def round(self, actions):
         first = self.members[0]
-        cluster = wait_for(lambda: self.probe(first), "the cluster serves")
+        cluster = eventually(lambda: self.probe(first), "the cluster serves")
         first.ctl("snapshot", "save", "saved.db")
         self.saved = set(self.keys[cluster])
-        wait_for(lambda: self.probe(first), "the cluster serves")
+        eventually(lambda: self.probe(first), "the cluster serves")
         self.mistake = self.latest
         for action in actions:
             member = self.random.choice(self.members)
@@ -110,7 +111,7 @@ class Operator:
         intact = [member for member in self.members if member not in self.wiped | self.restored | self.forced]
         if len(intact) >= 2:
             for member in intact:
-                wait_for(lambda member=member: self.probe(member), "an intact majority serves")
+                eventually(lambda member=member: self.probe(member), "an intact majority serves")
             for member in set(self.members) - set(intact):
                 member.kill()
                 add_again(member, to=intact)
@@ -121,7 +122,7 @@ class Operator:
                 self.restore(member)
             self.etcd.start(self.members)
         self.wiped, self.forced = set(), set()
-        assert len({wait_for(lambda member=member: self.probe(member), "every member serves") for member in self.members}) == 1
+        assert len({eventually(lambda member=member: self.probe(member), "every member serves") for member in self.members}) == 1
         self.restored = set()
         for member in self.members:
             member.flags |= {"initial-cluster": initial_cluster(self.members), "initial-cluster-state": "new"}

@@ -3,7 +3,7 @@
 import socket
 
 import pytest
-from etcd_rig import wait_for
+from expect import eventually
 from installer_pki import authority
 
 HANDSHAKE = b"\x16"
@@ -42,10 +42,10 @@ def test_a_listed_peer(etcd, peer, state):
 
 def test_a_peer_that_moved(etcd, peer):
     first, _, moved = etcd.cluster(3)
-    wait_for(lambda: all(each.get("name") for each in first.json("member", "list")["members"]), "all members are listed")
+    eventually(lambda: all(each.get("name") for each in first.json("member", "list")["members"]), "all members are listed")
     listed = f"{moved.status()['header']['member_id']:x}"
     moved.stop()
-    wait_for(lambda: first.try_ctl("member", "update", listed, f"--peer-urls={peer.url}").returncode == 0, "the member is moved")
+    eventually(lambda: first.try_ctl("member", "update", listed, f"--peer-urls={peer.url}").returncode == 0, "the member is moved")
     assert peer.first_bytes(8) == HANDSHAKE
 
 

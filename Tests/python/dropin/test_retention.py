@@ -6,7 +6,7 @@ import time
 import urllib.error
 import urllib.request
 
-from etcd_rig import wait_for
+from expect import eventually
 
 
 def post(member, path, body, token=None):
@@ -30,7 +30,7 @@ def test_periodic_compaction_drops_old_revisions(etcd):
     member = etcd.member("m1", {"auto-compaction-retention": "1s"}).start()
     for value in "123":
         member.ctl("put", "a", value)
-    wait_for(lambda: "compacted" in member.try_ctl("get", "a", "--rev=3").stderr, "the compaction")
+    eventually(lambda: "compacted" in member.try_ctl("get", "a", "--rev=3").stderr, "the compaction")
     assert member.ctl("get", "a", "--rev=4", "--print-value-only").strip() == "3"
 
 
