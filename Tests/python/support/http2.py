@@ -1,18 +1,25 @@
 """HTTP/2 by hand: frames for clients that behave badly, and a connection on which a call costs little."""
 
 import asyncio
+import collections
+import contextlib
 import functools
+import gzip
+import socket
 import struct
 import urllib.parse
 
 import grpc
 import hpack
+from expect import true
+from rig import PATIENCE
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST, SETTINGS, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 3, 4, 6, 7, 8, 9
 ACK, END_STREAM, END_HEADERS = 1, 1, 4
 LARGEST_FRAME, LARGEST_WINDOW = 2**14, 2**31 - 1
 CODES = {str(code.value[0]): code for code in grpc.StatusCode}
+WATCH, GZIP = b"/etcdserverpb.Watch/Watch", (b"grpc-encoding", b"gzip")
 
 
 def frame(kind, flags, stream, payload=b""):
@@ -42,6 +49,90 @@ def request_headers(path=b"/swiftwater.v1.KV/Get", *more):
 def decoded(block):
     """A block of headers. Without a dynamic table it means the same each time."""
     return dict(hpack.Decoder().decode(block))
+
+
+def call(stream, path, message, *headers, flag=b"\0"):
+    body = flag + struct.pack(">I", len(message)) + message
+    return frame(HEADERS, END_HEADERS, stream, request_headers(path, *headers)) + frame(DATA, END_STREAM, stream, body)
+
+
+def connect(member):
+    return socket.create_connection(tuple(member.endpoint.split(":")), PATIENCE)
+
+
+def greet(member, frames=b""):
+    """A new connection, on which the preface, default settings and `frames` have been sent."""
+    connection = connect(member)
+    connection.sendall(PREFACE + frame(SETTINGS, 0, 0) + frames)
+    return connection
+
+
+def wait_until_read(connection, frames=b""):
+    """Sends `frames` and a PING, and discards what arrives up to the PING's answer."""
+    connection.sendall(frames + frame(PING, 0, 0, b"all read"))
+    heard = b""
+    while b"all read" not in heard:
+        true(more := connection.recv(65536), "the connection was closed")
+        heard = heard[-8:] + more
+
+
+def until_closed(connection):
+    """Reads until the other side ends it; how many bytes came."""
+    count = 0
+    connection.settimeout(PATIENCE)
+    with contextlib.suppress(ConnectionError):
+        while got := connection.recv(65536):
+            count += len(got)
+    return count
+
+
+def wait_for_headers(connection, count):
+    """Returns the last block."""
+    with connection.makefile("rb") as frames:
+        while count:
+            true(head := frames.read(9), "the connection was closed")
+            payload = frames.read(int.from_bytes(head[:3]))
+            count -= head[3] == HEADERS
+    return payload
+
+
+class Streams:
+    """A raw connection for streams with many messages."""
+
+    def __init__(self, member, window=65_535):
+        self.connection = connect(member)
+        self.connection.sendall(PREFACE + frame(SETTINGS, 0, 0, struct.pack(">HI", 4, window)))
+        self.connection.sendall(frame(WINDOW, 0, 0, struct.pack(">I", 1 << 30)) + frame(SETTINGS, ACK, 0))
+        self.frames, self.messages, self.rest = self.connection.makefile("rb"), 0, collections.defaultdict(bytes)
+
+    def close(self):
+        self.frames.close()
+        self.connection.close()
+
+    def open(self, stream, path):
+        self.connection.sendall(frame(HEADERS, 4, stream, request_headers(path, GZIP)))
+        self.connection.sendall(frame(WINDOW, 0, stream, struct.pack(">I", 1 << 30)))
+
+    def read(self):
+        true(head := self.frames.read(9), "the connection was closed")
+        return head, self.frames.read(int.from_bytes(head[:3]))
+
+    def ask(self, stream, messages):
+        """Sends less than a window, and reads an answer for each message."""
+        self.connection.sendall(b"".join(frame(DATA, 0, stream, message) for message in messages))
+        self.messages -= len(messages)
+        while self.messages < 0:
+            head, body = self.read()
+            rest = self.rest[head[5:]] + (body if head[3] == DATA else b"")
+            while len(rest) >= 5 and len(rest) >= (size := 5 + int.from_bytes(rest[1:5])):
+                rest, self.messages = rest[size:], self.messages + 1
+            self.rest[head[5:]] = rest
+
+
+def framed(message, packs=False):
+    body = message if isinstance(message, bytes) else message.SerializeToString()
+    body = gzip.compress(body) if packs else body
+    return struct.pack(">BI", packs, len(body)) + body
 
 
 class Channel(asyncio.Protocol):

@@ -63,12 +63,14 @@ class Cluster(Rig):
     To give members flags of their own, change them before entering. Tests of failover keep the default election timeout.
     """
 
-    def __init__(self, members=3, flags=(), failover=False, binaries=None):
-        super().__init__(binaries)
+    member_type = Daemon
+
+    def __init__(self, members=3, flags=(), failover=False, binaries=None, directory=None):
+        super().__init__(binaries, directory)
         self.flags = [*([] if failover else ["--election-timeout", ELECTION_TIMEOUT]), *flags]
         # For the command line, such as its certificate.
         self.cli_flags = []
-        self.members = [Daemon(self, f"n{i + 1}", self.flags) for i in range(members)]
+        self.members = [self.member_type(self, f"n{i + 1}", self.flags) for i in range(members)]
         for member in self.members:
             member.flags += ["--initial-cluster", ",".join(f"{each.name}={each.endpoint}" for each in self.members)]
 
@@ -94,7 +96,7 @@ class Cluster(Rig):
 
     def newcomer(self):
         """Another member, not yet started, that joins through one that runs."""
-        self.members.append(Daemon(self, f"n{len(self.members) + 1}", [*self.flags, "--join", self.running[0].endpoint]))
+        self.members.append(self.member_type(self, f"n{len(self.members) + 1}", [*self.flags, "--join", self.running[0].endpoint]))
         return self.members[-1]
 
     def start(self):

@@ -123,11 +123,13 @@ class Rig(contextlib.ExitStack):
     # The rigs whose logs a failing test prints.
     open = []
 
-    def __init__(self, binaries=None):
+    def __init__(self, binaries=None, directory=None):
+        """A `directory` that the caller names must be new, and remains after a failure."""
         super().__init__()
         self.binaries = Path(binaries).resolve() if binaries else programs()
-        self.directory = Path(tempfile.mkdtemp(prefix="swiftwater-test-"))
-        self.processes = []
+        self.directory = Path(directory or tempfile.mkdtemp(prefix="swiftwater-test-")).resolve()
+        self.directory.mkdir(parents=True, exist_ok=not directory)
+        self.processes, self.keeps_failures, self.keeps_directory = [], bool(directory), False
         Rig.open.append(self)
         self.push(self.clean_up)
 
@@ -150,7 +152,8 @@ class Rig(contextlib.ExitStack):
         return self.run(self.binaries / "swiftwater", *words, **options)
 
     def log_texts(self):
-        return {path.name: path.read_text(errors="replace") for path in sorted(self.directory.rglob("*.log")) if path.is_file()}
+        paths = [path for path in sorted(self.directory.rglob("*.log")) if path.is_file() and not path.name.startswith("segment-")]
+        return {path.name: path.read_text(errors="replace") for path in paths}
 
     def logs(self):
         return "".join(f"--- {name}\n{text[-4000:]}" for name, text in self.log_texts().items())
@@ -162,5 +165,8 @@ class Rig(contextlib.ExitStack):
         if error is not None:
             print(self.logs(), file=sys.stderr)
         crashes = [f"{name}: {text[found.start():][:6000]}" for name, text in self.log_texts().items() if (found := CRASH.search(text))]
-        shutil.rmtree(self.directory, ignore_errors=True)
+        if self.keeps_directory or self.keeps_failures and (error or crashes):
+            print(f"everything is kept in {self.directory}", file=sys.stderr)
+        else:
+            shutil.rmtree(self.directory, ignore_errors=True)
         assert not crashes, "\n".join(crashes)

@@ -1,47 +1,23 @@
-"""Clusters with flags and a memory cap, and ways to fill them through etcd's API."""
+"""Clusters with clients of etcd's API, and ways to fill them."""
 
 import concurrent.futures
 
-from cluster import Cluster
-from etcd_services import Store, rpc
-from etcd_stores import wait_until_ready
-from process_memory import memory_of
+from etcd import rpc_pb2 as rpc
+from etcd_services import Store
+from members import Cluster
 
 
 class Sized(Cluster):
-    """`stores` has a client for each member. All use the same keys."""
+    """`stores` has a client for each member, renewed by `start`. All use the same keys."""
 
-    def __init__(self, binaries, *flags, members=3, cap=None):
-        self.flags, self.cap = flags, cap
-        super().__init__(binaries, members)
-
-    def __enter__(self):
-        self.connect()
-        return self
-
-    def arguments(self, i):
-        cap = ["prlimit", f"--data={self.cap}", "--core=0"] if self.cap else []
-        return [*cap, *super().arguments(i), *self.flags]
-
-    def connect(self):
-        for endpoint in self.endpoints:
-            wait_until_ready(endpoint)
-        self.stores = [Store(endpoint) for endpoint in self.endpoints]
+    def start(self):
+        self.stores = [Store(member.endpoint) for member in super().start().members]
         for store in self.stores:
             store.prefix = b"/"
+        return self
 
-    def kill(self, i):
-        self.processes[i].kill()
-        self.processes[i].wait()
-
-    def status(self, i=0):
-        return self.stores[i].maintenance.Status(rpc.StatusRequest(), timeout=20)
-
-    def follower(self):
-        return next(store for i, store in enumerate(self.stores) if (s := self.status(i)).leader != s.header.member_id)
-
-    def mebibytes(self, field):
-        return [memory_of(process, field) >> 20 for process in self.processes]
+    def store(self, member):
+        return self.stores[self.members.index(member)]
 
 
 def puts(folder, numbers, size=1, lease=0):
