@@ -7,51 +7,46 @@ import threading
 import time
 
 import grpc
-
-from cluster import Cluster, free_ports
-from etcd_stores import etcd_stubs, wait_until_ready
+from etcd import rpc_pb2 as rpc
+from etcd import rpc_pb2_grpc as services
 from expect import equal, true
-
-rpc, services = etcd_stubs()
+from members import CHANNEL, Cluster, Daemon
+from rig import PATIENCE
 
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 LONG_LEASE, FORGOTTEN_LEASE, SHORT_LEASE = 4711, 4712, 4713
 
 
 class Moved(Cluster):
-    """Three members, the first of which was imported."""
+    """Three members, the first of which is imported from `source` on entering."""
 
-    def __init__(self, binaries, etcd, *options):
-        self.source, self.options = etcd, options
-        super().__init__(binaries, 3, [f"127.0.0.1:{port}" for port in free_ports(3)])
+    def __init__(self, source, *options, binaries=None):
+        super().__init__(members=0, binaries=binaries)
+        self.source, self.options = source, options
 
-    def tool(self, *arguments, status=0, seconds=600):
+    def tool(self, *arguments, status=0):
         """What `swiftwater` prints as JSON."""
-        done = subprocess.run([str(self.binaries / "swiftwater"), "--output", "json", *arguments], capture_output=True, text=True,
-                              timeout=seconds)
-        true(done.returncode == status, f"swiftwater {' '.join(arguments)}: {done.returncode}: {done.stdout}{done.stderr}")
+        done = self.swiftwater("--output", "json", *arguments, status=status, timeout=600)
         return json.loads(done.stdout) if status == 0 else done.stderr
 
-    def start(self, i):
-        if i == 0:
+    def start(self):
+        if not self.members:
+            self.members.append(first := Daemon(self, "n1", self.flags))
             began = time.monotonic()
-            self.imported = self.tool("import", "--from-etcd", self.source, "--data-dir", str(self.directory / "n1"), "--advertise",
-                                      self.endpoints[0], *self.options)
+            self.imported = self.tool("import", "--from-etcd", self.source, "--data-dir", first.data, "--advertise", first.endpoint,
+                                      *self.options)
             self.import_seconds = time.monotonic() - began
             self.import_mebibytes = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss / 1024
-        super().start(i)
-        wait_until_ready(self.endpoints[i])
-
-    def arguments(self, i):
-        more = ["--join", self.endpoints[0]] if i else []
-        return [str(self.binaries / "swiftwaterd"), "--name", f"n{i + 1}", "--data-dir", str(self.directory / f"n{i + 1}"), "--listen",
-                self.endpoints[i], *more]
+            first.start().wait_until_ready(600)
+            for _ in range(2):
+                self.newcomer().start().wait_until_ready(600)
+        return super().start()
 
     def mirror(self, *options, to="--from-etcd", timeout="3s"):
         """`swiftwater mirror` as a process; without options it goes on until it is killed, or nothing is left to do."""
         more = ["--output", "json", *options] if options else ["--timeout", timeout]
-        command = [str(self.binaries / "swiftwater"), "--endpoints", ",".join(self.endpoints), "mirror", to, self.source, *more]
-        return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        command = [self.binaries / "swiftwater", "--endpoints", ",".join(self.endpoints), "mirror", to, self.source, *more]
+        return self.spawn("mirror", *command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True).child
 
 
 def refuses_writes(error):
@@ -66,9 +61,9 @@ class Client:
         self.move(endpoints)
 
     def move(self, endpoints):
-        self.channels = [grpc.insecure_channel(endpoint) for endpoint in endpoints]
+        self.channels = [grpc.insecure_channel(endpoint, CHANNEL) for endpoint in endpoints]
 
-    def ask(self, stub, method, request, timeout=3):
+    def ask(self, stub, method, request, timeout=PATIENCE):
         channel = self.channels[0]
         try:
             return getattr(stub(channel), method)(request, timeout=timeout)
@@ -79,12 +74,12 @@ class Client:
 
     def read(self, **request):
         """As often as it takes."""
-        until = time.monotonic() + 30
+        until = time.monotonic() + PATIENCE
         while True:
             try:
-                return self.ask(services.KVStub, "Range", rpc.RangeRequest(**request))
+                return self.ask(services.KVStub, "Range", rpc.RangeRequest(**request), timeout=10)
             except grpc.RpcError as error:
-                true(time.monotonic() < until, f"no answer for 30 s: {error.details()}")
+                true(time.monotonic() < until, f"no answer for {PATIENCE} s: {error.details()}")
                 time.sleep(0.05)
 
 
@@ -115,7 +110,7 @@ class Writer(threading.Thread):
         request = rpc.TxnRequest(compare=[before], success=[rpc.RequestOp(request_put=rpc.PutRequest(key=self.key, value=value))])
         while not self.stopped:
             try:
-                answer = self.client.ask(services.KVStub, "Txn", request)
+                answer = self.client.ask(services.KVStub, "Txn", request, timeout=3)
             except grpc.RpcError as error:
                 # On the way back etcd takes writes before it has the last changes, so a writer waits to be told.
                 if refuses_writes(error) and not (self.is_there and self.target.is_over):
@@ -191,7 +186,8 @@ class Keeper(threading.Thread):
                 moved = self.target.is_over
                 self.client.move(self.target.new if moved else self.target.old)
             try:
-                answers = services.LeaseStub(self.client.channels[0]).LeaseKeepAlive(iter([rpc.LeaseKeepAliveRequest(ID=SHORT_LEASE)]), timeout=2)
+                requests = iter([rpc.LeaseKeepAliveRequest(ID=SHORT_LEASE)])
+                answers = services.LeaseStub(self.client.channels[0]).LeaseKeepAlive(requests, timeout=2)
                 self.lost = self.lost or next(answers).TTL == 0
             except (grpc.RpcError, StopIteration):
                 self.client.channels = self.client.channels[1:] + self.client.channels[:1]

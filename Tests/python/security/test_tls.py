@@ -33,61 +33,6 @@ from http2 import HEADERS, PREFACE, SETTINGS, frame
 from runner import Runner
 
 
-class Certificates:
-    """What `swiftwater certs` makes, in a directory."""
-
-    def __init__(self, binaries, directory, **options):
-        self.program, self.directory = pathlib.Path(binaries).resolve() / "swiftwater", pathlib.Path(directory)
-        self.make("ca", **options)
-
-    def make(self, *words, **options):
-        more = [word for name, value in options.items() for word in (f"--{name}", str(value))]
-        subprocess.run([self.program, "certs", *words, "--dir", self.directory, *more], check=True, capture_output=True)
-
-    def member(self, name):
-        self.make("member", name, "127.0.0.1", "localhost")
-
-    def forge(self, name, extensions, begins=-60, ends=3600):
-        """One that `swiftwater certs` would not make: its times are in seconds from now."""
-        def openssl(*words):
-            subprocess.run(["openssl", *words], cwd=self.directory, check=True, capture_output=True)
-        stamps = [time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + seconds)) for seconds in (begins, ends)]
-        (self.directory / "index").write_text("")
-        (self.directory / "config").write_text(f"[own]\ndatabase=index\npolicy=any\nserial=serial\n[any]\ncommonName=supplied\n[more]\n{extensions}\n")
-        if not (self.directory / f"{name}.key").exists():
-            self.make("client", name)
-        openssl("req", "-new", "-key", f"{name}.key", "-subj", f"/CN={name}", "-out", "request")
-        openssl(*f"ca -batch -config config -name own -extensions more -rand_serial -outdir . -md sha256 -cert ca.crt -keyfile ca.key -in request "
-                 f"-notext -out draft -startdate {stamps[0]} -enddate {stamps[1]}".split())
-        (self.directory / "draft").rename(self.file(f"{name}.crt"))
-
-    def file(self, name):
-        return str(self.directory / name)
-
-    def flags(self, name):
-        return ["--ca", self.file("ca.crt"), "--cert", self.file(f"{name}.crt"), "--key", self.file(f"{name}.key")]
-
-    def channel(self, endpoint, name=None, **options):
-        """As grpcio has it by default; without a name, without a certificate."""
-        read = lambda file: pathlib.Path(self.file(file)).read_bytes()  # noqa: E731
-        own = (read(f"{name}.key"), read(f"{name}.crt")) if name else (None, None)
-        return grpc.secure_channel(endpoint, grpc.ssl_channel_credentials(read("ca.crt"), *own), options=list(options.items()))
-
-
-class SecureCluster(Cluster):
-    """Each member's files are its own copies, as on machines of their own."""
-
-    def __init__(self, binaries, certificates, insecure=(), **options):
-        self.certificates, self.secured, self.insecure = certificates, {0, 1, 2}, set(insecure)
-        for i in range(3):
-            certificates.member(f"n{i + 1}")
-        super().__init__(binaries, **options)
-
-    def arguments(self, i):
-        flags = self.certificates.flags(f"n{i + 1}") + ["--crl", self.certificates.file("ca.crl")] if i in self.secured else []
-        return super().arguments(i) + flags + (["--insecure"] if i in self.insecure else [])
-
-
 def patiently(call, seconds):
     """Tries again until nothing is wrong any more."""
     until = time.monotonic() + seconds
@@ -98,36 +43,6 @@ def patiently(call, seconds):
             if time.monotonic() > until:
                 raise
             time.sleep(0.05)
-
-
-def kv_of(channel):
-    from swiftwater.v1 import kv_pb2_grpc
-    return kv_pb2_grpc.KVStub(channel)
-
-
-def set_key(kv, key, value=b"v", timeout=10):
-    from swiftwater.v1 import kv_pb2
-    return kv.Set(kv_pb2.SetRequest(key=key, value=kv_pb2.Value(data=value)), timeout=timeout)
-
-
-def get_key(kv, key, timeout=10):
-    from swiftwater.v1 import kv_pb2
-    return kv.Get(kv_pb2.GetRequest(key=key), timeout=timeout).value.data
-
-
-def refusal(call):
-    try:
-        call()
-    except grpc.RpcError as error:
-        return error.code()
-    raise AssertionError("it was answered")
-
-
-def curl(certificates, url, *words, name="ann"):
-    own = ["--cert", certificates.file(f"{name}.crt"), "--key", certificates.file(f"{name}.key")] if name else []
-    done = subprocess.run(["curl", "-sS", "--max-time", "10", "--cacert", certificates.file("ca.crt"), *own, *words, url],
-                          capture_output=True, text=True, check=False)
-    return done.stdout, done.stderr
 
 
 def check_clients(cluster, certificates):
@@ -207,36 +122,6 @@ def check_command_line(cluster, certificates):
     true(json.loads(report)["writes"]["count"] > 100, report)
     done = subprocess.run([*program[:3], "--timeout", "2s", "get", "a"], capture_output=True, text=True, check=False)
     true(done.returncode != 0 and done.stdout == "" and "it may need TLS" in done.stderr, done)
-
-
-def methods(certificates, endpoint):
-    """Every method that the member has, as its own reflection tells."""
-    from google.protobuf import descriptor_pb2
-    from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
-    with certificates.channel(endpoint, "ann") as channel:
-        stub = reflection_pb2_grpc.ServerReflectionStub(channel)
-        ask = lambda **question: next(iter(stub.ServerReflectionInfo(iter([reflection_pb2.ServerReflectionRequest(**question)]))))  # noqa: E731
-        found = []
-        for service in ask(list_services="").list_services_response.service:
-            answer = ask(file_containing_symbol=service.name).file_descriptor_response
-            for data in answer.file_descriptor_proto:
-                file = descriptor_pb2.FileDescriptorProto.FromString(data)
-                for each in file.service:
-                    if f"{file.package}.{each.name}" == service.name:
-                        found += [f"/{service.name}/{method.name}" for method in each.method]
-        return sorted(set(found))
-
-
-def routes(certificates, endpoint):
-    """Every route that the member's OpenAPI document names, and those of the page and of etcd's gateway, which it does not."""
-    paths = json.loads(curl(certificates, f"https://{endpoint}/openapi.json")[0])["paths"]
-    found = [(method.upper(), re.sub("[{}]", "", path)) for path in paths for method in paths[path] if method in ("get", "post")]
-    table = (ROOT / "Sources/API/JSON/Etcd/EtcdPaths.swift").read_text()
-    found += [("POST", f"/v3/{path}") for path in re.findall(r'"([a-z/]+)": "/', table)]
-    for start, calls in re.findall(r'"([a-z/]+)", "\w+\.\w+",\s+\[(.*?)\]', table, re.S):
-        found += [("POST", f"/v3/{start}/{path}") for path in re.findall(r'"([a-z-]+)":', calls)]
-    true(len(found) > 70, found)
-    return found + [("GET", path) for path in ("/", "/openapi.json", "/version", "/health", "/nothing")]
 
 
 def check_strangers(cluster, certificates):
