@@ -6,7 +6,7 @@ import http.server
 import threading
 import urllib.parse
 
-from cluster import free_ports
+from rig import free_ports
 
 
 class Request(http.server.BaseHTTPRequestHandler):

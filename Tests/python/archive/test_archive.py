@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import struct
-import subprocess
 import time
 import urllib.request
 import zlib
@@ -12,10 +11,10 @@ import zlib
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
-from archive_rig import Keys, Members, now
+from archive_rig import Keys, now
 from chromium_tab import launch
-from cluster import ROOT
 from expect import eventually
+from rig import ROOT
 
 GOLDEN = ROOT / "Tests/ArchiveTests/Golden"
 
@@ -25,26 +24,25 @@ def test_a_revision_and_a_time_are_restored_across_leaders(archiving):
     points = []
     for turn in range(2):
         leader = cluster.leader()
-        keys = Keys(cluster.endpoints[leader])
+        keys = Keys(leader.endpoint)
         for i in range(30):
             revision = keys.put(b"k%d" % (i % 7), b"%d" % turn * i, lease=keys.grant(600) if i == 29 else 0)
         # The next leader would date these writes by when it applied them.
         cluster.wait_for_archive()
         points.append((revision - 3, now(), keys.all(revision - 3), keys.all()))
         keys.delete(b"k1")
-        cluster.kill(leader)
-        cluster.restart(leader)
-        cluster.wait_until_ready()
+        leader.kill()
+        cluster.start()
     cluster.wait_for_archive()
     latest = Keys(cluster.endpoints[0]).all()
-    for i in range(3):
-        cluster.kill(i)
-        shutil.rmtree(cluster.directory / f"n{i + 1}")
+    cluster.kill()
+    for member in cluster.members:
+        shutil.rmtree(member.data)
     assert archiving.restore() == latest
     for revision, when, at_revision, at_time in points:
         assert archiving.restore("--at-revision", revision) == at_revision
         assert archiving.restore("--at", when) == at_time
-    assert "every object is intact" in archiving.run("archive", "verify", archiving.url).stdout
+    assert "every object is intact" in archiving.tool("archive", "verify", archiving.url).stdout
 
 
 def test_a_lease_ends_in_a_restore_only_where_it_ended_in_the_log(archiving):
@@ -52,7 +50,7 @@ def test_a_lease_ends_in_a_restore_only_where_it_ended_in_the_log(archiving):
     revision = keys.put(b"short", b"v", lease=keys.grant(3))
     eventually(lambda: not keys.all(), "the lease ends")
     cluster.wait_for_archive()
-    done = archiving.run("--output", "json", "restore", archiving.url, "--at-revision", revision, "--data-dir", archiving.directory / "d")
+    done = archiving.tool("--output", "json", "restore", archiving.url, "--at-revision", revision, "--data-dir", archiving.directory / "d")
     assert json.loads(done.stdout)["archive"]["keys"] == 1
     assert archiving.restore() == {}
 
@@ -87,7 +85,7 @@ def test_damage_is_reported_and_nothing_is_restored(archiving, is_encrypted):
                                (altered, "fails its"), (archiving.objects("log")[-1].read_bytes(), "fails its")]:
             path.unlink() if content is None else path.write_bytes(content)
             assert words in archiving.refusal(*key, status=65)
-            assert words in archiving.run("archive", "verify", archiving.url, *key, status=65).stderr
+            assert words in archiving.tool("archive", "verify", archiving.url, *key, status=65).stderr
             path.write_bytes(whole)
     assert ("wrong key" if is_encrypted else "not encrypted") in archiving.refusal("--archive-key-file", archiving.key("other"), status=2)
     if is_encrypted:
@@ -107,22 +105,18 @@ def test_an_archive_that_is_away_stops_nothing_and_leaves_a_reported_gap(archivi
     metrics = urllib.request.urlopen(f"http://{cluster.endpoints[0]}/metrics").read().decode()
     assert "swiftwater_archive_failing 1" in metrics and "swiftwater_archive_lag_seconds 0\n" not in metrics
     # Only a member that runs with --archive keeps its log for it.
-    flags, cluster.flags = cluster.flags, ["--snapshot-after", "64KiB"]
-    cluster.kill(0)
-    cluster.restart(0)
-    cluster.wait_until_ready()
-    keys = Keys(cluster.endpoints[0])
+    flags = cluster.flags
+    cluster.kill()
+    keys = cluster.resume(["--snapshot-after", "64KiB"])
     for count in range(400):
         keys.put(b"filler", os.urandom(500_000))
         if count % 20 == 19 and cluster.status()["first_log_index"] > 100:
             break
     keys.delete(b"filler")
-    cluster.kill(0)
+    cluster.kill()
     archiving.archive.unlink()
     (archiving.directory / "away").rename(archiving.archive)
-    cluster.flags = flags
-    cluster.restart(0)
-    cluster.wait_until_ready()
+    cluster.resume(flags)
     assert cluster.wait_for_archive()["gaps"] == 1
     first, second = archiving.timelines()[0]["spans"]
     assert (first["to"]["revision"], first["followed_by"]) == (before, "gap")
@@ -130,7 +124,7 @@ def test_an_archive_that_is_away_stops_nothing_and_leaves_a_reported_gap(archivi
         refusal = archiving.refusal(*point, status=2)
         assert all(words in refusal for words in ("gap", f"revision {before} (", f"revision {second['from']['revision']} ("))
     assert set(archiving.restore()) == {b"before", b"within"}
-    archiving.run("archive", "verify", archiving.url)
+    archiving.tool("archive", "verify", archiving.url)
 
 
 def test_retention_removes_only_what_no_kept_point_needs(archiving):
@@ -153,23 +147,20 @@ def test_a_restored_cluster_and_a_rolled_back_one_get_timelines_of_their_own(arc
     cluster, keys = archiving.cluster()
     early = keys.put(b"early", b"v")
     cluster.stop()
-    shutil.copytree(cluster.directory / "n1", cluster.directory / "copy")
+    shutil.copytree(cluster[0].data, cluster.directory / "copy")
     with archiving.restored(flags=["--archive", archiving.url]) as member:
-        member.wait_until_ready()
         Keys(member.endpoints[0]).put(b"restored", b"v")
         restored = member.wait_for_archive()["timeline"]
     assert set(archiving.restore("--at-revision", early)) == {b"early"}
     timelines = []
     for word in (b"lost", b"rolled back"):
-        cluster.start(0)
-        cluster.wait_until_ready()
-        Keys(cluster.endpoints[0]).put(word, b"v")
+        cluster.resume().put(word, b"v")
         # Until it has compared its log with the archive, a member shows the newest timeline that it found.
-        eventually(lambda: cluster.wait_for_archive()["timeline"] not in timelines, "a timeline of its own", 60)
+        eventually(lambda: cluster.wait_for_archive()["timeline"] not in timelines, "a timeline of its own")
         timelines.append(cluster.wait_for_archive()["timeline"])
         cluster.stop()
-        shutil.rmtree(cluster.directory / "n1")
-        shutil.copytree(cluster.directory / "copy", cluster.directory / "n1")
+        shutil.rmtree(cluster[0].data)
+        shutil.copytree(cluster.directory / "copy", cluster[0].data)
     refusal = archiving.refusal(status=64)
     for timeline, word in zip([restored, *timelines], (b"restored", b"lost", b"rolled back"), strict=True):
         assert timeline in refusal
@@ -189,14 +180,14 @@ def test_a_point_must_be_unambiguous(archiving, words, said):
     (["--archive", "file:///a", "--archive-key-file", __file__], "32 bytes"), (["--archive-retention", "1d"], "requires --archive"),
     (["--archive-interval", "1s"], "requires --archive"), (["--archive", "file:///a", "--archive-interval", "10ms"], "100ms to 1h")])
 def test_a_member_refuses_settings_that_cannot_work(archiving, flags, said):
-    done = subprocess.run([archiving.binaries / "swiftwaterd", "--check-config", *flags], capture_output=True, text=True)
+    done = archiving.run(archiving.binaries / "swiftwaterd", "--check-config", *flags)
     assert done.returncode == 64 and said in done.stderr and "hunter2" not in done.stderr
 
 
 def test_the_golden_archives_are_restored(archiving):
     for name, key in [("plain", []), ("encrypted", ["--archive-key-file", GOLDEN / "key"])]:
         url = (GOLDEN / name).as_uri()
-        archiving.run("archive", "verify", url, *key)
+        archiving.tool("archive", "verify", url, *key)
         assert archiving.restore(*key, url=url) == {b"a": (b"three", 2, 4, 2, 0), b"c": (b"x" * 2000, 6, 6, 1, 0)}
         assert archiving.restore(*key, "--at-revision", 3, url=url) == {b"a": (b"one", 2, 2, 1, 0), b"b": (b"two", 3, 3, 1, 0)}
 
@@ -229,7 +220,7 @@ def test_an_entry_of_the_same_index_term_and_time_is_compared_by_content(archivi
     cluster, keys = archiving.cluster()
     keys.put(b"k", b"ours")
     cluster.wait_for_archive()
-    cluster.kill(0)
+    cluster.kill()
     path = archiving.objects("log")[-1]
     data = path.read_bytes()
     content = zlib.decompress(data[32:-4]) if data[31] >> 7 else data[32:-4]
@@ -238,9 +229,7 @@ def test_an_entry_of_the_same_index_term_and_time_is_compared_by_content(archivi
         chunk = struct.pack("<II", len(content), len(content) | 1 << 30) + content.replace(b"ours", b"else")
         tag = crc32c(data[:24] + "/".join(path.parts[-3:]).encode() + chunk)
         path.write_bytes(data[:24] + chunk + struct.pack("<I", tag ^ (change == "damage")))
-    cluster.restart(0)
-    cluster.wait_until_ready()
-    Keys(cluster.endpoints[0]).put(b"later", b"v")
+    cluster.resume().put(b"later", b"v")
     timeline = cluster.wait_for_archive()["timeline"]
     assert len(archiving.timelines()) == timelines
     if change != "damage":
@@ -272,32 +261,25 @@ def test_users_are_archived_and_a_forced_cluster_goes_on_archiving(archiving):
     cluster.stop()
     shutil.rmtree(archiving.archive)
     for word, flags in [("restarted", []), ("forced", ["--force-new-cluster"])]:
-        cluster.flags += flags
-        cluster.start(0)
+        cluster[0].flags += flags
+        cluster.start()
         cluster.cli("--user", "root:secret", "--timeout", "30s", "set", word, "v")
 
         def is_archived():
-            (member,) = json.loads(cluster.cli("--user", "root:secret", "--output", "json", "status"))["members"]
+            (member,) = cluster.json("--user", "root:secret", "status")["members"]
             return member["archive"]["revision"] == member["revision"] and member["archive"]["timeline"]
-        timeline = eventually(is_archived, "it is archived", 30)
+        timeline = eventually(is_archived, "it is archived")
         cluster.stop()
-    archiving.run("archive", "verify", archiving.url)
-    done = archiving.run("restore", archiving.url, "--timeline", timeline, "--data-dir", archiving.directory / "d")
+    archiving.tool("archive", "verify", archiving.url)
+    done = archiving.tool("restore", archiving.url, "--timeline", timeline, "--data-dir", archiving.directory / "d")
     assert "2 keys" in done.stdout and "authentication is on; users: 1" in done.stdout
 
 
 def test_the_archive_does_not_fill_its_disk(archiving):
-    class Confined(Members):
-        def arguments(self, i):
-            mount = 'mkdir "$0" && mount -t tmpfs -o size=10m none "$0" && exec "$@"'
-            return ["unshare", "-Urm", "sh", "-c", mount, archiving.archive, *super().arguments(i)]
-
-    with Confined(archiving.binaries, 1, ["--archive", archiving.url]) as cluster:
-        cluster.wait_until_ready()
-        cluster.wait_for_archive()
-        keys = Keys(cluster.endpoints[0])
-        for _ in range(30):
-            keys.put(b"k", os.urandom(500_000))
-        eventually(lambda: "almost full" in cluster.status()["archive"]["problem"], "the archive stops", 30)
-        keys.put(b"k", b"still writable")
-        assert shutil.disk_usage(f"/proc/{cluster.processes[0].pid}/root{archiving.archive}").free >= 1 << 20
+    mount = 'mkdir "$0" && mount -t tmpfs -o size=10m none "$0" && exec "$@"'
+    cluster, keys = archiving.cluster(prefix=["unshare", "-Urm", "sh", "-c", mount, archiving.archive])
+    for _ in range(30):
+        keys.put(b"k", os.urandom(500_000))
+    eventually(lambda: "almost full" in cluster.status()["archive"]["problem"], "the archive stops")
+    keys.put(b"k", b"still writable")
+    assert shutil.disk_usage(f"/proc/{cluster[0].pid}/root{archiving.archive}").free >= 1 << 20

@@ -2,14 +2,13 @@
 
 import collections
 import shutil
-import signal
 import urllib.request
 
 import pytest
 
 from archive_rig import FAST, Keys, Restored, now
-from cluster import free_ports
 from expect import eventually
+from rig import free_address
 
 
 def metric(cluster, name):
@@ -27,7 +26,7 @@ def test_lost_objects_are_reported_and_replaced(archiving, loss):
         keys.put(b"after", b"v")
     eventually(lambda: metric(cluster, "gaps_total"), "the loss is counted")
     cluster.wait_for_archive()
-    assert "the archive has lost objects" in cluster.logs() and "it has had a gap" in cluster.cli("status")
+    assert "the archive has lost objects" in cluster[0].log() and "it has had a gap" in cluster.cli("status")
     assert archiving.restore() == keys.all()
 
 
@@ -42,11 +41,11 @@ def test_an_operation_that_keeps_failing_shows_until_it_works(archiving, operati
     bucket = archiving.bucket()
     cluster, keys = archiving.cluster(*FAST, "--archive-retention", "1s", url=bucket.url)
     bucket.denies = OPERATIONS[operation]
-    eventually(lambda: keys.put(b"k", b"v") and metric(cluster, "failing"), "the failure shows", 30)
+    eventually(lambda: keys.put(b"k", b"v") and metric(cluster, "failing"), "the failure shows")
     assert "AccessDenied" in cluster.cli("status")
-    eventually(lambda: "AccessDenied" in cluster.logs(), "the failure is logged")
+    eventually(lambda: "AccessDenied" in cluster[0].log(), "the failure is logged")
     bucket.denies = lambda request: False
-    eventually(lambda: not metric(cluster, "failing"), "the failure ends", 30)
+    eventually(lambda: not metric(cluster, "failing"), "the failure ends")
 
 
 @pytest.mark.parametrize("has_ended", [True, False])
@@ -59,7 +58,7 @@ def test_a_member_that_stops_after_an_outage_uploads_its_backlog_or_warns(archiv
     bucket.denies = lambda request: not has_ended
     assert cluster.stop() == [0]
     assert (b"last" in archiving.restore(url=bucket.reader_url)) == has_ended
-    assert ("stopping before the last writes were archived" in cluster.logs()) != has_ended
+    assert ("stopping before the last writes were archived" in cluster[0].log()) != has_ended
 
 
 @pytest.mark.parametrize("may_get", [True, False])
@@ -67,15 +66,14 @@ def test_a_copy_of_a_member_and_the_original_each_keep_a_timeline(archiving, may
     bucket = archiving.bucket()
     bucket.denies = lambda request: not may_get and request.command == "GET" and request.key
     cluster, keys = archiving.cluster(*FAST, url=bucket.url)
-    cluster.processes[0].send_signal(signal.SIGSTOP)
-    data = shutil.copytree(cluster.directory / "n1", archiving.directory / "copy")
-    with Restored(archiving.binaries, data, f"127.0.0.1:{free_ports(1)[0]}", ["--name", "n1", *cluster.flags]) as copy:
-        copy.wait_until_ready()
+    cluster[0].pause()
+    data = shutil.copytree(cluster[0].data, archiving.directory / "copy")
+    with Restored(archiving.binaries, data, free_address(), ["--name", "n1", *cluster.flags]) as copy:
         copy_keys = Keys(copy.endpoints[0])
         copy_keys.put(b"k", b"drill")
         copy.wait_for_archive()
         when = now()
-        cluster.processes[0].send_signal(signal.SIGCONT)
+        cluster[0].resume()
         for turn in range(3):
             keys.put(b"original/%d" % turn, b"v")
             copy_keys.put(b"copy/%d" % turn, b"v")
@@ -83,7 +81,7 @@ def test_a_copy_of_a_member_and_the_original_each_keep_a_timeline(archiving, may
         assert [archiving.restore("--timeline", name, url=bucket.reader_url) for name in timelines] == [keys.all(), copy_keys.all()]
     assert len(archiving.timelines(bucket.reader_url)) == 2
     assert metric(cluster, "forks_total") == 1 and "began a new timeline" in cluster.cli("status")
-    done = archiving.run("--endpoints", cluster.endpoints[0], "revert", "k", "--to", when, "--from", bucket.reader_url, "--yes", status=2)
+    done = archiving.tool("--endpoints", cluster.endpoints[0], "revert", "k", "--to", when, "--from", bucket.reader_url, "--yes", status=2)
     assert "another history" in done.stderr
 
 
@@ -94,7 +92,7 @@ def test_members_do_not_list_old_objects_again_and_short_pages_are_followed(arch
 
     def write_until(count):
         eventually(lambda: keys.put(b"k", b"v") and len(bucket.names("log")) > count and all(
-            cluster.status(i)["archive"]["revision"] > count for i in range(3)), "every member sees the uploads", 60)
+            cluster.status(i)["archive"]["revision"] > count for i in range(3)), "every member sees the uploads")
     write_until(3)
     term, first = cluster.status()["term"], bucket.names("log")[0]
     bucket.listed.clear()

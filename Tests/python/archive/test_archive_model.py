@@ -8,13 +8,12 @@ import json
 import os
 import random
 import shutil
-import subprocess
 
 import pytest
 
 from archive_rig import FAST, Keys, Restored, now
-from cluster import free_ports
 from expect import eventually
+from rig import free_address
 
 FIRST, LAST = map(int, os.environ.get("SWIFTWATER_ARCHIVE_SEEDS", "1..1").split(".."))
 Moment = collections.namedtuple("Moment", "time values key cluster")
@@ -47,16 +46,12 @@ class Story:
         self.client = self.cluster.resume(self.flags())
 
     def crash(self):
-        for i in range(len(self.cluster.endpoints)):
-            self.cluster.kill(i)
+        self.cluster.kill()
         self.restart()
 
     def crash_leader(self):
-        leader = self.cluster.leader()
-        self.cluster.kill(leader)
-        self.cluster.restart(leader)
-        self.cluster.wait_until_ready()
-        self.client = Keys(self.cluster.endpoints[0])
+        self.cluster.leader().kill()
+        self.client = self.cluster.resume()
 
     def change_key(self):
         self.key = self.dice.choice([key for key in self.all_keys if key != self.key])
@@ -74,7 +69,7 @@ class Story:
     def expire(self):
         bases, self.retention = set(self.bucket.names("base")), "1s"
         self.restart()
-        eventually(lambda: bases - set(self.bucket.names("base")), "retention removes a base", 30)
+        eventually(lambda: bases - set(self.bucket.names("base")), "retention removes a base")
         self.retention = "1h"
         self.restart()
 
@@ -84,31 +79,28 @@ class Story:
         self.cluster.stop()
         member = self.restore(moment, ["--timeline", moment.cluster, *moment.key], self.flags())
         assert member, "the last healthy moment was refused"
-        self.cluster, self.client = self.rig.stack.enter_context(member), Keys(member.endpoints[0])
+        self.cluster, self.client = self.rig.enter_context(member), Keys(member.endpoints[0])
         self.values = dict(moment.values)
 
     def run(self, *words):
         """The result, or None for a refusal, which must name a point or a timeline."""
-        command = [self.rig.binaries / "swiftwater", "--endpoints", self.cluster.endpoints[0], "--output", "json", *words]
-        done = subprocess.run(command, capture_output=True, text=True)
+        done = self.rig.swiftwater("--endpoints", self.cluster.endpoints[0], "--output", "json", *words)
         print(*words, "->", done.stdout, done.stderr)
         assert done.returncode == 0 or done.returncode in (2, 64) and any(word in done.stderr for word in ("revision", "key", "timeline"))
         return json.loads(done.stdout) if done.returncode == 0 else None
 
     def restore(self, moment, options, flags=()):
-        data, endpoint = self.rig.directory / f"restored-{self.dice.getrandbits(64)}", f"127.0.0.1:{free_ports(1)[0]}"
+        data, endpoint = self.rig.directory / f"restored-{self.dice.getrandbits(64)}", free_address()
         if not self.run("restore", self.bucket.reader_url, "--at", moment.time, "--data-dir", data, "--advertise", endpoint, *options):
             return None
-        member = Restored(self.rig.binaries, data, endpoint, flags)
-        member.wait_until_ready()
-        return member
+        return Restored(self.rig.binaries, data, endpoint, flags)
 
     def check(self, moment, options):
         """Returns how many of the restore and the revert were done."""
         if member := self.restore(moment, options):
             with member:
                 assert Keys(member.endpoints[0]).values() == moment.values
-            shutil.rmtree(member.data)
+            shutil.rmtree(member[0].data)
         return bool(member) + self.revert(moment, "--from", self.bucket.reader_url, *options)
 
     def revert(self, moment, *options):

@@ -4,15 +4,15 @@ import os
 
 import pytest
 
-from archive_rig import S3, Keys
+from archive_rig import S3
 from expect import eventually
+from rig import Rig, free_address
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    server = S3(tmp_path_factory.mktemp("s3"))
-    yield server
-    server.stop()
+def server():
+    with Rig() as rig:
+        yield S3(rig)
 
 
 @pytest.fixture
@@ -20,7 +20,7 @@ def s3(server, archiving, monkeypatch):
     for name, value in server.environment.items():
         monkeypatch.setenv(name, value)
     # Nothing listens there, so a request that took the proxy would fail.
-    monkeypatch.setenv("ALL_PROXY", "http://127.0.0.1:1")
+    monkeypatch.setenv("ALL_PROXY", f"http://{free_address()}")
     return server
 
 
@@ -29,12 +29,9 @@ def test_a_large_base_and_a_long_listing(s3, archiving):
     cluster, keys = archiving.cluster(url="s3://bucket/first")
     for i in range(36):
         keys.put(b"k%d" % i, os.urandom(1 << 20))
-    cluster.kill(0)
-    cluster.flags = ["--archive", url, *map(str, key)]
-    cluster.restart(0)
-    cluster.wait_until_ready()
+    cluster.kill()
+    keys = cluster.resume(["--archive", url, *key])
     timeline = cluster.wait_for_archive()["timeline"]
-    keys = Keys(cluster.endpoints[0])
     keys.put(b"after", b"the base")
     cluster.wait_for_archive()
     folder = f"{s3.endpoint}/bucket/a%20prefix/%C3%BC%2B%26/{timeline}/log"
@@ -42,7 +39,7 @@ def test_a_large_base_and_a_long_listing(s3, archiving):
     (found,) = archiving.timelines(url)
     assert found["bytes"] > 36 << 20 and found["log_objects"] >= 1
     assert archiving.restore(*key, url=url) == keys.all()
-    archiving.run("archive", "verify", url, *key)
+    archiving.tool("archive", "verify", url, *key)
 
 
 def test_a_server_that_hangs_stops_no_write_and_loses_none(s3, archiving):
@@ -64,7 +61,7 @@ def test_credentials_come_from_a_profile_and_wrong_ones_are_named(s3, archiving,
     archiving.cluster(url=url)[0].stop()
     assert "NoSuchBucket" in archiving.refusal(url="s3://no-bucket", status=2)
     assert "nothing has been archived" in archiving.refusal(url="s3://bucket/nothing", status=2)
-    assert "cannot reach" in archiving.refusal(url=f"{url}?endpoint=http://127.0.0.1:1", status=3)
+    assert "cannot reach" in archiving.refusal(url=f"{url}?endpoint=http://{free_address()}", status=3)
     for name in s3.environment:
         monkeypatch.delenv(name)
     (archiving.directory / ".aws").mkdir()

@@ -12,9 +12,9 @@ from archive_rig import FAST, now, rpc
 from expect import eventually
 
 
-def revert(cluster, *words, **options):
-    command = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], "revert", *map(str, words)]
-    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, **options)
+def revert(cluster, *words):
+    command = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], "revert", *words]
+    return cluster.spawn("revert", *command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True).child
 
 
 def wait_for_question(process):
@@ -43,7 +43,7 @@ def test_a_prefix_comes_back_as_writes_that_watchers_see(archiving):
     assert keys.values() == {key: b"old" for key in before} | {b"b": b"new"}
     assert keys.all()[b"a/same"] == before[b"a/same"]
     request = rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=b"a/", range_end=b"a0", start_revision=revision + 1))
-    events = (event for response in keys.watches.Watch(iter([request]), timeout=10) for event in response.events)
+    events = (event for response in keys.watches.Watch(iter([request]), timeout=60) for event in response.events)
     assert [next(events).kv.mod_revision - revision for _ in range(4)] == [1, 2, 3, 4]
     assert "nothing to change" in cluster.cli("revert", "a/", "--to", when)
 
@@ -93,14 +93,14 @@ def test_the_archive_serves_when_history_is_compacted_and_an_interrupted_revert_
     assert "compacted" in errors and archiving.url in errors
     cluster.wait_for_archive()
     process = revert(cluster, prefix, "--to", when, "--from", archiving.url, "--yes")
-    eventually(lambda: keys.kv.Range(rpc.RangeRequest(key=b"\0", range_end=b"\0", count_only=True)).count, "it begins", 60)
-    cluster.processes[0].send_signal(signal.SIGSTOP)
+    eventually(lambda: keys.kv.Range(rpc.RangeRequest(key=b"\0", range_end=b"\0", count_only=True)).count, "it begins")
+    cluster[0].pause()
     process.send_signal(signal.SIGINT)
-    cluster.processes[0].send_signal(signal.SIGCONT)
+    cluster[0].resume()
     errors = process.communicate()[1]
     assert process.returncode == 3 and len(keys.all()) < len(lines)
     command = errors.split("to finish, run: swiftwater")[1].strip()
-    subprocess.run(["bash", "-c", f"{shlex.quote(str(cluster.binaries / 'swiftwater'))} {command} --yes"], check=True, capture_output=True)
+    cluster.run("bash", "-c", f"{shlex.quote(str(cluster.binaries / 'swiftwater'))} {command} --yes", status=0)
     assert keys.values() == before
 
 
@@ -136,7 +136,7 @@ def test_the_archive_of_another_cluster_must_be_named(archiving, has_same_id):
     when, timeline, own = now(), cluster.wait_for_archive()["timeline"], (archiving.directory / "own").as_uri()
     cluster.stop()
     if has_same_id:
-        shutil.rmtree(cluster.directory / "n1")
+        shutil.rmtree(cluster[0].data)
         keys = cluster.resume(["--archive", own])
     else:
         cluster, keys = archiving.cluster(url=own)

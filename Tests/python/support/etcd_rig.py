@@ -139,6 +139,5 @@ def initial_cluster(members):
 
 def leader(members):
     def leads(member):
-        status = member.status()
-        return status.get("leader") == status["header"]["member_id"]
-    return eventually(lambda: next((member for member in members if member.is_running and leads(member)), None), "a member leads", pause=0.1)
+        return member.is_running and (status := member.status()).get("leader") == status["header"]["member_id"]
+    return eventually(lambda: next(filter(leads, members), None), "a member leads", pause=0.1)
