@@ -1,0 +1,47 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+    inputs:
+      options:
+        description: Options for scripts/test
+        type: string
+        default: ""
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ inputs.options && 300 || 90 }}
+    container:
+      image: swift:6.3-bookworm
+      # Some suites mount file systems and create network namespaces. ThreadSanitizer turns off address randomization.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # scripts/upgrade-test builds the last release.
+          fetch-depth: 0
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update && apt-get install --yes --no-install-recommends bzip2 curl procps xz-utils
+      # For Kubernetes' servers and MinIO.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: xargs scripts/test <<<"$OPTIONS"
+        shell: bash
+        env:
+          OPTIONS: ${{ inputs.options }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs ${{ inputs.options }}
+          path: .build/test-logs
+          include-hidden-files: true
