@@ -3,7 +3,7 @@
 import dataclasses
 import re
 
-PROBLEM = re.compile(r"^✘ Test (?!run with).* (failed after|recorded an issue)|^FAIL|^ERROR|^      \w+: |error:|^SUMMARY:")
+PROBLEM = re.compile(r"^✘ Test (?!run with).* (failed after|recorded an issue)|^FAIL|^ERROR|error:|^SUMMARY:")
 
 
 @dataclasses.dataclass

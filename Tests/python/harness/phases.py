@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import enum
 import os
 import queue
 import subprocess
@@ -11,12 +12,22 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from outcome import Outcome, judge
-from suites import ROOT, Stage
+from suites import ROOT
 from supervise import supervised
 
 LOGS = ROOT / ".build/test-logs"
-# Shared by the lanes of a stage. The Swift tests take their ports from above this range.
-PORTS = 12000
+# Each running phase has a range of its own.
+PORT_RANGES, PORTS = 12, 1500
+
+
+class Stage(enum.Enum):
+    """The stages run side by side, except the last."""
+
+    USUAL = "four at a time: suites with real processes mostly wait"
+    HEAVY = "one at a time: they keep the processors busy"
+    SWIFT = "as soon as the Swift tests are built"
+    IDLE = "at idle priority: they only compute"
+    LAST = "one at a time, after all others: they have builds of their own"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,15 +55,18 @@ def processor_seconds(pid: int) -> float:
 
 
 class Run:
-    def __init__(self, verbose: bool, live: set[str]) -> None:
+    def __init__(self, verbose: bool, live: set[str], logs: Path) -> None:
         """The phases in `live` print as they go. The others print when they end, if they fail or with `verbose`."""
-        self.verbose, self.live = verbose, live
+        self.verbose, self.live, self.logs = verbose, live, logs
         self.began = time.monotonic()
         self.results: list[tuple[str, str, Outcome]] = []
         self.processes: list[subprocess.Popen[str]] = []
         self.interrupted = False
         self.lock = threading.RLock()
-        LOGS.mkdir(parents=True, exist_ok=True)
+        self.first_ports: queue.SimpleQueue[int] = queue.SimpleQueue()
+        for number in range(PORT_RANGES):
+            self.first_ports.put(int(os.environ.get("SWIFTWATER_FIRST_PORT", 10000)) + number * PORTS)
+        logs.mkdir(parents=True, exist_ok=True)
 
     def phase(self, phase: Phase, **environment: str) -> bool:
         began = time.monotonic()
@@ -68,7 +82,7 @@ class Run:
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8", errors="replace")
             self.processes.append(process)
         lines = []
-        with process, open(LOGS / f"{phase.name.replace('/', '.')}.log", "w", buffering=1) as log:
+        with process, open(self.logs / f"{phase.name.replace('/', '.')}.log", "w", buffering=1) as log:
             for line in process.stdout or ():
                 log.write(line)
                 if not line.startswith("◇"):
@@ -86,16 +100,12 @@ class Run:
 
     def lanes(self, phases: list[Phase], count: int) -> None:
         """Runs `count` phases at a time, each on ports of its own."""
-        ports: queue.SimpleQueue[int] = queue.SimpleQueue()
-        for lane in range(count):
-            ports.put(int(os.environ.get("SWIFTWATER_FIRST_PORT", 10000)) + lane * (PORTS // count))
-
         def run(phase: Phase) -> None:
-            port = ports.get()
+            port = self.first_ports.get()
             try:
                 self.phase(phase, SWIFTWATER_FIRST_PORT=str(port))
             finally:
-                ports.put(port)
+                self.first_ports.put(port)
 
         with ThreadPoolExecutor(count) as pool:
             list(pool.map(run, phases))
@@ -104,7 +114,7 @@ class Run:
         verdict = "skipped" if outcome.skips else "ok"
         if outcome.passed or outcome.failed:
             verdict = f"{outcome.passed} passed {outcome.failed:4} failed"
-        row = f"{name:22} {verdict:>24} {seconds:6.0f} s {busy:6.0f} s CPU"
+        row = f"{name:28} {verdict:>24} {seconds:6.0f} s {busy:6.0f} s CPU"
         self.results.append((name, row, outcome))
         print(f"-- {row}", flush=True)
 
@@ -124,7 +134,7 @@ class Run:
                 print(f"skipped in {name}: {reason}")
         for name, _, outcome in self.results:
             if outcome.failed:
-                print(f"\n{name} failed (logs are in {LOGS}):", *outcome.problems, sep="\n")
+                print(f"\n{name} failed (logs are in {self.logs}):", *outcome.problems, sep="\n")
         passed, failed = sum(outcome.passed for *_, outcome in self.results), sum(outcome.failed for *_, outcome in self.results)
         minutes, seconds = divmod(int(time.monotonic() - self.began), 60)
         print(f"took {minutes} min {seconds} s\n{passed} passed, {failed} failed")

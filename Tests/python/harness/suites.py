@@ -4,7 +4,6 @@ import ast
 import dataclasses
 import os
 import shutil
-import zlib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -32,8 +31,8 @@ class Suite:
 
     @property
     def io_threads(self) -> int:
-        """Two for half of the suites, and none for the others, whatever the machine. The name decides, so that a run can be repeated."""
-        return 2 * (zlib.crc32(self.path.stem.encode()) % 2)
+        """Two for every second suite in alphabetical order, and none for the others, whatever the machine."""
+        return 2 * (sum(path < self.path for path in FILES if path.name.startswith("test_")) % 2)
 
     def skip_reason(self) -> str | None:
         if self.needs_root and os.geteuid() != 0:

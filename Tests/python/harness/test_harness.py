@@ -1,6 +1,7 @@
 """scripts/test in a miniature repository, with stand-ins for `swift`, the other scripts and the suites."""
 
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -9,28 +10,33 @@ import pytest
 from expect import eventually
 from outcome import judge
 from suites import ROOT
+from supervise import supervised
 
 SWIFT = """
 echo "$*" >>swift.calls
 case $1 in
 build)
     case "$*" in *${BROKEN-nothing}) echo 'error: broken'; exit 1 ;; esac
-    for name in swiftwater swiftwaterd swiftwaterPackageTests.xctest; do install -D "$0" .build-tests/release/$name; done ;;
+    case "$*" in *release*) kind=release ;; *) kind=debug ;; esac
+    for name in swiftwater swiftwaterd swiftwaterPackageTests.xctest; do install -D "$0" .build/$kind/$name; done ;;
 --testing-library) echo "✔ Test run with ${COUNT-10} tests in 1 suite passed after 1 second." ;;
 esac
 """
 # The harness runs these stand-ins at normal priority, so that they are quick on a busy machine.
 CHRT = 'shift 2; exec "$@"'
-SUITES = """
-PROGRAMS = {"sample": Suite(quick=True), "optional": Suite(needs=("absent-server",))}
-TEST_FILES = RUN_ELSEWHERE = {}
+SAMPLE = "Tests/python/subject/test_sample.py"
+THREE = """
+import pytest
+pytestmark = pytest.mark.suite(quick=True)
+@pytest.mark.parametrize("number", range(3))
+def test_number(number): pass
 """
-SAMPLE = "Tests/python/subject/sample.py"
 HANGS = """
 import pathlib, subprocess, time
-pathlib.Path("pid.new").write_text(str(subprocess.Popen(["sleep", "100"], start_new_session=True).pid))
-pathlib.Path("pid.new").rename("pid")
-time.sleep(100)
+def test_hangs():
+    pathlib.Path("pid.new").write_text(str(subprocess.Popen(["sleep", "1000"], start_new_session=True).pid))
+    pathlib.Path("pid.new").rename("pid")
+    time.sleep(1000)
 """
 
 
@@ -45,18 +51,18 @@ def repository(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", f"{tmp_path}/scripts:{os.environ['PATH']}")
     shutil.copytree(ROOT / "Tests/python/harness", "Tests/python/harness", ignore=shutil.ignore_patterns("test_*"))
-    for name in ("scripts/test", "scripts/python", "pytest.ini", "Tests/python/conftest.py"):
+    for name in ("scripts/test", "scripts/build", "pytest.ini", "Tests/python/conftest.py", "Tests/python/support/rig.py"):
         write(name, (ROOT / name).read_text())
-    write("Tests/python/harness/suites.py", Path("Tests/python/harness/suites.py").read_text() + SUITES)
+    write("Tests/python/support/stubs.py", "def directory(): return 'stubs'")
     Path(".venv").symlink_to(ROOT / ".venv")
     silent = ["setup", "lint", "generate-proto", "generate-library-proto", "resolve-manifests", "swiftwater", "swiftwaterd"]
-    counting = dict.fromkeys(["simulate", "sabotages"], "echo 100 passed, 0 failed")
+    counting = dict.fromkeys(["simulate", "sabotages"], "echo $0 $* >>calls; echo 100 passed, 0 failed")
     for name, text in (dict.fromkeys(silent, "") | counting | {"swift": SWIFT, "chrt": CHRT}).items():
         write(f"scripts/{name}", f"#!/bin/sh\n{text}\n")
     for folder in ("Sources/Core/Base", "Tests/BaseTests", "Tests/ClusterTests", "Tests/NewTests"):
         Path(folder).mkdir(parents=True)
-    write(SAMPLE, "print('3 passed, 0 failed')")
-    write("Tests/python/subject/optional.py", "raise SystemExit(1)")
+    write(SAMPLE, THREE)
+    write("Tests/python/subject/test_optional.py", THREE.replace("quick=True", "needs=('absent-server',)"))
 
 
 def run(*words, **environment):
@@ -81,25 +87,48 @@ def test_outcomes(output, status, counts):
 def test_a_full_run_counts_every_phase_and_reports_skips(repository):
     result, output = run()
     assert result == (0, "233 passed, 0 failed")
-    assert "skipped in optional: absent-server not found" in output
+    assert "skipped in test_optional: absent-server not found" in output
     assert "NewTests" in Path("swift.calls").read_text()
 
 
-def test_all_adds_the_slow_suites(repository):
-    write("Tests/python/benchmarks/consumers.py", "print('1000 passed, 0 failed')")
+def test_all_adds_the_slow_suites_and_a_debug_build(repository):
     for name in ("test-library", "upgrade-test", "patroni"):
         write(f"scripts/{name}", "#!/bin/sh\necho 1000 passed, 0 failed\n")
-    write("Tests/python/subject/test_slow.py", "def test_slow(): pass")
-    with open("Tests/python/harness/suites.py", "a") as file:
-        file.write('TEST_FILES = {"test_slow": Suite(in_ci=False)}')
-    for words, passed in ([], 233), (["--all"], 4334):
-        result, output = run(*words)
-        assert result == (0, f"{passed} passed, 0 failed")
-        assert ("-- manifests" in output) == bool(words)
+    write("Tests/python/subject/test_slow.py", THREE.replace("quick", "slow"))
+    result, output = run("--all")
+    assert result == (0, "3349 passed, 0 failed")
+    assert "-- manifests" in output and "build --build-tests" in Path("swift.calls").read_text().splitlines()
+    assert run("--programs", "scripts", "python")[0] == (0, "3 passed, 0 failed")
+
+
+def test_long_simulations_have_fresh_seeds_and_print_them(repository):
+    printed = [re.search(r"long-simulate-(\d+)", run("--programs", "scripts", "long-simulate")[1])[1] for _ in range(2)]
+    assert printed[0] != printed[1]
+    assert printed == [call.split()[-1] for call in Path("calls").read_text().splitlines()]
+
+
+def test_python_suites_do_not_wait_for_the_swift_tests_build(repository):
+    write("scripts/swift", '#!/bin/sh\ncase "$*" in *--build-tests) until [ -e tested ]; do sleep 0.1; done ;; esac\n' + SWIFT)
+    write(SAMPLE, "def test_first(): open('tested', 'w').close()")
+    assert run("pure", "sample")[0] == (0, "11 passed, 0 failed")
+
+
+def test_every_second_suite_has_io_threads(repository, monkeypatch):
+    monkeypatch.delenv("SWIFTWATER_IO_THREADS")
+    for name, count in ("a", 0), ("d", 2):
+        write(f"Tests/python/threads/test_{name}.py", f"import os\ndef test(): assert os.environ['SWIFTWATER_IO_THREADS'] == '{count}'")
+    assert run("--programs", "scripts", "threads")[0] == (0, "2 passed, 0 failed")
+    assert run("--programs", "scripts", "--io-threads", "2", "threads")[0] == (1, "1 passed, 1 failed")
+
+
+def test_pytest_collects_every_test():
+    """It ignores tests in a module of another name."""
+    others = [path for path in (ROOT / "Tests/python").rglob("*.py") if not path.name.startswith("test_")]
+    assert [path.name for path in others if re.search(r"^def test_", path.read_text(), re.M)] == []
 
 
 def test_a_failed_build_ends_the_run(repository):
-    assert run(BROKEN=".build-tests")[0] == (1, "0 passed, 1 failed")
+    assert run(BROKEN="none")[0] == (1, "0 passed, 1 failed")
 
 
 def test_stale_swift_tests_do_not_run(repository):
@@ -111,14 +140,6 @@ def test_a_phase_without_tests_fails(repository):
     assert run("pure", "sample", "simulate", COUNT="0")[0] == (1, "100 passed, 2 failed")
 
 
-def test_an_unlisted_program_fails(repository):
-    write("Tests/python/other/forgotten.py", "print('1 passed, 0 failed')")
-    result, output = run("--programs", "scripts", "python")
-    assert result == (1, "3 passed, 1 failed")
-    assert "nothing runs forgotten.py" in output
-    assert not Path("swift.calls").exists()
-
-
 def test_an_unknown_name_lists_the_names(repository):
     (status, _), output = run("smaple")
     assert status == 2
@@ -126,11 +147,14 @@ def test_an_unknown_name_lists_the_names(repository):
 
 
 def test_a_timeout_ends_the_processes_of_a_suite(repository):
+    # The signal stands in for the timer, which could fire before the process exists.
+    script = "setsid sleep 1000 & echo $! >pid; kill -ALRM $PPID; exec sleep 1000"
+    done = subprocess.run(supervised(["sh", "-c", script], 1000), capture_output=True, text=True)
+    assert done.returncode == 124 and not Path("/proc", Path("pid").read_text().strip()).exists()
     write(SAMPLE, HANGS)
-    result, output = run("--programs", "scripts", "--timeout", "3", "sample")
+    result, output = run("--programs", "scripts", "--timeout", "1", "sample")
     assert result == (1, "0 passed, 1 failed")
-    assert "timed out after 3 s" in output
-    assert not Path("/proc", Path("pid").read_text()).exists()
+    assert "timed out after 1 s" in output
 
 
 def test_an_interrupted_run_fails_and_ends_its_processes(repository):
