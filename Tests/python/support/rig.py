@@ -61,6 +61,17 @@ def environment(more=None):
     return {name: str(value) for name, value in (inherited | (more or {})).items() if value is not None}
 
 
+def kill_family(pid):
+    """Kills a process and its descendants, which may have process groups of their own. A stopped process starts no more of them."""
+    with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            for child in [child for task in Path(f"/proc/{pid}/task").glob("*/children") for child in task.read_text().split()]:
+                kill_family(int(child))
+        finally:
+            os.kill(pid, signal.SIGKILL)
+
+
 class Process:
     """A program that can be started, stopped and started again. Its output goes to NAME.log in the rig's directory."""
 
@@ -118,7 +129,7 @@ class Process:
 
 
 class Rig(contextlib.ExitStack):
-    """A context manager. Leaving it kills its processes, and fails if one of them crashed or a sanitizer reported something."""
+    """A context manager. Leaving it kills its processes and theirs, and fails if one crashed or a sanitizer reported something."""
 
     # The rigs whose logs a failing test prints.
     open = []
@@ -161,6 +172,8 @@ class Rig(contextlib.ExitStack):
     def clean_up(self, error, *_):
         Rig.open.remove(self)
         for process in reversed(self.processes):
+            if process.is_running:
+                kill_family(process.pid)
             process.kill()
         if error is not None:
             print(self.logs(), file=sys.stderr)
