@@ -106,8 +106,9 @@ def test_members_do_not_list_old_objects_again_and_short_pages_are_followed(arch
 def test_the_endpoint_comes_from_the_services_section_of_the_config_file(archiving):
     bucket = archiving.bucket()
     config = archiving.directory / ".aws/config"
-    profile = "[default]\nendpoint_url = http://127.0.0.1:1\nservices = local\n"
+    closed = f"http://{free_address()}"
+    profile = f"[default]\nendpoint_url = {closed}\nservices = local\n"
     config.write_text(profile)
     assert "[services local]" in archiving.refusal(url="s3://readers", status=64)
-    config.write_text(f"{profile}[services local]\ns3 =\n  endpoint_url = {bucket.endpoint}\nsts =\n  endpoint_url = http://127.0.0.1:1\n")
+    config.write_text(f"{profile}[services local]\ns3 =\n  endpoint_url = {bucket.endpoint}\nsts =\n  endpoint_url = {closed}\n")
     assert "nothing has been archived" in archiving.refusal(url="s3://readers", status=2)

@@ -1,25 +1,12 @@
-"""The `plane` fixture, and the objects that the kubeadm tests write and compare."""
+"""The objects that the kubeadm tests write and compare."""
 
 import os
 
-import pytest
-
-import suites
 from etcd_rig import SCALE
 from expect import eventually
-from kubeadm_nodes import KubeadmCluster
 from kubernetes import MAPS
 
 OBJECTS = 300 * SCALE
-
-
-@pytest.fixture(name="plane")
-def plane_fixture(etcd):
-    if reason := suites.TEST_FILES["test_kubeadm"].skip_reason():
-        pytest.skip(reason)
-    cluster = KubeadmCluster(etcd)
-    with cluster.first.network():
-        yield cluster
 
 
 def state(item):

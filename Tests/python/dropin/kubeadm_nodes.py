@@ -43,8 +43,8 @@ class Node(Host):
     def container(self, name):
         return self.manifest(name)["spec"]["containers"][0]
 
-    def command(self, real):
-        return ["env", f"PATH={self.rig.program(real).parent}", *self.container("etcd")["command"]]
+    def command(self):
+        return ["env", f"PATH={self.rig.program(self.is_real).parent}", *self.container("etcd")["command"]]
 
     def probes(self):
         """Whether each probe of the etcd pod passes."""
@@ -95,7 +95,6 @@ class KubeadmCluster:
 
     def kill_api(self):
         self.api_process.kill()
-        self.api_process.wait()
 
     def api(self):
         return CertificateAPI(self.first.address, self.context)
@@ -124,11 +123,11 @@ class KubeadmCluster:
             "discovery": {"file": {"kubeConfigPath": ADMIN}}})
         node.phases("join", "control-plane-prepare certs", "control-plane-prepare control-plane")
         joining = self.rig.spawn("kubeadm", *node.kubeadm, "join", "phase", "etcd-join", "--config=/kubeadm.yaml", "--v=5")
-        eventually(lambda: node.manifest("etcd"), "kubeadm adds a learner", 60)
+        eventually(lambda: node.manifest("etcd"), "kubeadm adds a learner")
         (learner,) = [member for member in self.members() if member.get("isLearner")]
         assert learner["peerURLs"] == [node.peer_url] and "name" not in learner
         node.start(real, wait=False)
-        assert joining.wait(90) == 0
+        assert joining.wait_for_exit(90) == 0
         self.register(node)
         self.nodes.append(node)
         return node
@@ -139,7 +138,7 @@ class KubeadmCluster:
         kubeconfig = self.rig.run(
             *self.first.kubeadm, "kubeconfig", "user", f"--client-name=system:node:{node.name}", "--config=/kubeadm.yaml")
         (node.files / "kubelet.conf").write_text(output(kubeconfig))
-        assert self.rig.spawn("kubeadm", *node.kubeadm, "reset", "phase", "remove-etcd-member", "--v=5").wait(90) == 0
+        assert self.rig.spawn("kubeadm", *node.kubeadm, "reset", "phase", "remove-etcd-member", "--v=5").wait_for_exit(90) == 0
         self.api()("DELETE", f"{PODS}/etcd-{node.name}?gracePeriodSeconds=0")
         self.nodes.remove(node)
 

@@ -6,9 +6,9 @@ import contextlib
 import random
 
 import grpc
-from etcd_stores import etcd_stubs
+from etcd import rpc_pb2 as pb
+from etcd import rpc_pb2_grpc as services
 
-pb, services = etcd_stubs()
 ALL = {"key": b"\0", "range_end": b"\0"}
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from etcd_rig import initial_cluster, output
 from expect import eventually
 
-FLAGS = {"heartbeat-interval": 30, "election-timeout": 300, "strict-reconfig-check": "false"}
+FLAGS = {"strict-reconfig-check": "false"}
 # Bitnami's image erases the data directory when it reads one of these.
 REMOVED, MISMATCH = "the member has been permanently removed from the cluster", '"error":"cluster ID mismatch"'
 ERASING = (REMOVED, MISMATCH, "ignored streaming request; ID mismatch", '"level":"fatal"')
@@ -21,10 +21,10 @@ def kill(members):
 def ask(member, *words):
     """The output of an etcdctl command. The tests cause elections, which may interrupt it."""
     def answer():
-        assert member.is_running, member.log()[-3000:]
+        member.assert_running()
         done = member.try_ctl(*words)
         return done.returncode == 0 and done
-    return eventually(answer, f"{member.name} answers {words}", 60).stdout
+    return eventually(answer, f"{member.name} answers {words}", pause=0.1).stdout
 
 
 def put(member, text, key="k"):
@@ -51,16 +51,16 @@ def assert_keeps_etcd_out(member):
 
 
 def tool(etcd, *words):
-    return etcd.run(etcd.binaries / "swiftwater", *words)
+    return etcd.swiftwater(*words)
 
 
 def copy(etcd, source, target):
     output(etcd.run("cp", "-a", source, target))
 
 
-def switched(etcd, count):
+def switched(etcd, count, flags=FLAGS):
     """A running cluster in which etcd has set k to `before`."""
-    members = etcd.cluster(count, FLAGS, real=True)
+    members = etcd.cluster(count, flags, real=True)
     put(members[0], "before")
     kill(members)
     return etcd.start(members)
@@ -94,7 +94,7 @@ def listed(member, by):
 def remove(member, by):
     def is_removed():
         return all(by.try_ctl("member", "remove", number).returncode == 0 for number in listed(member, by))
-    eventually(is_removed, f"{member.name} is removed")
+    eventually(is_removed, f"{member.name} is removed", pause=0.1)
 
 
 def add_again(member, to):
@@ -102,7 +102,7 @@ def add_again(member, to):
     remove(member, to[0])
     shutil.rmtree(member.data / "member", ignore_errors=True)
     words = ["member", "add", member.name, f"--peer-urls={member.peer_url}"]
-    eventually(lambda: to[0].try_ctl(*words).returncode == 0 or listed(member, to[0]), f"{member.name} is added")
+    eventually(lambda: to[0].try_ctl(*words).returncode == 0 or listed(member, to[0]), f"{member.name} is added", pause=0.1)
     member.flags |= {"initial-cluster": initial_cluster([*to, member]), "initial-cluster-state": "existing"}
     logs(member.start(), "ready to serve client requests")
     return member

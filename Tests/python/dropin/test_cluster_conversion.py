@@ -8,11 +8,11 @@ from expect import eventually
 from mixed_load import ALL, Session
 from switch_steps import kill
 
-FLAGS = {"backend-batch-interval": "1h", "heartbeat-interval": 30, "election-timeout": 300, "strict-reconfig-check": "false"}
+FLAGS = {"backend-batch-interval": "1h", "strict-reconfig-check": "false"}
 
 
 def local_keys(member):
-    return member.try_ctl("get", "", "--prefix", "--keys-only", "--consistency=s", "--command-timeout=1s").stdout.split()
+    return member.try_ctl("get", "", "--prefix", "--keys-only", "--consistency=s").stdout.split()
 
 
 def add(etcd, members, name, *words):

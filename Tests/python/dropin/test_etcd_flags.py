@@ -6,9 +6,9 @@ import re
 import shutil
 
 import pytest
-from cluster import ROOT
 from etcd_rig import ETCD_BIN, output
 from manual_pages import code_spans, page, rows
+from rig import ROOT
 
 
 def attempt(etcd, given, env=None):

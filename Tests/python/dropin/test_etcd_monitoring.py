@@ -3,18 +3,15 @@
 import json
 import queue
 import re
-import signal
 
 import grpc
 import httpx
 import pytest
-
+from etcd import rpc_pb2 as pb
+from etcd import rpc_pb2_grpc as rpc
 from etcd_rig import SCALE, http_get, initial_cluster, leader
 from expect import eventually
-from etcd_stores import etcd_stubs
 
-pb, rpc = etcd_stubs()
-FAST = {"heartbeat-interval": 50, "election-timeout": 500}
 SIZE, FAILURES = "etcd_mvcc_db_total_size_in_bytes", "etcd_network_peer_sent_failures_total"
 HANDLED = "grpc_server_handled_total"
 
@@ -127,7 +124,7 @@ def test_every_member_reports_what_it_has_replicated(etcd):
 
 
 def test_a_dead_member_and_a_lost_majority_move_their_series(etcd):
-    members = etcd.cluster(3, FAST)
+    members = etcd.cluster(3)
     first = leader(members)
     dead, frozen = (member for member in members if member is not first)
     dead_id, frozen_id, kv = id_of(dead), id_of(frozen), stub(rpc.KVStub, first)
@@ -138,7 +135,7 @@ def test_a_dead_member_and_a_lost_majority_move_their_series(etcd):
     reaches(first, "etcd_network_active_peers", 0, Remote=dead_id)
     assert scrape(first)(FAILURES, To=frozen_id) == before(FAILURES, To=frozen_id)
 
-    frozen.child.send_signal(signal.SIGSTOP)
+    frozen.pause()
     reaches(first, "etcd_server_has_leader", 0)
     write, read = kv.Put.future(pb.PutRequest(key=b"k"), timeout=3), kv.Range.future(pb.RangeRequest(key=b"k"), timeout=3)
     reaches(first, "etcd_server_proposals_pending", 1)
@@ -150,7 +147,7 @@ def test_a_dead_member_and_a_lost_majority_move_their_series(etcd):
     assert probes(first, "/livez", "/health?serializable=true", "/readyz?exclude=linearizable_read") == [200] * 3
     assert first.status()["errors"] == ["etcdserver: no leader"]
 
-    frozen.child.send_signal(signal.SIGCONT)
+    frozen.resume()
     reaches(first, "etcd_server_has_leader", 1)
     assert scrape(first)("etcd_server_leader_changes_seen_total") > before("etcd_server_leader_changes_seen_total")
 

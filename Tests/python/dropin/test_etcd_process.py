@@ -4,21 +4,16 @@ import json
 import re
 import select
 import socket
-import sys
 from datetime import datetime
 from pathlib import Path
 
 import pytest
 from etcd_rig import ETCD_BIN, http_get, output
 from expect import eventually
+from rig import OWN_NETWORK
 
 READY = "ready to serve client requests"
 CONNECTED = "established TCP streaming connection with remote peer"
-
-# Brings up the loopback interface (SIOCSIFFLAGS), then runs its arguments.
-WITH_LOOPBACK = """import fcntl, os, socket, struct, sys
-fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))
-os.execv(sys.argv[1], sys.argv[1:])"""
 
 
 def notify_socket(address):
@@ -32,8 +27,7 @@ def start_isolated(etcd, *arguments, env=None):
     """Starts a member in its own network, where the default ports are free. Returns a function that runs etcdctl there."""
     path = etcd.directory / "notify"
     with notify_socket(path) as manager:
-        process = etcd.spawn("isolated", "unshare", "-Urn", sys.executable, "-c", WITH_LOOPBACK, etcd.link, *arguments,
-                             env={"NOTIFY_SOCKET": path} | (env or {}))
+        process = etcd.spawn("isolated", *OWN_NETWORK, etcd.link, *arguments, env={"NOTIFY_SOCKET": path} | (env or {}))
         assert manager.recv(100) == b"READY=1"
     return lambda *words: output(etcd.run("nsenter", "-t", process.pid, "-U", "-n", "--preserve-credentials", ETCD_BIN / "etcdctl", *words))
 

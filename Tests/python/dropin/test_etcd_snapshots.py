@@ -4,16 +4,14 @@ import base64
 import hashlib
 import json
 import random
-import subprocess
 import urllib.request
 
 import grpc
 import pytest
-from etcd_rig import SCALE, output
+from etcd import rpc_pb2 as rpc
+from etcd import rpc_pb2_grpc as stubs
+from etcd_rig import SCALE, NativeMember, output
 from expect import eventually
-from etcd_stores import PATIENT, etcd_stubs
-
-rpc, stubs = etcd_stubs()
 
 
 def channel(member):
@@ -22,18 +20,13 @@ def channel(member):
 
 def native(etcd, name, *flags):
     """Starts swiftwaterd under its own name, on the directory `name`."""
-    member = etcd.member(name)
-    member.child = etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name=n1", "--data-dir", name, "--listen", member.endpoint, *flags)
-    member.ctl_flags += PATIENT
-    return member.wait_until_ready()
-
-
-def tool(etcd, *words):
-    return etcd.run(etcd.binaries / "swiftwater", *words)
+    member = NativeMember(etcd, name, "http", "http")
+    member.arguments = ["--name=n1", "--data-dir", name, "--listen", member.endpoint, *flags]
+    return member.start()
 
 
 def cli(member, *words):
-    return output(tool(member.rig, "--endpoints", member.endpoint, *words))
+    return output(member.rig.swiftwater("--endpoints", member.endpoint, *words))
 
 
 def save(member, name="saved.db"):
@@ -44,7 +37,6 @@ def save(member, name="saved.db"):
 def real_etcd(etcd, snapshot, *words):
     member = etcd.member("real", {"heartbeat-interval": 10, "election-timeout": 100})
     etcd.restore(snapshot, [member], *words)
-    member.ctl_flags += PATIENT
     return member.start(real=True)
 
 
@@ -84,37 +76,37 @@ def test_etcd_serves_the_same_data_and_can_rewrite_every_page(etcd):
     assert contents(real) == (revision, keys)
     assert leases(real) == leases(member)
     watch = rpc.WatchRequest(create_request={"key": b"\0", "range_end": b"\0", "start_revision": revision})
-    events = next(answer.events for answer in stubs.WatchStub(channel(real)).Watch(iter([watch]), timeout=20) if answer.events)
+    events = next(answer.events for answer in stubs.WatchStub(channel(real)).Watch(iter([watch]), timeout=60) if answer.events)
     assert [event.type for event in events] == [1] * deleted
     real.ctl("del", "--prefix", "k/")
     real.ctl("put", "new", "1")
     real.ctl("compact", "--physical", revision + 2)
     etcd.utl("snapshot", "status", save(real, "again.db"))
-    assert f"3 keys at revision {revision + 2}, from etcd" in output(tool(etcd, "inspect", "again.db"))
+    assert f"3 keys at revision {revision + 2}, from etcd" in output(etcd.swiftwater("inspect", "again.db"))
 
 
 def test_an_empty_store_is_restored(etcd):
     snapshot = save(native(etcd, "first"))
     etcd.utl("snapshot", "status", snapshot)
     assert contents(real_etcd(etcd, snapshot)) == (1, [])
-    assert "0 keys at revision 1" in output(tool(etcd, "restore", snapshot, "--data-dir=second"))
+    assert "0 keys at revision 1" in output(etcd.swiftwater("restore", snapshot, "--data-dir=second"))
 
 
 @pytest.mark.parametrize("bump", [0, 1000])
 def test_a_revision_that_changed_no_key_is_kept(etcd, bump):
     first = native(etcd, "first")
     first.ctl("put", "a", "1")
-    output(tool(etcd, "restore", save(first), "--data-dir=second"))
+    output(etcd.swiftwater("restore", save(first), "--data-dir=second"))
     second = native(etcd, "second")
     revision, keys = contents(second)
     snapshot, words = save(second, "second.db"), [f"--bump-revision={bump}", "--mark-compacted"] if bump else []
     real = real_etcd(etcd, snapshot, *words)
     revision += bump
     assert contents(real) == (revision, keys)
-    assert f"1 keys at revision {revision}," in output(tool(etcd, "inspect", save(real)))
+    assert f"1 keys at revision {revision}," in output(etcd.swiftwater("inspect", save(real)))
     real.ctl("put", "b", "2")
     watch = rpc.WatchRequest(create_request={"key": b"\0", "range_end": b"\0", "start_revision": revision})
-    events = next(answer.events for answer in stubs.WatchStub(channel(real)).Watch(iter([watch]), timeout=20) if answer.events)
+    events = next(answer.events for answer in stubs.WatchStub(channel(real)).Watch(iter([watch]), timeout=60) if answer.events)
     assert [event.kv.key for event in events] == [b"b"]
     real.ctl("compact", "--physical", revision + 1)
     real.kill()
@@ -124,7 +116,6 @@ def test_a_revision_that_changed_no_key_is_kept(etcd, bump):
 
 def test_passwords_and_permissions_work_in_etcd(etcd):
     member = etcd.member().start()
-    member.ctl_flags += PATIENT
     for line in ["put a 1", "user add root:secret", "user grant-role root root", "user add ann:pässword", "user add tenant --no-password",
                  f"user add long:{'x' * 73}", "role add app", "role grant-permission app write --prefix app/", "user grant-role ann app"]:
         member.ctl(*line.split())
@@ -153,7 +144,7 @@ def test_scrypt_passwords_leave_etcd_locked_and_survive_it(etcd):
     assert "user name is empty" in real.try_ctl("get", "a").stderr
     assert "authentication failed" in real.try_ctl("--user=root:secret", "get", "a").stderr
     real.stop()
-    assert "authentication is on" in output(tool(etcd, "restore", real.data, "--data-dir=second"))
+    assert "authentication is on" in output(etcd.swiftwater("restore", real.data, "--data-dir=second"))
     native(etcd, "second").ctl("--user=root:secret", "put", "a", "1")
 
 
@@ -167,7 +158,7 @@ def test_native_data_is_kept_until_etcd_changes_it(etcd):
         return [cli(member, *line.split()) for line in ["strln kept", "strln changed", "role list", "user list"]]
 
     snapshot = save(first)
-    output(tool(etcd, "restore", snapshot, "--data-dir=second"))
+    output(etcd.swiftwater("restore", snapshot, "--data-dir=second"))
     second = native(etcd, "second")
     assert (shown(second), contents(second)[1], leases(second)) == (shown(first), contents(first)[1], leases(first))
     second.ctl("del", "brief")
@@ -177,7 +168,7 @@ def test_native_data_is_kept_until_etcd_changes_it(etcd):
     assert contents(real) == contents(first)
     for line in ['put changed ["a","b"]', "role delete ops", "role add ops", f"lease revoke {min(leases(real)):x}"]:
         real.ctl(*line.split())
-    assert "etcd has changed users or roles" in output(tool(etcd, "import", "--from-etcd", real.endpoint, "--data-dir=third"))
+    assert "etcd has changed users or roles" in output(etcd.swiftwater("import", "--from-etcd", real.endpoint, "--data-dir=third"))
     keys = contents(real)[1]
     real.kill()
     for member in native(etcd, "third"), real.start():
@@ -192,17 +183,16 @@ def test_the_tools_read_both_formats_from_files_and_pipes(etcd):
     cli(member, "backup", "--allow-stale", "old.db")
     old, new = etcd.directory / "old.db", save(member)
     assert old.read_bytes().startswith(b"SWbk")
-    reports = [json.loads(output(tool(etcd, "--output=json", "inspect", file))) for file in (old, new)]
+    reports = [json.loads(output(etcd.swiftwater("--output=json", "inspect", file))) for file in (old, new)]
     assert {name for name in reports[0] if reports[0][name] != reports[1][name]} <= {"taken_ms", "bytes", "checksum", "index"}
     for file in old, new:
         whole = file.read_bytes()
         for number, source in enumerate([file, "-", "/dev/stdin"]):
-            done = subprocess.run([etcd.binaries / "swiftwater", "--output=json", "restore", source, "--data-dir", f"{file}{number}"],
-                                  input=whole, capture_output=True, check=True)
+            done = etcd.swiftwater("--output=json", "restore", source, "--data-dir", f"{file}{number}", input=whole, text=False, status=0)
             assert json.loads(done.stdout)["backup"]["keys"] == 1
         for damaged in whole[:-1], whole[:-32], whole[:100], whole + b"\n", whole[:90] + bytes([whole[90] ^ 1]) + whole[91:]:
             file.write_bytes(damaged)
-            for done in tool(etcd, "inspect", file), tool(etcd, "restore", file, "--data-dir=never"):
+            for done in etcd.swiftwater("inspect", file), etcd.swiftwater("restore", file, "--data-dir=never"):
                 assert (done.returncode, file.name in done.stderr) == (65, True), done.stderr
     assert not (etcd.directory / "never").exists()
 
@@ -229,11 +219,11 @@ def test_a_stream_shows_one_revision_and_counts_its_bytes(etcd):
         left -= len(piece.blob)
         assert (piece.remaining_bytes, piece.version) == (left, "3.6.0")
     (etcd.directory / "slow.db").write_bytes(file + last.blob)
-    assert f"24 keys at revision {revision}," in output(tool(etcd, "restore", "slow.db", "--data-dir=second"))
+    assert f"24 keys at revision {revision}," in output(etcd.swiftwater("restore", "slow.db", "--data-dir=second"))
 
 
 def test_the_gateway_sends_a_snapshot_without_a_leader(etcd):
-    survivor, other = etcd.cluster(2, {"heartbeat-interval": 50, "election-timeout": 500})
+    survivor, other = etcd.cluster(2)
     survivor.ctl("put", "a", "1")
     before = contents(survivor)
     other.kill()

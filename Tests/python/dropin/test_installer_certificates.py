@@ -5,9 +5,8 @@ import socket
 import ssl
 
 import pytest
-from etcd_rig import http_get, leader
+from etcd_rig import NativeMember, http_get, leader
 from expect import eventually
-from etcd_stores import PATIENT
 from installer_pki import authority, enable_users, showing
 
 
@@ -109,7 +108,7 @@ def test_a_certificate_is_only_the_user_of_its_common_name(etcd, ca):
     enable_users(member)
     assert "permission denied" in member.try_ctl("get", "secret").stderr
     assert "permission denied" in member.try_ctl(*ca.issue("nameless", name="").for_etcdctl, "get", "secret").stderr
-    assert "42" in member.ctl("--user=root:pw", *PATIENT, "get", "secret")
+    assert "42" in member.ctl("--user=root:pw", "get", "secret")
     assert "42" in member.ctl(*root.for_etcdctl, "get", "secret")
     member.kill()
     member.flags["client-cert-auth"] = "false"
@@ -141,14 +140,13 @@ def test_a_self_signed_certificate_is_kept_and_follows_the_protocol_settings(etc
 @pytest.mark.parametrize("is_shared", [True, False])
 def test_a_member_can_join_but_a_user_cannot(etcd, ca, is_shared):
     def start(name, *more):
-        member, pair = etcd.member(name, scheme="https", peer_scheme="https"), ca.issue(name)
+        member, pair = NativeMember(etcd, name, "https", "https"), ca.issue(name)
         listeners = [f"--listen={member.client_url}"] if is_shared else [
             f"--listen-client={member.client_url}", f"--listen-peer={member.peer_url}",
             *(flag.replace("--", "--peer-", 1) for flag in pair.for_swiftwater)]
-        member.child = etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name", name, "--data-dir", member.data, *listeners,
-                                    *pair.for_swiftwater, *more)
+        member.arguments = ["--name", name, "--data-dir", member.data, "--election-timeout=3s", *listeners, *pair.for_swiftwater, *more]
         member.ctl_flags = root.for_etcdctl
-        return member
+        return member.start(wait=False)
     root = ca.issue("root")
     first = start("n1").wait_until_ready()
     enable_users(first)

@@ -9,7 +9,7 @@ from etcd_rig import http_get, initial_cluster, output
 from expect import eventually
 from isolated_hosts import Host
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = pytest.mark.suite(slow=True, needs_root=True, seconds=90)
 DOMAIN = "etcd-headless.default.svc.cluster.local"
 BOTH_USAGES = "serverAuth,clientAuth"
 
@@ -71,7 +71,7 @@ def assert_all_serve(hosts, key):
     for host in hosts:
         assert retry(host, "get", "--print-value-only", key) == "yes\n"
     eventually(lambda: sorted(re.findall(r", started, (\S+), (\S+), \S+, false", hosts[0].ctl("member", "list")))
-             == [(host.name, host.peer_url) for host in hosts], "every host is a started voter")
+               == [(host.name, host.peer_url) for host in hosts], "every host is a started voter")
 
 
 def test_kubespray_recovers_from_a_lost_majority_and_adds_voters_again(etcd):

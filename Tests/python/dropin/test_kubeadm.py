@@ -3,9 +3,9 @@
 import pytest
 
 from etcd_rig import SCALE
-from kubeadm_checks import OBJECTS, assert_healthy_voters, create, objects, plane_fixture, stored  # noqa: F401
+from kubeadm_checks import OBJECTS, assert_healthy_voters, create, objects, stored
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.suite(needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=60), pytest.mark.timeout(300 * SCALE)]
 
 
 def test_kubeadm_grows_the_cluster_to_three_members_and_shrinks_it(plane):

@@ -8,10 +8,11 @@ import pytest
 
 from etcd_rig import SCALE
 from expect import eventually
-from kubeadm_checks import OBJECTS, assert_healthy_voters, create, objects, plane_fixture, state, stored  # noqa: F401
+from kubeadm_checks import OBJECTS, assert_healthy_voters, create, objects, state, stored
 from kubernetes import MAPS, Refused
 
-pytestmark = pytest.mark.timeout(300 * SCALE)
+pytestmark = [pytest.mark.suite(slow=True, needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=90),
+              pytest.mark.timeout(300 * SCALE)]
 
 
 def kill_under_load(plane):

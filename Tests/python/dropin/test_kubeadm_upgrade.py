@@ -6,11 +6,12 @@ from pathlib import Path
 import pytest
 from etcd_rig import SCALE, leader, output
 from expect import eventually
-from kubeadm_checks import OBJECTS, create, objects, plane_fixture, stored  # noqa: F401
+from kubeadm_checks import OBJECTS, create, objects, stored
 from switch_steps import assert_keeps_etcd_out, kill, logs, tool
 
 OLD = os.environ.get("SWIFTWATER_OLD_BIN_DIR")
-pytestmark = [pytest.mark.timeout(600 * SCALE), pytest.mark.skipif(not OLD, reason="needs the previous release: run scripts/upgrade-test")]
+pytestmark = [pytest.mark.suite(slow=True, needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=180),
+              pytest.mark.timeout(600 * SCALE), pytest.mark.skipif(not OLD, reason="needs the previous release: run scripts/upgrade-test")]
 
 
 def test_every_object_survives_an_upgrade_a_rollback_and_the_way_back(plane, etcd):

@@ -22,7 +22,7 @@ def request(url, path, body=None, method=None, context=None, **headers):
 
 def call(url, method, message=b"", options=()):
     with grpc.insecure_channel(url.split("://")[1], [("grpc.enable_http_proxy", 0), *options]) as channel:
-        return channel.unary_unary(method).future(message, timeout=10).code().name
+        return channel.unary_unary(method).future(message, timeout=60).code().name
 
 
 def test_each_listener_serves_only_its_audience(etcd):

@@ -6,9 +6,9 @@ import subprocess
 
 import grpc
 import pytest
-from cluster import ROOT
 from etcd_rig import http_get
 from expect import eventually
+from rig import ROOT
 
 VALUE = "v" * (1 << 20)
 

@@ -6,11 +6,9 @@ import shutil
 import pytest
 from etcd_rig import ETCD_BIN, http_get, initial_cluster, leader, output
 from expect import eventually
-from etcd_stores import PATIENT
 
-QUICK = {"heartbeat-interval": 50, "election-timeout": 400}
 # The strict check makes every change wait until the members have been connected for some seconds.
-LAX = QUICK | {"strict-reconfig-check": "false"}
+LAX = {"strict-reconfig-check": "false"}
 REMOVED = "the member has been permanently removed from the cluster"
 
 
@@ -59,7 +57,7 @@ def test_a_learner_keeps_its_id_and_votes_only_when_promoted(etcd):
     first.ctl("auth", "enable")
     second = etcd.member(".".join(["n" * 60] * 4), LAX)
     assert "user name is empty" in refusal(first, "add", "x", f"--peer-urls={second.peer_url}")
-    first.ctl_flags = second.ctl_flags = ["--user=root:secret", *PATIENT]
+    first.ctl_flags = second.ctl_flags = ["--user=root:secret"]
     added = add(first, second, [first], "--learner")
     own = f"{added['ID']:x}"
     assert added == {"ID": added["ID"], "peerURLs": [second.peer_url], "isLearner": True}
@@ -80,8 +78,8 @@ def test_a_learner_keeps_its_id_and_votes_only_when_promoted(etcd):
 
 
 def test_an_unstarted_voter_does_not_stop_a_cluster_of_one(etcd):
-    first, = start(etcd.member("m1", QUICK))
-    second = etcd.member("m2", QUICK)
+    first, = start(etcd.member("m1"))
+    second = etcd.member("m2")
     own = f"{add(first, second, [first])['ID']:x}"
     first.ctl("put", "a", "b")
     assert "not enough started members" in refusal(first, "add", "x", f"--peer-urls=http://127.0.0.1:{etcd.port()}")
@@ -98,7 +96,7 @@ def test_an_unstarted_voter_does_not_stop_a_cluster_of_one(etcd):
 
 
 def test_a_majority_founds_the_cluster_and_the_last_founder_joins_once(etcd):
-    late, *early = etcd.founders(3, QUICK)
+    late, *early = etcd.founders(3)
     start(*early)
     early[0].ctl("put", "a", "b")
     reserved = listed(early[0], late)
@@ -122,10 +120,10 @@ def test_a_majority_founds_the_cluster_and_the_last_founder_joins_once(etcd):
 
 
 def test_a_stopped_member_moves_and_clients_learn_its_new_address(etcd):
-    members = first, second, moved = start(*etcd.founders(3, QUICK))
+    members = first, second, moved = start(*etcd.founders(3))
     own = id_of(first, moved)
     moved.stop()
-    place = etcd.member("renamed", QUICK | {"data-dir": moved.data})
+    place = etcd.member("renamed", {"data-dir": moved.data})
     moved.peer_url, moved.client_url = place.peer_url, place.client_url
     moved.flags = place.flags | {"initial-cluster": initial_cluster([first])}
     write(first)
@@ -184,7 +182,8 @@ def test_a_native_member_claims_its_place(etcd, flags):
     first, second, unused = (f"127.0.0.1:{etcd.port()}" for _ in range(3))
 
     def spawn(name, address, *words):
-        etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name", name, "--data-dir", name, "--listen", address, *words)
+        etcd.spawn(name, etcd.binaries / "swiftwaterd", "--name", name, "--data-dir", name, "--listen", address, "--election-timeout=3s",
+                   *words)
 
     def member(*words):
         return json.loads(output(etcd.run(ETCD_BIN / "etcdctl", f"--endpoints={first}", "-w=json", "member", *words)))

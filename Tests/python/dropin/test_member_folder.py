@@ -4,7 +4,7 @@ import re
 import shutil
 
 import pytest
-from etcd_rig import ETCD_BIN, output
+from etcd_rig import ETCD_BIN, NativeMember, output
 from expect import eventually
 from mixed_load import MixedLoad, Session
 from switch_steps import (FLAGS, add_again, assert_keeps_etcd_out, copy, finalize, kill, listed, logs, put, refusal, released, switched,
@@ -44,8 +44,9 @@ def test_the_folder_is_the_whole_member(etcd, member):
     shutil.rmtree(folder)
     copy(etcd, "saved", folder)
     assert "belongs to 'm1'" in etcd.run(etcd.binaries / "swiftwaterd", "--data-dir", member.data, "--name=x", "--check-config").stderr
-    member.child = etcd.spawn(member.name, etcd.binaries / "swiftwaterd", "--data-dir", member.data, "--listen", member.endpoint)
-    assert value(member) == "after"
+    native = NativeMember(etcd, "native", "http", "http")
+    native.client_url, native.arguments = member.client_url, ["--data-dir", member.data, "--listen", member.endpoint]
+    assert value(native.start()) == "after"
 
 
 def test_half_a_folder_is_refused(etcd, member):

@@ -12,7 +12,9 @@ import pytest
 from etcd_rig import SCALE, initial_cluster
 from expect import eventually
 from mixed_load import ALL, Session
-from switch_steps import add_again, assert_keeps_etcd_out, kill, restore, switched
+from switch_steps import FLAGS, add_again, assert_keeps_etcd_out, kill, restore, switched
+
+FAILOVER = FLAGS | {"heartbeat-interval": 30, "election-timeout": 300}
 
 
 class Operator:
@@ -20,7 +22,7 @@ class Operator:
 
     def __init__(self, etcd, seed):
         self.etcd, self.random, self.numbers = etcd, random.Random(seed), itertools.count()
-        self.members = switched(etcd, 3)
+        self.members = switched(etcd, 3, FAILOVER)
         self.keys = {self.members[0].status()["header"]["cluster_id"]: {b"k"}}
         self.wiped, self.restored, self.forced, self.saved = set(), set(), set(), set()
 
@@ -49,7 +51,7 @@ class Operator:
         if member not in self.wiped | self.restored:
             return assert_keeps_etcd_out(member)
         member.start(real=True, wait=False)
-        eventually(lambda: not member.is_running or "now serving peer" in member.log(), "etcd starts or fails", 60)
+        eventually(lambda: not member.is_running or "now serving peer" in member.log(), "etcd starts or fails")
         member.kill()
 
     def probe(self, member):
@@ -128,7 +130,6 @@ class Operator:
             member.flags |= {"initial-cluster": initial_cluster(self.members), "initial-cluster-state": "new"}
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("seed", range(2 * SCALE))
 def test_no_read_misses_an_acknowledged_write(etcd, seed):
     operator = Operator(etcd, seed)

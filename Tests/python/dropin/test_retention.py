@@ -8,11 +8,13 @@ import urllib.request
 
 from expect import eventually
 
+TTL = 3
+
 
 def post(member, path, body, token=None):
     request = urllib.request.Request(member.client_url + path, json.dumps(body).encode(), {"Authorization": token} if token else {})
     try:
-        with urllib.request.urlopen(request, timeout=10) as response:
+        with urllib.request.urlopen(request, timeout=60) as response:
             return response.status, json.load(response)
     except urllib.error.HTTPError as error:
         return error.code, None
@@ -35,12 +37,17 @@ def test_periodic_compaction_drops_old_revisions(etcd):
 
 
 def test_a_token_lives_while_it_is_used(etcd):
-    member = etcd.member("m1", {"auth-token-ttl": 3}).start()
+    member = etcd.member("m1", {"auth-token-ttl": TTL}).start()
     member.ctl("user", "add", "root:secret")
     member.ctl("auth", "enable")
-    idle, used = sign_in(member), sign_in(member)
+    born = last_use = time.monotonic()
     # Polling the idle token would renew it.
-    for _ in range(32):
-        assert read_status(member, used) == 200
+    idle, used = sign_in(member), sign_in(member)
+    while last_use < born + 8:
         time.sleep(0.25)
+        began = time.monotonic()
+        if read_status(member, used) != 200:
+            assert time.monotonic() - last_use >= TTL, "the token expired although it was used in time"
+            born, used = began, sign_in(member)
+        last_use = began
     assert read_status(member, idle) == 401

@@ -15,8 +15,6 @@ from rig import PATIENCE, ROOT, Process, Rig, free_ports
 ETCD_BIN = Path(os.environ.get("ETCD_BIN") or ROOT / ".venv-etcd/usr/bin").resolve()
 # Multiplies the amount of data in the tests that load a store.
 SCALE = int(os.environ.get("SWIFTWATER_SCALE", 1))
-# Long enough that a busy machine causes no election. It also makes the shortest lease 5 s.
-PATIENT = {"election-timeout": 3000}
 
 
 def http_get(url, context: ssl.SSLContext | None = None, timeout=PATIENCE):
@@ -38,8 +36,9 @@ class EtcdMember(Process):
         super().__init__(rig, name)
         self.data, self.is_real = rig.directory / f"{name}.etcd", False
         self.client_url, self.peer_url = f"{scheme}://127.0.0.1:{rig.port()}", f"{peer_scheme}://127.0.0.1:{rig.port()}"
-        # Flags of etcdctl, and flags that only Swiftwater gets, unless `flags` has them.
-        self.ctl_flags, self.defaults = [], {}
+        # Flags that only Swiftwater gets, unless `flags` has them.
+        self.defaults = {}
+        self.ctl_flags = []
         self.flags = {
             "name": name, "data-dir": self.data, "listen-client-urls": self.client_url, "advertise-client-urls": self.client_url,
             "listen-peer-urls": self.peer_url, "initial-advertise-peer-urls": self.peer_url, "initial-cluster": f"{name}={self.peer_url}"}
@@ -68,7 +67,8 @@ class EtcdMember(Process):
         return self
 
     def try_ctl(self, *words, **options):
-        return self.rig.run(*self.prefix, ETCD_BIN / "etcdctl", f"--endpoints={self.client_url}", *self.ctl_flags, *words, **options)
+        command = [ETCD_BIN / "etcdctl", f"--endpoints={self.client_url}", "--dial-timeout=30s", "--command-timeout=30s"]
+        return self.rig.run(*self.prefix, *command, *self.ctl_flags, *words, **options)
 
     def ctl(self, *words, **options):
         return output(self.try_ctl(*words, **options))
@@ -78,6 +78,13 @@ class EtcdMember(Process):
 
     def status(self):
         return self.json("endpoint", "status")[0]["Status"]
+
+
+class NativeMember(EtcdMember):
+    """swiftwaterd under its own name, with only its `arguments`."""
+
+    def command(self):
+        return [self.rig.binaries / "swiftwaterd", *self.arguments]
 
 
 def output(done):
@@ -104,6 +111,8 @@ class EtcdRig(Rig):
         """A member that is not started yet, and would found a cluster of one."""
         member = EtcdMember(self, name, scheme, peer_scheme)
         member.flags |= flags or {}
+        # Long enough that a busy machine causes no election. The shortest lease grows with it.
+        member.defaults = {"election-timeout": 3000}
         return member
 
     def founders(self, count=3, flags=None, failover=False, **schemes):
@@ -111,7 +120,8 @@ class EtcdRig(Rig):
         members = [self.member(f"m{i + 1}", flags, **schemes) for i in range(count)]
         for member in members:
             member.flags["initial-cluster"] = initial_cluster(members)
-            member.defaults = {} if failover or count == 1 else dict(PATIENT)
+            if failover:
+                member.defaults = {}
         return members
 
     def start(self, members, real=False):
