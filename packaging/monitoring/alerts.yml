@@ -1,5 +1,5 @@
 # Alerts for Prometheus. They take one job for one cluster, with a name that begins with "swiftwater".
-# docs/operate/monitoring.md says what to do about each. Tests/python/operations/monitoring.py causes each fault.
+# docs/operate/monitoring.md says what to do about each. Tests/python/operations/test_monitoring.py causes each fault.
 groups:
   - name: swiftwater
     rules:

@@ -137,10 +137,16 @@ def test_a_dead_member_and_a_lost_majority_move_their_series(etcd):
 
     frozen.pause()
     reaches(first, "etcd_server_has_leader", 0)
-    write, read = kv.Put.future(pb.PutRequest(key=b"k"), timeout=3), kv.Range.future(pb.RangeRequest(key=b"k"), timeout=3)
-    reaches(first, "etcd_server_proposals_pending", 1)
-    assert write.exception() and read.exception()
-    reaches(first, "etcd_server_proposals_failed_total", 1)
+    writes, read = [], kv.Range.future(pb.RangeRequest(key=b"k"), timeout=60)
+
+    def is_pending():
+        # A write waits only a few seconds for a leader.
+        if not writes or writes[-1].done():
+            writes.append(kv.Put.future(pb.PutRequest(key=b"k"), timeout=60))
+        return scrape(first)("etcd_server_proposals_pending") == 1
+    eventually(is_pending, "a write is pending")
+    assert all(call.exception() for call in [*writes, read])
+    reaches(first, "etcd_server_proposals_failed_total", len(writes))
     reaches(first, "etcd_server_proposals_pending", 0)
     reaches(first, "etcd_server_read_indexes_failed_total", before("etcd_server_read_indexes_failed_total") + 1)
     assert probes(first, "/health", "/readyz") == [503, 503]

@@ -5,8 +5,9 @@ import shutil
 import subprocess
 
 import pytest
-from suites import ROOT
+from rig import ROOT
 
+pytestmark = pytest.mark.suite(quick=True)
 SCRIPTS = {f"DEBIAN/{name}": (ROOT / "packaging/debian-etcd" / name).read_text() for name in ("preinst", "postrm")}
 PURGES_DATA = '#!/bin/sh\n[ "$1" != purge ] || rm -r "${DPKG_ROOT:?}/var/lib/etcd"\n'
 

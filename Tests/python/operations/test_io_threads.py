@@ -1,17 +1,14 @@
-"""`--io-threads`, and a sample of other suites with two of them. `scripts/test --io-threads 2` runs every suite that way."""
+"""`--io-threads`. Half of all suites run with two of them, and `scripts/test --io-threads 2` runs every suite that way."""
 
 import base64
 import concurrent.futures
 import os
 import pathlib
-import subprocess
 
+import grpc
 import pytest
-
-import tls
-from cluster import ROOT, generate_stubs
-
-BINARIES = pathlib.Path(os.environ.get("SWIFTWATER_BIN_DIR", ROOT / ".build/release")).resolve()
+from expect import eventually
+from tls import SecureCluster, curl, get_key, kv_of, refusal, set_key
 
 
 @pytest.fixture(autouse=True)
@@ -26,8 +23,8 @@ def bytes_written(process):
 
 
 @pytest.mark.parametrize("value", ["-1", "65", "two", "1.5", "", "99999999999999999999"])
-def test_a_bad_count_is_refused(value):
-    done = subprocess.run([BINARIES / "swiftwaterd", "--check-config", "--io-threads", value], capture_output=True, text=True)
+def test_a_bad_count_is_refused(rig, value):
+    done = rig.run(rig.binaries / "swiftwaterd", "--check-config", "--io-threads", value)
     assert done.returncode == 64
     assert "--io-threads" in done.stderr and "Unknown option" not in done.stderr
 
@@ -37,14 +34,14 @@ def test_two_cores_get_no_threads_by_default(etcd, monkeypatch):
     member = etcd.member()
     member.prefix = ["taskset", "--cpu-list", ",".join(map(str, sorted(os.sched_getaffinity(0))[:2]))]
     member.start()
-    assert bytes_written(member.process) == {}
+    assert bytes_written(member) == {}
     assert "io_threads" in member.log()
 
 
 @pytest.mark.cluster(members=1, flags=["--io-threads", "3"])
 def test_every_thread_serves_clients(cluster):
     assert "no errors" in cluster.cli("bench", "--seconds", "1", "--clients", "6", "--keys", "10", "--value-size", "20000", "--fill")
-    written = bytes_written(cluster.processes[0])
+    written = bytes_written(cluster[0])
     assert sorted(written) == ["io-1", "io-2", "io-3"]
     assert min(written.values()) > 20_000
     assert cluster.stop() == [0]
@@ -64,23 +61,37 @@ def test_large_ranges_arrive_whole_under_the_name_etcd_and_over_a_unix_socket(et
 
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         assert all(pool.map(lambda limit: read(limit) == values[:limit], [2, 12, 3, 12]))
-    assert sum(bytes_written(member.process).values()) > 29 * 800_000
+    assert sum(bytes_written(member).values()) > 29 * 800_000
 
 
-def test_certificates_count_on_every_thread(tmp_path):
-    certificates = tls.Certificates(BINARIES, tmp_path / "certs")
-    certificates.make("client", "ann")
-    with generate_stubs(), tls.SecureCluster(BINARIES, certificates) as cluster:
-        for endpoint in cluster.endpoints:
-            tls.patiently(lambda at=endpoint: tls.equal(tls.curl(certificates, f"https://{at}/readyz")[0], "ok\n"), 30)
-        for check in (tls.check_clients, tls.check_strangers, tls.check_members_alone_speak_raft, tls.check_dates_and_revocation):
-            check(cluster, certificates)
-        assert all(bytes_written(cluster.processes[0])[name] > 0 for name in ("io-1", "io-2"))
-        assert cluster.stop() == [0, 0, 0]
+def test_certificates_count_on_every_thread():
+    with SecureCluster(members=1) as cluster:
+        certificates, (member,) = cluster.certificates, cluster.members
+        certificates.forge("late", "extendedKeyUsage=clientAuth", ends=-30)
+        certificates.forge("early", "extendedKeyUsage=clientAuth", begins=600)
+        certificates.make("client", "fired")
 
-
-@pytest.mark.parametrize("suite", ["watching", "etcd_compare --requests 1000"])
-def test_another_suite_passes(suite):
-    name, *words = suite.split()
-    done = subprocess.run([ROOT / "scripts/python", name, BINARIES, *words], capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
+        def connections(name):
+            return [cluster.enter_context(certificates.channel(member.endpoint, name)) for _ in range(4)]
+        for channel in connections("ann"):
+            set_key(kv_of(channel), b"k", b"x" * 300_000)
+            assert get_key(kv_of(channel), b"k") == b"x" * 300_000
+            assert channel.unary_unary("/swiftwater.v1.Raft/Hello").future(b"", timeout=60).code() == grpc.StatusCode.PERMISSION_DENIED
+        written = bytes_written(member)
+        assert written["io-1"] > 300_000 and written["io-2"] > 300_000
+        for channel in connections(None):
+            assert refusal(lambda channel=channel: get_key(kv_of(channel), b"k")) == grpc.StatusCode.UNAUTHENTICATED
+        watches = [channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=60) for channel in connections("fired")]
+        for watch in watches:
+            next(watch)
+        certificates.make("revoke", "fired")
+        assert {watch.code() for watch in watches} == {grpc.StatusCode.UNAVAILABLE}
+        for version in ("--http1.1", "--http2"):
+            for name, status in [("ann", "200"), (None, "401"), ("late", "000"), ("early", "000"), ("fired", "000")]:
+                words = [version, "-o", "/dev/null", "-w", "%{http_code}"]
+                assert curl(certificates, f"https://{member.endpoint}/admin/status", *words, name=name)[0] == status, name
+        for reason in ("has expired", "is not yet valid", "is revoked"):
+            series = f'tls_failures_total{{reason="certificate {reason}"}}'
+            eventually(lambda series=series: series in curl(certificates, f"https://{member.endpoint}/metrics")[0], series)
+            eventually(lambda reason=reason: reason in member.log(), reason)
+        assert cluster.stop() == [0]

@@ -13,11 +13,10 @@ import signal
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-from cluster import ROOT, generate_stubs  # noqa: E402
-from expect import equal, true  # noqa: E402
-from upgrade_contents import Contents  # noqa: E402
+from expect import equal, true
+from fleet import Fleet, Writers, until
+from rig import ROOT
+from upgrade_contents import Contents
 
 
 def main():
@@ -28,21 +27,11 @@ def main():
     parser.add_argument("--seconds", type=float, default=0.5, help="how long each member leads each mixture")
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    stubs = generate_stubs()
-    import fleet as fleets
-
+    chosen.old, chosen.new = chosen.old.resolve(), chosen.new.resolve()
     directory = chosen.directory or ROOT / ".build" / "upgrades" / str(time.time_ns() // 1_000_000)
-    try:
-        # Snapshots often, so that newcomers need one.
-        with fleets.Fleet(directory, 3, newcomers=2, more=["--snapshot-after", "4MiB"]) as fleet:
-            upgrade(fleets, fleet, chosen)
-    except (fleets.Wrong, AssertionError) as wrong:
-        print(f"upgrade: WRONG: {wrong}\n0 passed, 1 failed")
-        return 1
-    finally:
-        del stubs
-    print("1 passed, 0 failed")
-    return 0
+    # Snapshots often, so that newcomers need one.
+    with Fleet(flags=["--snapshot-after", "4MiB"], binaries=chosen.new, directory=directory) as fleet:
+        upgrade(fleet, chosen)
 
 
 def versions(fleet, new):
@@ -51,10 +40,10 @@ def versions(fleet, new):
 
 def start(member, binaries):
     member.binaries = binaries
-    member.start(binaries)
+    member.start()
 
 
-def lead_in_turn(fleets, fleet, writers, chosen):
+def lead_in_turn(fleet, writers, chosen):
     """Every voter leads for a while."""
     for member in fleet.running:
         fleet.transfer(member)
@@ -63,37 +52,36 @@ def lead_in_turn(fleets, fleet, writers, chosen):
     print(f"upgrade: each has led: {versions(fleet, chosen.new)} (* the new build), {writers.count} writes", flush=True)
 
 
-def take_snapshots(fleets, fleet, chosen):
+def take_snapshots(fleet):
     """Writes until snapshots have replaced all that is in the members' logs now."""
     last = fleet.wait_for_leader().status().last_log_index
 
     def are_cut():
-        fleets.bench(chosen.new, fleet.wait_for_leader().endpoint, "--clients", 2, "--inflight", 2, "--value-size", 65536, "--keys", 100,
-                     "--reads", 0, "--seconds", 1)
+        fleet.bench("--clients", 2, "--inflight", 2, "--value-size", 65536, "--keys", 100, "--reads", 0, "--seconds", 1,
+                    at=[fleet.wait_for_leader()])
         return all(member.status().first_log_index > last for member in fleet.running)
-    fleets.wait_for("every log is cut", are_cut, seconds=300)
+    until(are_cut, "every log is cut", seconds=300)
 
 
-def join(fleets, fleet, name, binaries, writers, chosen):
+def join(fleet, binaries, writers, chosen):
     """A newcomer that the log alone does not bring up: a snapshot has taken the place of its beginning."""
-    leader = fleet.wait_for_leader()
-    start(fleet[name], binaries)
+    leader, newcomer = fleet.wait_for_leader(), fleet.newcomer()
+    start(newcomer, binaries)
     fleet.wait_for_voters([member.name for member in fleet.running])
-    fleet.wait_until_caught_up(fleet[name])
-    if "snapshot" not in fleet[name].log.read_text(errors="replace"):
-        raise fleets.Wrong(f"{name} came without a snapshot")
+    fleet.wait_until_caught_up(newcomer)
+    true("snapshot" in newcomer.log(), f"{newcomer.name} came without a snapshot")
     writers.wait_for_more(20)
-    print(f"upgrade: {name} has joined with a snapshot from {leader.name}: {versions(fleet, chosen.new)}", flush=True)
+    print(f"upgrade: {newcomer.name} has joined with a snapshot from {leader.name}: {versions(fleet, chosen.new)}", flush=True)
 
 
-def roll(fleets, fleet, members, binaries, writers, chosen):
+def roll(fleet, members, binaries, writers, chosen):
     """Restarts these members with `binaries`. n2 is killed rather than stopped, so the other build also recovers from a crash."""
     for member in members:
-        member.kill() if member.name == "n2" else member.stop()
+        member.kill() if member.name == "n2" else member.shut_down()
         writers.wait_for_more(20)
         start(member, binaries)
         fleet.wait_until_caught_up(member)
-        lead_in_turn(fleets, fleet, writers, chosen)
+        lead_in_turn(fleet, writers, chosen)
 
 
 def expect_refusal(fleet, contents, reason):
@@ -103,56 +91,56 @@ def expect_refusal(fleet, contents, reason):
         true(reason in said, f"{member.name} says: {said}")
 
 
-def finalize(fleets, fleet, contents, chosen):
-    fleet["n3"].stop()
+def finalize(fleet, contents, chosen):
+    fleet["n3"].shut_down()
     expect_refusal(fleet, contents, "n3 is unreachable")
     start(fleet["n3"], chosen.new)
-    fleets.wait_for("status offers to finalize", lambda: "swiftwater upgrade finalize" in contents.ask("status"))
+    until(lambda: "swiftwater upgrade finalize" in contents.ask("status"), "status offers to finalize")
     fleet.transfer(fleet["n1"])
     fleet.wait_until_caught_up(fleet["n3"])
-    fleets.wait_for("a follower finalizes", lambda: contents.ask("upgrade", "finalize", at=fleet["n2"], code=None) == "OK\n")
+    until(lambda: contents.ask("upgrade", "finalize", at=fleet["n2"], code=None) == "OK\n", "a follower finalizes")
 
     def is_finalized(status):
         return status.feature_level == status.supported_feature_level and status.quota_bytes > 0
-    fleets.wait_for("all members are finalized", lambda: all(is_finalized(member.status()) for member in fleet.running))
+    until(lambda: all(is_finalized(member.status()) for member in fleet.running), "all members are finalized")
     equal(contents.json("status")["can_finalize"], False)
 
 
-def upgrade(fleets, fleet, chosen):
+def upgrade(fleet, chosen):
     founders = fleet.members[:3]
     for member in founders:
         start(member, chosen.old)
     fleet.wait_for_leader()
-    writers, contents = fleets.Writers(fleet, rate=50), Contents(fleet, chosen.new)
+    writers, contents = Writers(fleet, rate=50), Contents(fleet, chosen.new)
 
     def phase(name):
         contents.verify()
         contents.add(f"{name}-snapshot")
-        take_snapshots(fleets, fleet, chosen)
+        take_snapshots(fleet)
         contents.add(f"{name}-log")
         writers.verify(fleet.running)
         print(f"upgrade: phase '{name}' has lost nothing", flush=True)
 
     phase("old")
-    roll(fleets, fleet, founders[:2], chosen.new, writers, chosen)
+    roll(fleet, founders[:2], chosen.new, writers, chosen)
     expect_refusal(fleet, contents, "n3 runs an older version")
     fleet.transfer(fleet["n3"])
-    join(fleets, fleet, "n4", chosen.new, writers, chosen)
-    roll(fleets, fleet, founders[2:], chosen.new, writers, chosen)
+    join(fleet, chosen.new, writers, chosen)
+    roll(fleet, founders[2:], chosen.new, writers, chosen)
     phase("new")
     equal(contents.json("status")["can_finalize"], True)
-    join(fleets, fleet, "n5", chosen.old, writers, chosen)
-    roll(fleets, fleet, fleet.members[:4], chosen.old, writers, chosen)
+    join(fleet, chosen.old, writers, chosen)
+    roll(fleet, fleet.members[:4], chosen.old, writers, chosen)
     phase("old-again")
-    roll(fleets, fleet, fleet.members, chosen.new, writers, chosen)
-    finalize(fleets, fleet, contents, chosen)
+    roll(fleet, fleet.members, chosen.new, writers, chosen)
+    finalize(fleet, contents, chosen)
     phase("finalized")
     # The old build must refuse the directory now, and leave it usable.
-    fleet["n1"].stop()
+    fleet["n1"].shut_down()
     start(fleet["n1"], chosen.old)
-    equal(fleet["n1"].process.wait(60), 65)
+    equal(fleet["n1"].wait_for_exit(), 65)
     start(fleet["n1"], chosen.new)
-    roll(fleets, fleet, founders[1:], chosen.new, writers, chosen)
+    roll(fleet, founders[1:], chosen.new, writers, chosen)
     contents.verify()
     writers.stop()
     writers.verify(fleet.running)
@@ -160,11 +148,11 @@ def upgrade(fleets, fleet, chosen):
 
     def same():
         return len({(status.applied_index, status.revision) for status in (member.status() for member in fleet.running)}) == 1
-    fleets.wait_for("all members have applied the same", same)
+    until(same, "all members have applied the same")
     contents.verify_users()
     print(f"upgrade: {writers.count} writes acknowledged, none lost, {writers.repeated} sent again; the slowest took "
           f"{writers.slowest * 1000:.0f} ms")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

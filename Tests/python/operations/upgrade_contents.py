@@ -1,7 +1,6 @@
 """Leases, lists, deletions and users that upgrade.py adds in each phase, and expects in all later ones."""
 
 import json
-import subprocess
 
 from expect import equal, true
 
@@ -13,11 +12,9 @@ class Contents:
 
     def ask(self, *words, at=None, code=0, given=""):
         """All that the command prints. `code` None: any exit code will do."""
-        endpoints = self.fleet.endpoints([at] if at else self.fleet.running)
-        done = subprocess.run([self.program, "--endpoints", endpoints, "--timeout", "60s", *map(str, words)],
-                              input=given, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        true(code in (None, done.returncode), f"{words} ended with {done.returncode}: {done.stdout}")
-        return done.stdout
+        endpoints = ",".join(member.endpoint for member in ([at] if at else self.fleet.running))
+        done = self.fleet.run(self.program, "--endpoints", endpoints, "--timeout", "60s", *words, input=given, status=code)
+        return done.stdout + done.stderr
 
     def json(self, *words, at=None):
         return json.loads(self.ask("--output", "json", *words, at=at))

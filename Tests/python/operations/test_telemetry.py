@@ -1,27 +1,20 @@
-"""What three members tell about themselves: metrics, logs in JSON, and spans, which OpenTelemetry's own messages decode.
-
-    telemetry.py .build/release
-"""
+"""What three members tell about themselves: metrics, logs in JSON, and spans, which OpenTelemetry's own messages decode."""
 
 import http.server
 import json
 import re
 import secrets
 import socket
-import sys
 import threading
 import time
 
 import grpc
 import httpx
-from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
-
-from cluster import Cluster, generate_stubs
+import pytest
 from expect import equal, eventually, true
-from runner import Runner, checks_of
-
-stubs = generate_stubs()
-from member import MIB, Member, fails  # noqa: E402
+from member import MIB, Member, fails
+from members import Cluster
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
 
 def attributes(of):
@@ -50,7 +43,7 @@ class Trace:
         """By member."""
         def found():
             return [(member, span) for member, span in Collector.spans if span.trace_id == self.id]
-        eventually(lambda: len(found()) >= count, f"{count} spans arrive", 30)
+        eventually(lambda: len(found()) >= count, f"{count} spans arrive")
         equal(len(found()), count)
         return dict(found())
 
@@ -58,51 +51,59 @@ class Trace:
 class World(Cluster):
     """n1 leads. n3 traces every request."""
 
-    def __init__(self, binaries):
-        self.collector = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Collector)
-        threading.Thread(target=self.collector.serve_forever, daemon=True).start()
+    def __init__(self):
+        collector = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Collector)
+        threading.Thread(target=collector.serve_forever, args=[0.05], daemon=True).start()
         Collector.is_open.set()
-        super().__init__(binaries)
+        super().__init__(flags=["--log-format", "json", "--trace-endpoint", f"http://127.0.0.1:{collector.server_port}"])
+        self.enter_context(collector)
+        self.callback(collector.shutdown)
+        self.http = self.enter_context(httpx.Client(timeout=30))
+        for member in self.members:
+            member.flags += ["--trace-sample", int(member.name == "n3")]
 
-    def arguments(self, i):
-        return super().arguments(i) + ["--log-format", "json", "--election-timeout", "2s", "--trace-sample", str(int(i == 2)),
-                                       "--trace-endpoint", f"http://127.0.0.1:{self.collector.server_port}"]
-
-    def elect(self):
-        eventually(lambda: all(self.lines(i, "serving") and self.metric(i, "has_quorum") for i in range(3)), "a leader", 60)
-        self.members = [Member(endpoint) for endpoint in self.endpoints]
-        leader = next(i for i in range(3) if self.metric(i, "leader"))
-        if leader != 0:
-            self.post(leader, "/v1/cluster/transfer-leadership", {"name": "n1"}).raise_for_status()
-        eventually(lambda: all(member.status().leader == "n1" for member in self.members), "n1 leads", 30)
+    def start(self):
+        super().start().cli("--timeout", "60s", "transfer-leadership", "n1")
+        eventually(lambda: all(member.status().leader == "n1" for member in self.members), "n1 leads")
+        self.clients = [Member(endpoint) for endpoint in self.endpoints]
+        return self
 
     def post(self, i, path, body, headers=()):
-        return HTTP.post(f"http://{self.endpoints[i]}{path}", json=body, headers=list(headers))
+        return self.http.post(f"http://{self.endpoints[i]}{path}", json=body, headers=list(headers))
 
     def metrics(self, i):
-        return HTTP.get(f"http://{self.endpoints[i]}/metrics").text
+        return self.http.get(f"http://{self.endpoints[i]}/metrics").text
 
     def metric(self, i, series):
         found = re.search(rf"^swiftwater_{re.escape(series)} (\S+)$", self.metrics(i), re.M)
         return float(found[1]) if found else 0
 
     def lines(self, i, words=""):
-        lines = map(json.loads, (self.directory / f"n{i + 1}.log").read_text().split("\n")[:-1])
+        lines = map(json.loads, self[i].log().split("\n")[:-1])
         return [line for line in lines if words in line["message"]]
 
     def ping(self, i, trace):
-        self.members[i].channel.unary_unary("/swiftwater.v1.KV/Ping")(b"", metadata=trace.headers, timeout=30)
+        self.clients[i].channel.unary_unary("/swiftwater.v1.KV/Ping")(b"", metadata=trace.headers, timeout=30)
 
 
-HTTP = httpx.Client(timeout=30)
+@pytest.fixture(scope="module")
+def world():
+    with World() as world:
+        yield world
 
 
-def check_requests_are_counted_and_timed_by_method_and_code(world):
+@pytest.fixture
+def own_world():
+    with World() as world:
+        yield world
+
+
+def test_requests_are_counted_and_timed_by_method_and_code(world):
     began = time.monotonic()
     for _ in range(20):
-        world.members[1].set(b"secret", b"v")
+        world.clients[1].set(b"secret", b"v")
     took = time.monotonic() - began
-    fails(lambda: world.members[1].set(b"secret", bytes(2 * MIB)), grpc.StatusCode.RESOURCE_EXHAUSTED)
+    fails(lambda: world.clients[1].set(b"secret", bytes(2 * MIB)), grpc.StatusCode.RESOURCE_EXHAUSTED)
     sets = '{code="OK",method="/swiftwater.v1.KV/Set"}'
     equal([world.metric(i, f"request_duration_seconds_count{sets}") for i in range(3)], [0, 20, 0])
     true(20 * 20e-6 < world.metric(1, f"request_duration_seconds_sum{sets}") < took, "the member's time lies within the client's")
@@ -112,24 +113,27 @@ def check_requests_are_counted_and_timed_by_method_and_code(world):
         true(world.metric(0, f"{name}_duration_seconds_count") >= least and world.metric(0, f"{name}_duration_seconds_sum") > 0, name)
 
 
-def check_labels_hold_nothing_that_a_client_made_up(world):
-    fails(lambda: world.members[1].raw("/secret.KV/Set", b""), grpc.StatusCode.UNIMPLEMENTED)
+def test_labels_hold_nothing_that_a_client_made_up(world):
+    fails(lambda: world.clients[1].raw("/secret.KV/Set", b""), grpc.StatusCode.UNIMPLEMENTED)
     world.post(1, "/secret", {})
     world.post(1, "/keys/secret", {"type": "PUT", "value": []})
     eventually(lambda: world.metric(1, 'request_duration_seconds_count{code="OK",method="/keys/{key}"}') == 1, "the route is counted")
     true("secret" not in world.metrics(1), "no key and no unknown path")
 
 
-def check_a_watch_is_no_slow_request(world):
-    fails(lambda: world.members[1].raw_stream("/swiftwater.v1.KV/Watch", b"\x0a\x01k", timeout=1), grpc.StatusCode.DEADLINE_EXCEEDED)
+def test_a_watch_is_no_slow_request(world):
+    watch = world.clients[1].channel.unary_stream("/swiftwater.v1.KV/Watch")(b"\x0a\x01k", timeout=60)
+    next(watch)
+    watch.cancel()
     eventually(lambda: "KV/Watch" in world.metrics(1), "it is counted")
     equal(set(re.findall(r"^swiftwater_(\w+)_duration.*KV/Watch", world.metrics(1), re.M)), {"stream"})
 
 
-def check_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(world):
-    n2 = world.members[1]
-    has_io_threads = '"io_threads":0' not in (world.directory / "n1.log").read_text()
-    writes = {"swiftwater.v1.KV/Set": lambda headers: n2.kv.Set(n2.pb.SetRequest(key=b"secret", value=n2.data(b"secret")), metadata=headers),
+def test_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(world):
+    n2 = world.clients[1]
+    has_io_threads = '"io_threads":0' not in world[0].log()
+    request = n2.pb.SetRequest(key=b"secret", value=n2.data(b"secret"))
+    writes = {"swiftwater.v1.KV/Set": lambda headers: n2.kv.Set(request, metadata=headers),
               "POST /keys/{key}": lambda headers: world.post(1, "/keys/secret", {"type": "PUT", "value": []}, headers),
               "POST /v3/kv/put": lambda headers: world.post(1, "/v3/kv/put", {"key": "aw=="}, headers)}
     for name, write in writes.items():
@@ -147,7 +151,7 @@ def check_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(worl
         true(b"secret" not in outer.SerializeToString(), outer)
 
 
-def check_the_caller_decides_what_is_traced_and_else_the_sample(world):
+def test_the_caller_decides_what_is_traced_and_else_the_sample(world):
     unsampled, later = Trace("00-{}-{}-00"), Trace("01-{}-{}-01-more")
     broken = [Trace(form) for form in ("ff-{}-{}-01", "00-{}-0000000000000000-01", "00-{}-{}-01-more", "00-{}-{}-+1", "00-{}")]
     for count, i in enumerate((1, 2), 1):
@@ -158,26 +162,28 @@ def check_the_caller_decides_what_is_traced_and_else_the_sample(world):
     equal([member for member, span in Collector.spans if span.name.endswith("Ping") and not span.parent_span_id], ["n3"] * len(broken))
 
 
-def check_a_collector_that_hangs_or_refuses_costs_only_spans(world):
-    eventually(lambda: world.metric(2, "spans_exported_total") == sum(member == "n3" for member, _ in Collector.spans), "no export is open")
+def test_a_collector_that_hangs_or_refuses_costs_only_spans(world):
+    eventually(lambda: world.metric(2, "spans_exported_total") == sum(member == "n3" for member, _ in Collector.spans),
+               "no export is open")
     Collector.is_open.clear()
     Collector.status = 503
     try:
-        call = world.members[2].channel.unary_unary("/swiftwater.v1.KV/Ping")
+        call = world.clients[2].channel.unary_unary("/swiftwater.v1.KV/Ping")
         for _ in range(50):
             for answer in [call.future(b"", timeout=30) for _ in range(100)]:
                 answer.result()
         true(world.metric(2, "spans_dropped_total") > 0, "the queue has a limit")
     finally:
         Collector.is_open.set()
-    eventually(lambda: world.metric(2, "spans_dropped_total") == 5000, "each lost span is counted", 30)
+    eventually(lambda: world.metric(2, "spans_dropped_total") == 5000, "each lost span is counted")
     eventually(lambda: len(world.lines(2, "HTTP/1.0 503")) > 0, "the log says why")
     Collector.status = 200
     world.ping(2, trace := Trace())
     trace.spans(1)
 
 
-def check_a_repeated_warning_is_said_once_and_a_member_that_stops_tells_the_rest(world):
+def test_a_repeated_warning_is_said_once_and_a_member_that_stops_tells_the_rest(own_world):
+    world = own_world
     host, port = world.endpoints[1].split(":")
     for _ in range(50):
         with socket.create_connection((host, port), timeout=30) as client:
@@ -192,14 +198,3 @@ def check_a_repeated_warning_is_said_once_and_a_member_that_stops_tells_the_rest
     equal((first["level"], first["member"], sum(line["repeated"] for line in counts)), ("warning", "n2", 49))
     true(all(re.fullmatch(r"[-\d]{10}T[:\d]{8}\.\d{3}Z", line["time"]) for line in world.lines(1)), "times have milliseconds")
     true(world.lines(0, "became leader")[0]["term"] >= 1, "a term is a number")
-
-
-if __name__ == "__main__":
-    runner = Runner()
-    with World(sys.argv[1]) as cluster:
-        cluster.elect()
-        for title, check in checks_of(sys.modules[__name__]):
-            runner.check(title, check, cluster)
-        if runner.failures:
-            print(cluster.logs())
-    sys.exit(runner.finish())

@@ -1,8 +1,6 @@
 """A real Prometheus scrapes three members over TLS. Each alert is silent at first, and fires when its fault is caused.
 
-    monitoring.py .build/release
-
-The disk of n3 is a small file system in a namespace of its own. A new alert needs a check here and a line in docs/operate/monitoring.md.
+The disk of n3 is a small file system in a namespace of its own. A new alert needs a test here and a line in docs/operate/monitoring.md.
 """
 
 import contextlib
@@ -12,48 +10,45 @@ import pathlib
 import re
 import resource
 import shutil
-import subprocess
-import sys
 import time
 
 import grpc
 import httpx
+import pytest
+from expect import equal, eventually, true
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.cog.plugins import register_default_plugins
 from grafana_foundation_sdk.models.dashboard import Dashboard
-
-from cluster import ROOT, Cluster, free_ports, generate_stubs
-from expect import equal, true
+from member import MIB, Member
+from members import Cluster
 from prometheus import ALERTS, Prometheus, promtool
-from runner import Runner, checks_of
+from rig import ROOT
+from swiftwater.v1 import fault_pb2, fault_pb2_grpc
+from tls import Certificates
 
-stubs = generate_stubs()
-from member import MIB, Member  # noqa: E402
-from swiftwater.v1 import fault_pb2, fault_pb2_grpc  # noqa: E402
-
+pytestmark = pytest.mark.suite(seconds=90)
 GRAFANA = json.loads((ROOT / "packaging/monitoring/grafana.json").read_text())
 
 
 class World(Cluster):
-    def start(self, i):
-        if i == 0:
-            self.command("certs", "ca")
-            self.command("certs", "client", "prometheus")
-        self.command("certs", "member", f"n{i + 1}", "127.0.0.1")
-        super().start(i)
+    def __init__(self):
+        super().__init__(flags=["--insecure", "--enable-faults", "--quota", "10MiB"])
+        self.certificates = Certificates(self)
+        self.certificates.make("client", "prometheus")
+        for member in self.members:
+            self.certificates.member(member.name)
+            member.flags += [*self.certificates.flags(member.name), "--archive", (self.directory / "archive").as_uri()]
+        mount = 'mkdir -p "$0" && mount -t tmpfs -o size=128m none "$0" && exec "$@"'
+        self["n3"].prefix = ["unshare", "-Urm", "sh", "-c", mount, self["n3"].data]
+        self.prometheus = Prometheus(self).start()
 
-    def arguments(self, i):
-        own = self.directory / f"certs/n{i + 1}"
-        small_disk = ["unshare", "-Urm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs -o size=128m none "$0" && exec "$@"', self.directory / "n3"]
-        return (small_disk if i == 2 else []) + super().arguments(i) + [
-            "--cert", f"{own}.crt", "--key", f"{own}.key", "--ca", own.with_name("ca.crt"), "--insecure", "--enable-faults", "--election-timeout", "1s",
-            "--quota", "10MiB", "--archive", (self.directory / "archive").as_uri()]
-
-    def command(self, *words):
-        subprocess.run([self.binaries / "swiftwater", *words], cwd=self.directory, stdout=subprocess.DEVNULL, check=True)
+    def start(self):
+        super().start().prometheus.wait_until_ready()
+        self.n1 = Member(self.endpoints[0])
+        return self
 
     def lead(self, name):
-        self.command("--endpoints", ",".join(self.endpoints), "--timeout", "30s", "transfer-leadership", name)
+        self.cli("--timeout", "30s", "transfer-leadership", name)
 
     def write(self, size=1, timeout=5):
         """Through n1. Under a fault it may fail: the metrics tell."""
@@ -61,21 +56,17 @@ class World(Cluster):
             self.n1.kv.Set(self.n1.pb.SetRequest(key=b"k", value=self.n1.data(bytes(size))), timeout=timeout)
 
     def until(self, condition, what, doing=None):
-        deadline = time.monotonic() + 60
-        while not condition():
-            true(time.monotonic() < deadline, f"not within a minute: {what}; firing: {[alert['labels'] for alert in self.prometheus.firing()]}")
+        def is_reached():
+            if condition():
+                return True
             (doing or self.write)()
-            time.sleep(0.1)
+        eventually(is_reached, what, pause=0.1)
 
     def fires(self, name, doing=None, **labels):
         self.until(lambda: self.prometheus.fires(name, **labels), f"{name} fires", doing)
 
     def ends(self, name, **labels):
         self.until(lambda: not self.prometheus.fires(name, **labels), f"{name} ends")
-
-    def kill(self, i):
-        self.processes[i].kill()
-        self.processes[i].wait()
 
     @contextlib.contextmanager
     def links(self, i, peers, **fault):
@@ -88,26 +79,38 @@ class World(Cluster):
 
     @contextlib.contextmanager
     def slow_syncs(self, i, seconds):
-        threads = pathlib.Path(f"/proc/{self.processes[i].pid}/task").iterdir()
+        threads = pathlib.Path(f"/proc/{self[i].pid}/task").iterdir()
         thread = next(thread.name for thread in threads if (thread / "comm").read_text() == "disk-log\n")
-        with subprocess.Popen(["strace", "-q", "-o", "/dev/null", "-e", f"inject=fdatasync:delay_enter={seconds}s", "-p", thread]) as tracer:
-            try:
-                yield
-            finally:
-                tracer.kill()
+        tracer = self.spawn("strace", "strace", "-q", "-o", "/dev/null", "-e", f"inject=fdatasync:delay_enter={seconds}s", "-p", thread)
+        try:
+            yield
+        finally:
+            tracer.kill()
 
 
-def check_a_sound_cluster_raises_no_alert(world):
+@pytest.fixture(scope="module")
+def module_world():
+    with World() as world:
+        yield world
+
+
+@pytest.fixture
+def world(module_world):
+    """The module's cluster, led by n1."""
+    module_world.wait_until_ready().lead("n1")
+    return module_world
+
+
+def test_a_sound_cluster_raises_no_alert(world):
     def alerts():
         # The disks of n1 and n2 are this machine's, and may really be almost full.
         return world.prometheus.query('ALERTS unless ALERTS{alertname="SwiftwaterDiskAlmostFull", instance!="n3"}')
     scraped = "count(count_over_time(swiftwater_info[1m]) > 3) == 3"
     world.until(lambda: world.prometheus.query(scraped) and not alerts(), "all members are scraped, and all is quiet")
-    world.lead("n1")
 
 
-def check_promtool_accepts_metrics_and_rules_and_the_manual_names_them_all(world):
-    promtool("check", "rules", "--lint-fatal", ALERTS)
+def test_promtool_accepts_metrics_and_rules_and_the_manual_names_them_all(world):
+    promtool(world, "check", "rules", "--lint-fatal", ALERTS)
     names = re.findall(r"alert: (\w+)", ALERTS.read_text())
     for endpoint in world.endpoints:
         text = httpx.get(f"http://{endpoint}/metrics", timeout=30).text
@@ -116,15 +119,16 @@ def check_promtool_accepts_metrics_and_rules_and_the_manual_names_them_all(world
             true(f"\nswiftwater_{released} " in text, f"{released} is missing")
         # It also objects to etcd's gauges that end in _total.
         gauges = "|".join(re.findall(r"^# TYPE (etcd_\w+)_total gauge", text, re.M))
-        promtool("check", "metrics", text=re.sub(f"({gauges})_total", r"\1", text).replace("waited_microseconds", "waited_seconds"))
+        promtool(world, "check", "metrics",
+                 text=re.sub(f"({gauges})_total", r"\1", text).replace("waited_microseconds", "waited_seconds"))
         names += re.findall(r"^# TYPE (?:swiftwater_)?(\w+)", text, re.M)
     manual = (ROOT / "docs/operate/monitoring.md").read_text() + (ROOT / "docs/reference/metrics.md").read_text()
     equal({name for name in names if f"`{name}`" not in manual}, set())
 
 
-def check_a_certificate_near_its_end_and_few_descriptors(world):
-    world.command("certs", "member", "n2", "127.0.0.1", "--days", "3")
-    process = world.processes[1].pid
+def test_a_certificate_near_its_end_and_few_descriptors(world):
+    world.certificates.make("member", "n2", "127.0.0.1", "--days", "3")
+    process = world[1].pid
     limits = resource.prlimit(process, resource.RLIMIT_NOFILE)
     resource.prlimit(process, resource.RLIMIT_NOFILE, (len(os.listdir(f"/proc/{process}/fd")) * 5 // 4, limits[1]))
     world.fires("FileDescriptorsLow", instance="n2")
@@ -132,13 +136,13 @@ def check_a_certificate_near_its_end_and_few_descriptors(world):
     world.fires("CertificateExpiring", instance="n2")
 
 
-def check_a_slow_network(world):
+def test_a_slow_network(world):
     with world.links(0, ["n2", "n3"], delay_ms=550):
         world.fires("NetworkSlow", instance="n1", peer="n2")
         world.fires("RequestsSlow", instance="n1")
 
 
-def check_a_slow_disk_and_one_that_stands_still(world):
+def test_a_slow_disk_and_one_that_stands_still(world):
     with world.slow_syncs(1, 0.3):
         world.fires("DiskSlow", instance="n2")
     with world.slow_syncs(1, 100):
@@ -148,8 +152,8 @@ def check_a_slow_disk_and_one_that_stands_still(world):
     world.ends("FollowerBehind")
 
 
-def check_a_disk_that_fills_up(world):
-    filler = pathlib.Path(f"/proc/{world.processes[2].pid}/root{world.directory}/n3/filler")
+def test_a_disk_that_fills_up(world):
+    filler = pathlib.Path(f"/proc/{world[2].pid}/root{world.directory}/n3/filler")
     with open(filler, "wb") as file:
         space = os.fstatvfs(file.fileno())
         os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize - MIB)
@@ -159,7 +163,7 @@ def check_a_disk_that_fills_up(world):
     world.ends("DiskFull")
 
 
-def check_a_store_that_reaches_its_quota(world):
+def test_a_store_that_reaches_its_quota(world):
     world.write()
     for number in range(9):
         world.n1.set(b"junk/%d" % number, bytes(MIB))
@@ -167,11 +171,11 @@ def check_a_store_that_reaches_its_quota(world):
     true(not world.prometheus.fires("QuotaFull"), "there is still room")
     world.n1.set(b"junk/last", bytes(MIB))
     world.fires("QuotaFull")
-    world.command("--endpoints", world.endpoints[0], "del", "--prefix", "junk/")
+    world.cli("del", "--prefix", "junk/")
     world.ends("QuotaAlmostFull")
 
 
-def check_an_archive_that_is_away_and_returns_with_a_hole(world):
+def test_an_archive_that_is_away_and_returns_with_a_hole(world):
     archive, away = world.directory / "archive", world.directory / "away"
     world.until(lambda: len(list(archive.glob("*/log/0*"))) > 2 and len(list(archive.glob("*/base/0*"))) > 0, "entries are archived")
     archive.rename(away)
@@ -190,7 +194,7 @@ def check_an_archive_that_is_away_and_returns_with_a_hole(world):
     world.ends("ArchiveBehind")
 
 
-def check_a_member_that_is_cut_off(world):
+def test_a_member_that_is_cut_off(world):
     def hasty():
         world.write(timeout=0.3)
     with world.links(0, ["n2", "n3"], drop_to=True, drop_from=True):
@@ -202,71 +206,56 @@ def check_a_member_that_is_cut_off(world):
     world.ends("PeerUnreachable")
 
 
-def check_leaders_that_change(world):
+def test_leaders_that_change(world):
     world.fires("FrequentLeaderChanges", lambda: [world.lead(name) for name in ("n2", "n1")])
 
 
-def check_a_member_that_crashes_again_and_again(world):
+def test_a_member_that_crashes_again_and_again(world):
     def crash():
         started = 'process_start_time_seconds{instance="n2"}'
-        world.kill(1)
+        world[1].kill()
         killed = time.time()
-        world.restart(1)
+        world[1].start()
         world.until(lambda: world.prometheus.query(f"{started} > {killed - 0.02} < time()"), "the new process is scraped")
     world.fires("Restarting", crash, instance="n2")
 
 
-def check_a_damaged_disk(world):
-    world.kill(1)
+def test_a_damaged_disk(world):
+    world[1].kill()
     (world.directory / "n2/identity").write_bytes(b"damaged")
-    world.restart(1)
+    world[1].start()
     world.fires("DiskDamaged", instance="n2")
 
 
-def check_every_query_of_the_grafana_dashboard_finds_data(world):
+def test_every_query_of_the_grafana_dashboard_finds_data(world):
     for panel in GRAFANA["panels"]:
         for target in panel.get("targets", []):
             query = target["expr"].replace("$job", "swiftwater").replace("$instance", ".*").replace("$__rate_interval", "10m")
             world.until(lambda query=query: any(series["value"][1] != "NaN" for series in world.prometheus.query(query)), query)
 
 
-def check_the_models_of_grafana_know_every_field_of_the_dashboard(_):
+def test_the_models_of_grafana_know_every_field_of_the_dashboard():
     def leaves(value, path=""):
         if not isinstance(value, (dict, list)):
             return {(path, value)}
-        return {leaf for key, part in (value.items() if isinstance(value, dict) else enumerate(value)) for leaf in leaves(part, f"{path}/{key}")}
+        parts = value.items() if isinstance(value, dict) else enumerate(value)
+        return {leaf for key, part in parts for leaf in leaves(part, f"{path}/{key}")}
     register_default_plugins()
     equal(leaves(GRAFANA) - leaves(json.loads(JSONEncoder().encode(Dashboard.from_json(GRAFANA)))), set())
 
 
-def check_members_that_die(world):
-    world.kill(2)
-    world.fires("MemberDown", instance="n3")
-    world.ends("QuorumLost")
-    world.kill(1)
-    world.fires("QuorumLost")
-    world.kill(0)
-    world.fires("MemberDown", instance="n1")
-    true(world.prometheus.fires("QuorumLost"), "it goes on when no member is left to say so")
+def test_members_that_die():
+    with World() as world:
+        world[2].kill()
+        world.fires("MemberDown", instance="n3")
+        world.ends("QuorumLost")
+        world[1].kill()
+        world.fires("QuorumLost")
+        world[0].kill()
+        world.fires("MemberDown", instance="n1")
+        true(world.prometheus.fires("QuorumLost"), "it goes on when no member is left to say so")
 
 
-def check_every_alert_has_fired(world):
-    equal(world.prometheus.unfired, set())
-
-
-def main():
-    runner = Runner()
-    port, *ports = free_ports(4)
-    targets = {f"n{i + 1}": f"127.0.0.1:{port}" for i, port in enumerate(ports)}
-    with World(sys.argv[1], endpoints=list(targets.values())) as world, Prometheus(world.directory, port, targets) as world.prometheus:
-        world.prometheus.wait()
-        world.n1 = Member(world.endpoints[0])
-        for title, check in checks_of(sys.modules[__name__]):
-            runner.check(title, check, world)
-        if runner.failures:
-            print(world.logs())
-    return runner.finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_every_alert_has_a_test_that_makes_it_fire():
+    tested = re.findall(r'^ +world\.fires\("(\w+)"', pathlib.Path(__file__).read_text(), re.M)
+    equal(set(re.findall(r"alert: Swiftwater(\w+)", ALERTS.read_text())), set(tested))

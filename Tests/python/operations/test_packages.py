@@ -1,9 +1,7 @@
-"""Packs the given programs with scripts/package, and uses what is in the packages. scripts/install-test installs a release.
-
-    packages.py .build/release
-"""
+"""Packs the given programs with scripts/package, and uses what is in the packages. scripts/install-test installs a release."""
 
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -11,62 +9,77 @@ import pty
 import re
 import select
 import subprocess
-import sys
-import tempfile
 
+import pytest
 import yaml
-
-from cluster import ROOT, Cluster, free_ports
 from etcd_rig import http_get
 from expect import equal, eventually, true
-from runner import Runner, checks_of
+from rig import ROOT, Rig, free_address, free_ports
 
-BINARIES = pathlib.Path(sys.argv[1]).resolve()
+pytestmark = pytest.mark.suite(slow=True, seconds=90)
 # What is typed, and what Tab makes of its last word.
 COMPLETIONS = [("swiftwater repl", "replace-server"), ("swiftwater --timeout 2s get --ra", "--raw"), ("swiftwater lab par", "partition"),
                ("swiftwater --user lab user pas", "passwd"), ("swiftwater lease kee", "keep-alive"), ("swiftwater --output j", "json"),
                ("swiftwater up --http-b", "--http-base-port"), ("swiftwaterd --initial-c", "--initial-cluster")]
 
 
-def run(*words, code=0, **environment):
-    """Standard output and standard error together."""
-    done = subprocess.run(words, env=os.environ | environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8", timeout=240)
-    true(done.returncode == code, f"{words} ended with {done.returncode}: {done.stdout}")
-    return done.stdout
+class Packages(Rig):
+    def output(self, *words, code=0, **environment):
+        """Standard output and standard error together."""
+        return self.run(*words, env=environment, status=code, capture_output=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                        timeout=240).stdout
+
+    def pack(self, out):
+        self.output(ROOT / "scripts/package", "--programs", self.binaries, "--version", "1.0", "--out", out)
 
 
-def check_packing_twice_gives_the_same_bytes():
-    for out in ["first", "second"]:
-        run(ROOT / "scripts/package", "--programs", BINARIES, "--version", "1.0", "--out", out)
-    run("sh", "-c", "dpkg-deb --extract first/swiftwater_*.deb deb")
+@pytest.fixture(scope="module")
+def packages():
+    """The working directory has the packages in `first`, the Debian package's files in `deb`, and the image's in `bundle`."""
+    with Packages() as rig, contextlib.chdir(rig.directory):
+        rig.pack("first")
+        rig.output("sh", "-c", "dpkg-deb --extract first/swiftwater_*.deb deb")
+        rig.output("sh", "-c", "mkdir layout && tar -C layout -xf first/swiftwater_*.oci.tar")
+        rig.output("umoci", "unpack", "--rootless", "--image", "layout:1.0", "bundle")
+        yield rig
+
+
+@pytest.fixture
+def run(packages):
+    return packages.output
+
+
+def test_packing_twice_gives_the_same_bytes(packages, run):
+    packages.pack("second")
     equal(run("sh", "-c", "cd second && sha256sum --check ../first/SHA256SUMS").count(": OK"), 5)
 
 
-def check_man_pages_render_cleanly_and_name_every_option():
+def test_man_pages_render_cleanly_and_name_every_option(run):
     pages = sorted(pathlib.Path("deb/usr/share/man").glob("*/*"))
     true(len(pages) > 40, f"only {len(pages)} pages")
     for page in pages:
         equal(run("sh", "-c", f"zcat {page} | groff -Kutf8 -man -Tutf8 -ww -z"), "")
-    for command, page in [("swiftwaterd", "man8/swiftwaterd.8"), ("swiftwater", "man1/swiftwater.1"), ("swiftwater up", "man1/swiftwater-up.1")]:
+    for command, page in [("swiftwaterd", "man8/swiftwaterd.8"), ("swiftwater", "man1/swiftwater.1"),
+                          ("swiftwater up", "man1/swiftwater-up.1")]:
         options = re.findall(r"^  (--[\w-]+)", run("sh", "-c", f"deb/usr/bin/{command} --help"), re.M)
         terms = re.findall(r"^\.TP\nfB&(--[\w-]+?)(?: |fR)", run("zcat", f"deb/usr/share/man/{page}.gz").replace("\\", ""), re.M)
         equal(terms, options)
 
 
-def check_bash_completes():
+def test_bash_completes(run):
     for line, wanted in COMPLETIONS:
         name, *rest = line.split()
         script = f". deb/usr/share/bash-completion/completions/{name}; COMP_WORDS=({line}); COMP_CWORD={len(rest)}; _{name}"
         equal(run("bash", "-c", script + '; echo "${COMPREPLY[@]}"'), wanted + "\n")
 
 
-def check_fish_completes():
+def test_fish_completes(run):
     for line, wanted in COMPLETIONS:
         script = f"source deb/usr/share/fish/vendor_completions.d/{line.split()[0]}.fish; complete -C '{line}'"
         equal(run("fish", "--no-config", "-c", script, HOME=os.getcwd()).split("\n")[0].split("\t")[0], wanted)
 
 
-def check_zsh_completes():
+def test_zsh_completes(packages):
     pathlib.Path(".zshrc").write_text("""fpath+=(~/deb/usr/share/zsh/vendor-completions); autoload compinit; compinit -u
         swiftwater swiftwaterd() { echo "<$argv[-1]>" }; PS1='ready '""")
     screen, terminal = pty.openpty()
@@ -77,20 +90,18 @@ def check_zsh_completes():
             seen.extend(os.read(screen, 65536))
         return re.search(pattern.encode(), seen, re.S)
 
-    environment = {"HOME": os.getcwd(), "PATH": os.environ["PATH"], "TERM": "xterm"}
-    with subprocess.Popen(["zsh", "-di"], stdin=terminal, stdout=terminal, stderr=terminal, env=environment, start_new_session=True) as shell:
-        try:
-            eventually(lambda: shows("ready "), "a prompt", 60)
-            for line, wanted in COMPLETIONS:
-                os.write(screen, f"{line}\t\n".encode())
-                eventually(lambda: shows(f"<{wanted}>.*ready "), f"{line} becomes {wanted}", 30)
-        finally:
-            shell.kill()
+    shell = packages.spawn("zsh", "zsh", "-di", env={"HOME": os.getcwd(), "ZDOTDIR": None, "TERM": "xterm"},
+                           stdin=terminal, stdout=terminal, stderr=terminal, start_new_session=True)
+    eventually(lambda: shows("ready "), "a prompt")
+    for line, wanted in COMPLETIONS:
+        os.write(screen, f"{line}\t\n".encode())
+        eventually(functools.partial(shows, f"<{wanted}>.*ready "), f"{line} becomes {wanted}")
+    shell.kill()
 
 
-def check_the_packaged_configuration_is_valid_with_and_without_its_examples():
-    run(BINARIES / "swiftwater", "certs", "ca")
-    run(BINARIES / "swiftwater", "certs", "member", "n1", "n1.example.net")
+def test_the_packaged_configuration_is_valid_with_and_without_its_examples(packages, run):
+    run(packages.binaries / "swiftwater", "certs", "ca")
+    run(packages.binaries / "swiftwater", "certs", "member", "n1", "n1.example.net")
     text = pathlib.Path("deb/etc/swiftwater/swiftwater.yaml").read_text()
     text = text.replace("/etc/swiftwater", "certs").replace("/var/lib/swiftwater", os.getcwd())
     for variant in [text, re.sub(r"^#(?=\w)", "", text, flags=re.M)]:
@@ -98,10 +109,9 @@ def check_the_packaged_configuration_is_valid_with_and_without_its_examples():
         run("deb/usr/bin/swiftwaterd", "--config", "member.yaml", "--check-config")
 
 
-def check_the_image_unpacks_and_accepts_the_settings_of_the_stateful_set():
-    run("sh", "-c", "mkdir layout && tar -C layout -xf first/swiftwater_*.oci.tar && umoci unpack --rootless --image layout:1.0 bundle")
+def test_the_image_unpacks_and_accepts_the_settings_of_the_stateful_set(packages, run):
     for request in ["ca", "member swiftwater-0 swiftwater-0.swiftwater-members"]:
-        run(BINARIES / "swiftwater", "certs", *request.split(), "--dir", "bundle/rootfs/etc/swiftwater")
+        run(packages.binaries / "swiftwater", "certs", *request.split(), "--dir", "bundle/rootfs/etc/swiftwater")
     *_, members = yaml.safe_load_all((ROOT / "packaging/kubernetes/swiftwater.yaml").read_text())
     settings = {each["name"]: each.get("value", "swiftwater-0").replace("$(SWIFTWATER_NAME)", "swiftwater-0")
                 for each in members["spec"]["template"]["spec"]["containers"][0]["env"]}
@@ -109,24 +119,22 @@ def check_the_image_unpacks_and_accepts_the_settings_of_the_stateful_set():
     user = ["--map-root-user"] if os.getuid() else []
     run("unshare", *user, "--root", "bundle/rootfs", "/usr/bin/swiftwaterd", "--check-config", **settings)
     # This loads libcurl, and contacts nothing.
-    s3 = {"SWIFTWATER_ARCHIVE": "s3://b?endpoint=http://127.0.0.1:1", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "s"}
+    s3 = {"SWIFTWATER_ARCHIVE": f"s3://b?endpoint=http://{free_address()}", "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "s"}
     run("unshare", *user, "--root", "bundle/rootfs", "/usr/bin/swiftwaterd", "--check-config", **settings, **s3)
 
 
 @contextlib.contextmanager
-def healthy_etcd(*command, **settings):
+def healthy_etcd(rig, *command, **settings):
     client, peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
     urls = {"ETCD_LISTEN_CLIENT_URLS": client, "ETCD_ADVERTISE_CLIENT_URLS": client, "ETCD_LISTEN_PEER_URLS": peer,
             "ETCD_INITIAL_ADVERTISE_PEER_URLS": peer}
-    with subprocess.Popen(command, env=settings | urls | {"ETCD_LOG_LEVEL": "error"}) as member:
-        try:
-            eventually(lambda: http_get(f"{client}/health")[0] == 200, f"{command} is healthy", 30)
-            yield
-        finally:
-            member.kill()
+    member = rig.spawn("etcd", *command, env=settings | urls | {"ETCD_LOG_LEVEL": "error"})
+    eventually(lambda: http_get(f"{client}/health")[0] == 200, f"{command} is healthy")
+    yield
+    member.kill()
 
 
-def check_the_etcd_image_starts_a_member_as_root_and_both_images_have_etcd():
+def test_the_etcd_image_starts_a_member_as_root_and_both_images_have_etcd(packages, run):
     run("sh", "-c", "mkdir etcd && tar -C etcd -xf first/swiftwater-etcd_*.oci.tar && umoci unpack --rootless --image etcd:1.0 etcd-bundle")
     unshare = ["unshare", *(["--map-root-user"] if os.getuid() else []), "--pid", "--kill-child", "--mount-proc"]
     for bundle, user, command in [("bundle", 7401, "/usr/bin/swiftwaterd"), ("etcd-bundle", 0, "/usr/local/bin/etcd")]:
@@ -137,44 +145,31 @@ def check_the_etcd_image_starts_a_member_as_root_and_both_images_have_etcd():
         settings = dict(entry.split("=", 1) for entry in process["env"])
         for program in ["etcd", "/usr/local/bin/etcd"]:
             equal(run(*inside, program, "--version", **settings)[:13], "etcd Version:")
-    with healthy_etcd(*inside, command, **settings):
+    with healthy_etcd(packages, *inside, command, **settings):
         equal(os.listdir("etcd-bundle/rootfs/var/lib/etcd"), ["default.etcd"])
 
 
-def check_the_etcd_unit_starts_a_member_with_the_user_and_settings_of_debians():
+def test_the_etcd_unit_starts_a_member_with_the_user_and_settings_of_debians(packages, run):
     def service(path):
         pattern = r"^(?:Type|User|ExecStart|EnvironmentFile|Environment=ETCD_\w+)=.*"
         return sorted(re.findall(pattern, pathlib.Path(path).read_text().replace("%p", "etcd"), re.M))
 
     run("sh", "-c", "dpkg-deb --extract first/swiftwater-etcd_*.deb deb")
     equal(service("deb/usr/lib/systemd/system/etcd.service"), service(ROOT / ".venv-etcd/usr/lib/systemd/system/etcd.service"))
-    with healthy_etcd("deb/usr/bin/etcd", ETCD_NAME="Host.example.net", ETCD_DATA_DIR="default"):
+    with healthy_etcd(packages, "deb/usr/bin/etcd", ETCD_NAME="Host.example.net", ETCD_DATA_DIR="default"):
         true(os.listdir("default"), "the data directory is empty")
 
 
-def check_the_nightly_backup_deletes_older_ones_only_after_its_proof():
+@pytest.mark.cluster(members=1)
+def test_the_nightly_backup_deletes_older_ones_only_after_its_proof(run, cluster):
     os.mkdir("backups")
     older = ["swiftwater-2001.backup", "swiftwater-2002.backup"]
     for name in older:
         pathlib.Path("backups", name).touch()
-    with Cluster(BINARIES, members=1) as own:
-        settings = {"PATH": f"{BINARIES}:{os.environ['PATH']}", "SWIFTWATER_ENDPOINTS": own.endpoints[0], "KEEP": "2"}
-        run("swiftwater", "--timeout", "1m", "transaction", "set a 1; set b 2", **settings)
-        run("deb/usr/libexec/swiftwater/backup", "backups", code=64, PROOF_PORT="none", **settings)
-        equal(sorted(os.listdir("backups")), older)
-        said = run("deb/usr/libexec/swiftwater/backup", "backups", PROOF_PORT=str(free_ports(1)[0]), **settings)
+    settings = {"PATH": f"{cluster.binaries}:{os.environ['PATH']}", "SWIFTWATER_ENDPOINTS": cluster.endpoints[0], "KEEP": "2"}
+    run("swiftwater", "--timeout", "1m", "transaction", "set a 1; set b 2", **settings)
+    run("deb/usr/libexec/swiftwater/backup", "backups", code=64, PROOF_PORT="none", **settings)
+    equal(sorted(os.listdir("backups")), older)
+    said = run("deb/usr/libexec/swiftwater/backup", "backups", PROOF_PORT=str(free_ports(1)[0]), **settings)
     true("serves 2 keys" in said, said)
     equal(sorted(os.listdir("backups"))[:-1], older[1:])
-
-
-def main():
-    runner = Runner()
-    with tempfile.TemporaryDirectory(prefix="swiftwater-packages-") as directory:
-        os.chdir(directory)
-        for title, check in checks_of(sys.modules[__name__]):
-            runner.check(title, check)
-    return runner.finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
