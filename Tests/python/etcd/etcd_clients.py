@@ -1,86 +1,34 @@
-"""Clients of etcd that nobody here wrote, unmodified, at the work that they are used for.
+"""Python's gRPC clients of etcd, unmodified, at the work that they are used for.
 
-    etcd_clients.py BINARIES
+    etcd_clients.py etcd3|aetcd ENDPOINT SPACE [PID-OF-THE-LEADER]
 
-Each client uses each member of a cluster, and then writes and watches through a follower while the leader is killed. `etcd` instead of
-BINARIES runs the same against real etcd: that tests this test.
+Their protobuf descriptors clash with ours, so test_etcd_clients.py runs them in a process of their own.
 """
 
 import asyncio
-import json
 import os
-import subprocess
+import signal
 import sys
 import tempfile
-import threading
-import time
 
-# etcd3's messages were compiled long ago: only protobuf's own Python takes them.
-if os.environ.get("PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION") != "python":
-    os.execve(sys.executable, [sys.executable, *sys.argv], os.environ | {"PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": "python"})
-
-import aetcd  # noqa: E402
-import etcd3  # noqa: E402
-
-from cluster import Cluster  # noqa: E402
-from etcd_http_clients import Etcd3gw, Tooz, host_and_port  # noqa: E402
-from etcd_stores import ETCDCTL, Etcd, leader_of, wait_until_ready  # noqa: E402
-from expect import equal, eventually, true  # noqa: E402
-from runner import Runner  # noqa: E402
+from expect import equal, eventually, true
+from rig import PATIENCE
 
 WRITES = 60
 
 
-class Etcdctl:
-    """The command line, 3.5 by default and Debian's 3.4."""
-
-    def __init__(self, program, endpoints):
-        self.program, self.endpoints = program, endpoints
-
-    def start(self, *arguments, **options):
-        return subprocess.Popen([self.program, "--endpoints", self.endpoints, *arguments], text=True, stdout=subprocess.PIPE,
-                                stderr=subprocess.PIPE, env=os.environ | {"ETCDCTL_API": "3"}, **options)
-
-    def __call__(self, *arguments, stdin=None, status=0):
-        process = self.start(*arguments, stdin=subprocess.PIPE)
-        out, error = process.communicate(stdin, timeout=60)
-        true(process.returncode == status, f"etcdctl {' '.join(arguments)}: status {process.returncode}: {out}{error}")
-        return out
-
-    def put(self, key, value):
-        self("put", key, value)
-
-    def get(self, key):
-        return self("get", key, "--print-value-only").rstrip("\n")
-
-    def use(self, space):
-        self.put(f"{space}/a", "1")
-        equal(self.get(f"{space}/a"), "1")
-        equal(self("txn", stdin=f'value("{space}/a") = "1"\n\nput {space}/b 2\nget {space}/a\n\nget {space}/b\n\n'),
-              f"SUCCESS\n\nOK\n\n{space}/a\n1\n")
-        equal(self("get", "--prefix", space, "--keys-only", "--order=DESCEND").split(), [f"{space}/b", f"{space}/a"])
-        watch = self.start("watch", "--prefix", space, "--rev=1", "--prev-kv")
-        lease = self("lease", "grant", "100").split()[1]
-        self("put", f"{space}/c", "3", f"--lease={lease}")
-        true(f"attached keys([{space}/c])" in self("lease", "timetolive", lease, "--keys"), "the lease has its key")
-        self("lease", "revoke", lease)
-        told = [line for line in iter(watch.stdout.readline, f"{space}/c\n") if line.strip()]
-        watch.terminate()
-        equal(told[:3], ["PUT\n", f"{space}/a\n", "1\n"])
-        equal(self("lock", f"{space}/lock", "echo", "held"), "held\n")
-        equal(self("del", "--prefix", space), "2\n")
-        members = json.loads(self("member", "list", "-w", "json"))["members"]
-        equal(len(members), 3)
-        with tempfile.TemporaryDirectory() as directory:
-            self("snapshot", "save", f"{directory}/snapshot")
-            true(os.path.getsize(f"{directory}/snapshot") > 0, "the snapshot is not empty")
+def host_and_port(endpoint):
+    host, port = endpoint.rsplit(":", 1)
+    return {"host": host, "port": int(port)}
 
 
 class Etcd3:
     """python-etcd3: over gRPC, with threads."""
 
     def __init__(self, endpoint):
-        self.client = etcd3.client(**host_and_port(endpoint), timeout=10)
+        import etcd3
+        self.compacted = etcd3.exceptions.RevisionCompactedError
+        self.client = etcd3.client(**host_and_port(endpoint), timeout=PATIENCE)
 
     def put(self, key, value):
         self.client.put(key, value)
@@ -108,7 +56,7 @@ class Etcd3:
         lock, other = client.lock(f"{space}/lock", ttl=60), client.lock(f"{space}/lock", ttl=60)
         with lock:
             equal(other.acquire(timeout=1), False)
-        equal(other.acquire(timeout=10), True)
+        equal(other.acquire(timeout=PATIENCE), True)
         other.release()
         equal(len(list(client.members)), 3)
         true(client.status().leader.name, "the status names the leader")
@@ -121,7 +69,7 @@ class Etcd3:
         try:
             next(events)
             raise AssertionError("a compacted revision was watched")
-        except etcd3.exceptions.RevisionCompactedError as error:
+        except self.compacted as error:
             equal(error.compacted_revision, revision)
         client.delete_prefix(space)
 
@@ -130,17 +78,18 @@ class Aetcd:
     """aetcd: over gRPC, with asyncio."""
 
     def __init__(self, endpoint):
-        self.endpoint = host_and_port(endpoint)
+        import aetcd
+        self.connect = lambda: aetcd.Client(**host_and_port(endpoint), timeout=PATIENCE)
 
     def put(self, key, value):
         async def put():
-            async with aetcd.Client(**self.endpoint, timeout=10) as client:
+            async with self.connect() as client:
                 await client.put(key.encode(), value.encode())
         asyncio.run(put())
 
     def get(self, key):
         async def get():
-            async with aetcd.Client(**self.endpoint, timeout=10) as client:
+            async with self.connect() as client:
                 return (await client.get(key.encode())).value.decode()
         return asyncio.run(get())
 
@@ -148,7 +97,7 @@ class Aetcd:
         asyncio.run(self.used(space.encode()))
 
     async def used(self, space):
-        async with aetcd.Client(**self.endpoint, timeout=10) as client:
+        async with self.connect() as client:
             watch = await client.watch_prefix(space + b"/", prev_kv=True)
             await client.put(space + b"/a", b"1")
             equal(await client.replace(space + b"/a", b"1", b"2"), True)
@@ -174,42 +123,23 @@ class Aetcd:
             equal(len([member async for member in client.members()]), 3)
 
 
-def write_on(cluster, make, space):
+def write_on(client, space, leader):
     """Writes through a follower, one after the other, while the leader is killed: each that was acknowledged is there."""
-    leader = leader_of(cluster)
-    client = make(cluster.endpoints[(leader + 1) % 3])
     for number in range(WRITES):
+        def put(number=number):
+            client.put(f"{space}/{number}", f"value {number}")
+            return True
+
         if number == WRITES // 3:
-            cluster.processes[leader].kill()
-            cluster.processes[leader].wait()
-        until = time.monotonic() + 30
-        while True:
-            try:
-                client.put(f"{space}/{number}", f"value {number}")
-                break
-            except Exception as error:  # noqa: BLE001: each client has its own errors
-                true(time.monotonic() < until, f"no write for 30 s: {error!r}")
-                time.sleep(0.1)
+            os.kill(leader, signal.SIGKILL)
+        # Each client has its own errors.
+        eventually(put, "the write is acknowledged", pause=0.1, ignoring=Exception)
     equal([client.get(f"{space}/{number}") for number in range(WRITES)], [f"value {number}" for number in range(WRITES)])
-    cluster.restart(leader)
-    wait_until_ready(cluster.endpoints[leader])
 
 
-def main():
-    clients = {"etcdctl": lambda endpoint: Etcdctl(ETCDCTL, endpoint), "etcd3": Etcd3, "aetcd": Aetcd, "etcd3gw": Etcd3gw, "tooz": Tooz}
-    wanted = sys.argv[2].split(",") if len(sys.argv) > 2 else list(clients)
-    runner = Runner()
-    with (Etcd(3) if sys.argv[1] == "etcd" else Cluster(sys.argv[1])) as cluster:
-        for endpoint in cluster.endpoints:
-            wait_until_ready(endpoint)
-        for name in wanted:
-            for i, endpoint in enumerate(cluster.endpoints):
-                runner.check(f"{name} uses member {i + 1}", lambda: clients[name](endpoint).use(f"{name}{i}"))
-            runner.check(f"{name} writes on while the leader is killed", write_on, cluster, clients[name], name)
-        if runner.failures:
-            print(cluster.logs())
-    return runner.finish()
+def work(client, space, leader=None):
+    return write_on(client, space, int(leader)) if leader else client.use(space)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    work({"etcd3": Etcd3, "aetcd": Aetcd}[sys.argv[1]](sys.argv[2]), *sys.argv[3:])

@@ -4,7 +4,7 @@
 
 Requests come in stretches. Each begins with an empty store and goes to one member, the next one to another member. Where two answers
 differ, the stretch is played again with ever fewer requests, until only those are left that the difference needs. Several pairs of
-stores play at the same time. `etcd` instead of BINARIES compares etcd with itself: that tests this test.
+stores play at the same time. AGAINST=etcd compares etcd with itself: that tests this test.
 """
 
 import argparse
@@ -16,16 +16,14 @@ import multiprocessing
 import os
 import signal
 import sys
-import tempfile
 import time
+from unittest import mock
 
-import grpc
-from google.protobuf import text_format
-
-from cluster import Cluster, free_ports
+from etcd import rpc_pb2
 from etcd_player import Store
 from etcd_requests import Requests
-from etcd_stores import Etcd, etcd_stubs, is_before_3_6, wait_until_ready
+from etcd_stores import Etcd, store_under_test
+from google.protobuf import text_format
 
 STRETCH = 1000
 # They change nothing: several are asked at the same time.
@@ -38,7 +36,8 @@ Difference = collections.namedtuple("Difference", "place call theirs ours")
 def batches(requests):
     """Reads that follow one another go together, and all else alone."""
     for are_reads, group in itertools.groupby(requests, lambda one: one[1] in READS):
-        yield from [list(group)] if are_reads else ([one] for one in group)
+        run = list(group)
+        yield from [run] if are_reads else ([one] for one in run)
 
 
 def differ_in_order_of_checks(theirs, ours):
@@ -49,23 +48,11 @@ def differ_in_order_of_checks(theirs, ours):
 class Comparison:
     """Two stores, each with one member or more, that get the same requests."""
 
-    def __init__(self, theirs, ours):
-        self.rpc, stubs = etcd_stubs()
-        self.is_old = is_before_3_6()
-        self.stores = [[Store(self.rpc, stubs, endpoint) for endpoint in endpoints] for endpoints in (theirs, ours)]
+    def __init__(self, theirs, ours, is_old):
+        self.rpc, self.is_old = rpc_pb2, is_old
+        self.stores = [[Store(endpoint) for endpoint in endpoints] for endpoints in (theirs, ours)]
 
-    async def play(self, *stretch):
-        """As `play_once`. A store that has no leader for a moment proves nothing: the stretch begins again."""
-        for chance in range(10):
-            try:
-                return await self.play_once(*stretch)
-            except (ConnectionError, grpc.RpcError) as error:
-                print(f"seed {stretch[0]} breaks off: {error}", flush=True)
-                if chance == 9:
-                    raise
-                await asyncio.sleep(5)
-
-    async def play_once(self, seed, keep=None, patience=120):
+    async def play(self, seed, keep=None, patience=120):
         """The first difference between the answers to a stretch's requests, or to those of them whose places are in `keep`."""
         stores = [members[seed % len(members)] for members in self.stores]
 
@@ -80,7 +67,7 @@ class Comparison:
 
         revisions = await both(lambda store: store.empty())
         base = compacted = max(revisions) + 2
-        await asyncio.gather(*(store.advance(revision, base) for store, revision in zip(stores, revisions)))
+        await asyncio.gather(*(store.advance(revision, base) for store, revision in zip(stores, revisions, strict=True)))
         requests = [(place, *one) for place, one in enumerate(Requests(self.rpc, seed, base, STRETCH).list)]
         for batch in batches(requests if keep is None else [requests[place] for place in keep]):
             place, call, request = batch[0]
@@ -92,10 +79,10 @@ class Comparison:
                 # Of the compacted revision itself etcd tells neither deletions nor previous values, and ours does.
                 request.create_request.start_revision += 1
             if call == "Watch":
-                answers = [[answer] for answer in await both(lambda store: store.watches.ask(request, patience))]
+                answers = [[answer] for answer in await both(lambda store, request=request: store.watches.ask(request, patience))]
             else:
-                answers = await both(lambda store: store.ask(*(one[1:] for one in batch)))
-            for (place, call, _), theirs, ours in zip(batch, *answers):
+                answers = await both(lambda store, batch=batch: store.ask(*(one[1:] for one in batch)))
+            for (place, call, _), theirs, ours in zip(batch, *answers, strict=True):
                 if theirs != ours and not (self.is_old and call == "Txn" and differ_in_order_of_checks(theirs, ours)):
                     return Difference(place, call, theirs, ours)
             if call == "Compact" and not isinstance(theirs, str):
@@ -134,7 +121,7 @@ class Comparison:
         difference = await self.play(seed)
         if not difference:
             return True
-        print(f"FAIL  seed {seed}, member {seed % len(self.stores[1]) + 1}, request {difference.place}\n{self.shown(difference)}", flush=True)
+        print(f"seed {seed}, member {seed % len(self.stores[1]) + 1}, request {difference.place}\n{self.shown(difference)}", flush=True)
         keep, difference = await self.shrink(seed, difference)
         requests = Requests(self.rpc, seed, 1, STRETCH).list
         lines = [f"      {requests[place][0]:12} {short(requests[place][1])}" for place in keep[-50:]]
@@ -153,6 +140,18 @@ class Comparison:
 def short(message):
     text = message if isinstance(message, str) else text_format.MessageToString(message, as_one_line=True)
     return text if len(text) < 300 else f"{text[:300]}…"
+
+
+@contextlib.contextmanager
+def pair(binaries=None):
+    """Starts both stores, and yields the arguments of their Comparison."""
+    # Durability is not what is compared.
+    with mock.patch("tempfile.tempdir", "/dev/shm" if os.access("/dev/shm", os.W_OK) else None):
+        theirs, ours = Etcd(1, ["--unsafe-no-fsync"], binaries=binaries), store_under_test(binaries=binaries)
+    # With one request at a time etcd takes a fifth less processor time on one thread.
+    theirs[0].env["GOMAXPROCS"] = 1
+    with theirs, ours:
+        yield theirs.endpoints, ours.endpoints, theirs.is_before_3_6()
 
 
 comparison = loop = None
@@ -180,28 +179,12 @@ def main():
     options = parser.parse_args()
     # Ends the stores too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    # With one request at a time etcd takes a fifth less processor time on one thread.
-    os.environ["GOMAXPROCS"] = "1"
-    # Durability is not what is compared.
-    fast = ["--unsafe-no-fsync"]
-    if os.access("/dev/shm", os.W_OK):
-        tempfile.tempdir = "/dev/shm"
     began, passed, failed = time.monotonic(), 0, 0
     processes = multiprocessing.get_context("spawn")
     endpoints = processes.Queue()
     with contextlib.ExitStack() as stack:
-        pairs, ports = [], free_ports(5 * options.pairs)
-        while ports:
-            theirs = stack.enter_context(Etcd(1, fast, ports=ports[:2]))
-            ours = stack.enter_context(
-                Etcd(1, fast, ports=ports[2:4]) if options.binaries == "etcd"
-                else Cluster(options.binaries, endpoints=[f"127.0.0.1:{port}" for port in ports[2:5]]))
-            pairs.append((theirs.endpoints, ours.endpoints))
-            del ports[:5]
-        for pair in pairs:
-            for endpoint in itertools.chain(*pair):
-                wait_until_ready(endpoint)
-            endpoints.put(pair)
+        for _ in range(options.pairs):
+            endpoints.put(stack.enter_context(pair(options.binaries)))
         pool = stack.enter_context(processes.Pool(options.pairs, begin, [endpoints]))
         for same in pool.imap_unordered(compare, range(options.seed, options.seed + -(-options.requests // STRETCH))):
             passed, failed = passed + same, failed + (not same)
@@ -210,8 +193,7 @@ def main():
             if failed == options.failures:
                 break
     seconds = time.monotonic() - began
-    print(f"\n{(passed + failed) * STRETCH} requests in {seconds:.0f} s; each {STRETCH} are a test")
-    print(f"{passed} passed, {failed} failed", flush=True)
+    print(f"{(passed + failed) * STRETCH} requests in {seconds:.0f} s; {failed} stretches of {STRETCH} differ")
     return 1 if failed else 0
 
 

@@ -3,8 +3,9 @@
 import asyncio
 
 import grpc
+from etcd import rpc_pb2 as rpc
+from etcd import rpc_pb2_grpc as stubs
 from google.protobuf.message_factory import GetMessageClass
-
 from http2 import Channel, request_headers
 
 ALL = {"key": b"\0", "range_end": b"\0"}
@@ -29,7 +30,7 @@ def comparable(call, answer):
 class Store:
     """A member of etcd or of ours, with a connection for calls and one for watches."""
 
-    def __init__(self, rpc, stubs, endpoint):
+    def __init__(self, endpoint):
         self.rpc, self.endpoint, self.channel, self.watches = rpc, endpoint, None, None
         self.watch = stubs.WatchStub(grpc.aio.insecure_channel(endpoint, [("grpc.max_receive_message_length", -1)]))
         self.methods = {
@@ -39,7 +40,7 @@ class Store:
     async def ask(self, *questions):
         """The answers to questions of the same time, pairs of a call and a request: messages, or errors as text."""
         answers = await self.channel.call([(self.methods[call][0], request.SerializeToString()) for call, request in questions])
-        return [self.comparable(call, answer) for (call, _), answer in zip(questions, answers)]
+        return [self.comparable(call, answer) for (call, _), answer in zip(questions, answers, strict=True)]
 
     def comparable(self, call, answer):
         if isinstance(answer, bytes):

@@ -3,7 +3,7 @@ docs/reference/etcd.md explains.
 
     etcdctl_compare.py BINARIES [--table]
 
-Both clusters are new and have three members. `--table` only prints what is compared. `etcd` instead of BINARIES compares
+Both clusters are new and have three members. `--table` only prints what is compared. AGAINST=etcd compares
 etcd with itself: that tests this test. It needs etcd and etcdctl 3.6: `ETCD` and `ETCDCTL` name them.
 """
 
@@ -12,16 +12,12 @@ import re
 import shlex
 import subprocess
 import sys
-import tempfile
 
-from cluster import Cluster
-from etcd_stores import ETCDCTL, Etcd, leader_of, wait_until_ready
-from expect import equal
-from runner import Runner
+from etcd_stores import ETCDCTL, Etcd, store_under_test
 
 # What differs, with the reason: lines of the script, or whole commands that are not in it.
 DIFFERENT = {
-    "auth": "compared in `users.py`", "user": "compared in `users.py`", "role": "compared in `users.py`",
+    "auth": "compared in `test_users`", "user": "compared in `test_users`", "role": "compared in `test_users`",
     "completion": "asks no server", "downgrade": "refused: no etcd reads our files",
     "check": "loads the cluster for a minute: run by hand",
 }
@@ -29,7 +25,7 @@ DIFFERENT = {
 # What no two clusters have in common: ids (members are listed by them), addresses, times, sizes, places in the log, and the widths
 # of tables that hold them.
 NAMES = [
-    (r'(?m)^\{"level":.*\n', ""), (r"(http://)?127\.0\.0\.1:\d+", "ADDRESS"), (r"/tmp/\w+", "DIRECTORY"), (r"\bn[1-4]\b", "NAME"),
+    (r'(?m)^\{"level":.*\n', ""), (r"(http://)?127\.0\.0\.1:\d+", "ADDRESS"), (r"/tmp/[\w-]+", "DIRECTORY"), (r"\bn[1-4]\b", "NAME"),
     (r"\b[0-9a-f]{14,16}\b|(?<=mutex/)\w+|(?<=office/)\w+", "ID"), (r'("(ID|id)":)\d+', r"\1ID"), (r"\b3\.[56]\.\d+", "VERSION"),
     (r"\b\d{17,20}\b", "ID"), (r"\b\d+(\.\d+)?(µs|ms|s)\b", "TIME"), (r'"took":"[^"]*"', "TIME"),
     (r'("(raft_?\w*|hash|dbSize\w*)":)\d+', r"\1N"), (r'("RaftTerm" : )\d+', r"\1N"), (r"\b\d+(\.\d+)? [kMG]?B\b", "SIZE"),
@@ -126,10 +122,7 @@ class Session:
 
     def __init__(self, cluster):
         self.cluster = cluster
-        for endpoint in cluster.endpoints:
-            wait_until_ready(endpoint)
-        self.directory = tempfile.TemporaryDirectory()
-        self.known = {"directory": self.directory.name, "endpoint": cluster.endpoints[0], "added": "1234"}
+        self.known = {"directory": cluster.directory, "endpoint": cluster.endpoints[0], "added": "1234"}
 
     def run(self, line):
         """What a line of the script prints, and how it ends. `~`: it goes on until it is stopped."""
@@ -141,7 +134,7 @@ class Session:
         command = [ETCDCTL, "--endpoints", endpoint, *arguments]
         if line.startswith("~"):
             command = ["timeout", "--signal=INT", "2", *command]
-        done = subprocess.run(command, input=given.encode().decode("unicode_escape"), capture_output=True, text=True)
+        done = self.cluster.run(*command, input=given.encode().decode("unicode_escape"))
         if found := re.search(r"lease (\w{16}) granted", done.stdout):
             self.known["lease"] = found[1]
         if found := re.search(r"Member +(\w+) added", done.stdout):
@@ -153,11 +146,10 @@ class Session:
 
     def find_leader(self):
         """The leader's endpoint; keeps the id of a follower."""
-        leader = leader_of(self.cluster)
-        follower = [ETCDCTL, "--endpoints", self.cluster.endpoints[leader - 1], "endpoint", "status"]
-        status = subprocess.run(follower, capture_output=True, text=True)
-        self.known["follower"] = status.stdout.split(", ")[1]
-        return self.cluster.endpoints[leader]
+        leader = self.cluster.leader()
+        follower = next(member for member in self.cluster.members if member is not leader)
+        self.known["follower"] = self.cluster.run(ETCDCTL, "--endpoints", follower.endpoint, "endpoint", "status").stdout.split(", ")[1]
+        return leader.endpoint
 
 
 def table():
@@ -182,18 +174,21 @@ def main():
     parser.add_argument("binaries")
     parser.add_argument("--table", action="store_true")
     options = parser.parse_args()
+    # It fails unless every command is compared or has a reason not to be.
+    rows = table()
     if options.table:
-        print(table())
+        print(rows)
         return 0
-    runner = Runner()
-    runner.check("every etcdctl command is compared or has a reason not to be", table)
-    with Etcd(3) as etcd, (Etcd(3) if options.binaries == "etcd" else Cluster(options.binaries)) as cluster:
+    differences = 0
+    with Etcd(3, binaries=options.binaries) as etcd, store_under_test(binaries=options.binaries) as cluster:
         theirs, ours = Session(etcd), Session(cluster)
         for line in SCRIPT.strip().splitlines():
             wanted, found = theirs.run(line), ours.run(line)
-            if line not in DIFFERENT:
-                runner.check(f"etcdctl {line}", equal, found, wanted)
-    return runner.finish()
+            if line not in DIFFERENT and found != wanted:
+                differences += 1
+                print(f"etcdctl {line}\n  etcd:       {wanted!r}\n  Swiftwater: {found!r}")
+    print(f"{differences} commands differ")
+    return 1 if differences else 0
 
 
 if __name__ == "__main__":

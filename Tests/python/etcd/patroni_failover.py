@@ -3,37 +3,34 @@
     patroni_failover.py BINARIES
 
 Kills the primary, then Swiftwater's leader, then both at once. There must never be two primaries, and a new one within Patroni's TTL.
-`etcd` instead of BINARIES runs the same with real etcd. scripts/patroni installs what this needs.
+AGAINST=etcd runs the same with real etcd. scripts/patroni installs what this needs.
 """
 
 import json
 import os
 import pathlib
 import pwd
-import shutil
 import signal
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-from cluster import Cluster, free_ports
-from etcd_stores import Etcd, leader_of, wait_until_ready
+from etcd_stores import store_under_test
 from expect import eventually, true
-from runner import Runner
+from rig import Process, Rig, free_ports
 
 TTL = 20
 # A server must take the new role, which is not part of the TTL.
 PROMOTION = 5
 
 
-class Node:
+class Node(Process):
     """A PostgreSQL server with its Patroni."""
 
-    def __init__(self, number, endpoints, directory, ports):
-        self.name, self.port, self.process = f"p{number}", ports[0], None
-        self.home = directory / self.name
+    def __init__(self, rig, name, endpoints):
+        self.home, ports = rig.directory / name, free_ports(2)
+        super().__init__(rig, name, "/usr/bin/patroni", self.home / "patroni.json")
+        self.port = ports[0]
         self.home.mkdir()
         login = {"username": "postgres", "password": "secret"}
         address, programs = f"127.0.0.1:{self.port}", sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))[-1]
@@ -50,46 +47,47 @@ class Node:
     def start(self):
         # A group of its own: the whole node dies at once, as a machine does. PostgreSQL refuses to be run by root.
         user = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.getuid() == 0 else {}
-        with open(self.home / "log", "ab") as log:
-            self.process = subprocess.Popen(["/usr/bin/patroni", self.home / "patroni.json"], cwd=self.home,
-                                            stdout=log, stderr=log, start_new_session=True, **user)
+        return super().start(cwd=self.home, start_new_session=True, **user)
 
     def kill(self):
         """SIGKILL to Patroni and to the server, whose processes end with it."""
+        if not self.is_running:
+            return
         pid_file = self.home / "data/postmaster.pid"
         if pid_file.exists():
             os.kill(int(pid_file.read_text().split()[0]), signal.SIGKILL)
-        os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
+        os.killpg(self.pid, signal.SIGKILL)
+        self.wait_for_exit()
 
     def ask(self, query):
         """The first line that the server answers, None when it does not."""
         command = ["psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-Atqc", query]
-        told = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"PGCONNECT_TIMEOUT": "2"})
+        told = self.rig.run(*command, env={"PGCONNECT_TIMEOUT": 2})
         return told.stdout.split("\n")[0] if told.returncode == 0 else None
 
     def leads(self):
         return self.ask("select pg_is_in_recovery()") == "f"
 
 
-class Servers:
-    def __init__(self, endpoints):
-        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="patroni-"))
-        ports = free_ports(6)
-        self.nodes = [Node(number, endpoints, self.directory, ports[2 * number:]) for number in range(3)]
+class Servers(Rig):
+    def __init__(self, cluster):
+        super().__init__(cluster.binaries)
+        self.nodes = [Node(self, f"p{number}", cluster.endpoints) for number in range(3)]
         if os.getuid() == 0:
             owner = pwd.getpwnam("postgres")
             for path in [self.directory, *self.directory.rglob("*")]:
                 os.chown(path, owner.pw_uid, owner.pw_gid)
-        self.two, self.watching = None, True
+        self.two, self.is_over = None, threading.Event()
         for node in self.nodes:
             node.start()
         self.watcher = threading.Thread(target=self.watch)
         self.watcher.start()
+        self.callback(self.watcher.join)
+        self.callback(self.is_over.set)
 
     def watch(self):
         """Notes when there are two primaries: the first one led before and after the second one was asked."""
-        while self.watching:
+        while not self.is_over.is_set():
             first = self.primary()
             for other in self.nodes:
                 if first and other is not first and other.leads() and first.leads():
@@ -104,26 +102,14 @@ class Servers:
         primary = self.primary()
         return primary is not None and primary.ask("select count(*) from pg_stat_replication where state = 'streaming'") == "2"
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.watching = False
-        self.watcher.join()
-        for node in self.nodes:
-            if node.process.poll() is None:
-                node.kill()
-        shutil.rmtree(self.directory, ignore_errors=True)
-
 
 def fail_over(servers, cluster, kill_primary, kill_leader):
     """Kills what is to be killed, waits for a primary that takes writes, and starts all again."""
     eventually(servers.healthy, "a primary and two that follow it", 120)
-    old, leader = servers.primary(), leader_of(cluster)
+    old, leader = servers.primary(), cluster.leader()
     began = time.monotonic()
     if kill_leader:
-        cluster.processes[leader].kill()
-        cluster.processes[leader].wait()
+        leader.kill()
     if kill_primary:
         old.kill()
 
@@ -138,7 +124,7 @@ def fail_over(servers, cluster, kill_primary, kill_leader):
             # Longer than the primary could stay one without its key.
             time.sleep(TTL + PROMOTION)
             true(servers.primary() is old, "the primary stays when the store's leader dies")
-        cluster.restart(leader)
+        leader.start()
     if kill_primary:
         old.start()
     eventually(servers.healthy, "all are back", 120)
@@ -146,19 +132,11 @@ def fail_over(servers, cluster, kill_primary, kill_leader):
 
 
 def main():
-    runner = Runner()
-    with (Etcd(3) if sys.argv[1] == "etcd" else Cluster(sys.argv[1])) as cluster:
-        for endpoint in cluster.endpoints:
-            wait_until_ready(endpoint)
-        with Servers(cluster.endpoints) as servers:
-            runner.check("the primary dies", fail_over, servers, cluster, True, False)
-            runner.check("the store's leader dies", fail_over, servers, cluster, False, True)
-            runner.check("both die at once", fail_over, servers, cluster, True, True)
-            if runner.failures:
-                for node in servers.nodes:
-                    print(f"--- {node.name}\n{(node.home / 'log').read_text()[-3000:]}")
-    return runner.finish()
+    with store_under_test(failover=True, binaries=sys.argv[1]) as cluster, Servers(cluster) as servers:
+        for title, *victims in [("the primary dies", True, False), ("the store's leader dies", False, True), ("both die", True, True)]:
+            print(title, flush=True)
+            fail_over(servers, cluster, *victims)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

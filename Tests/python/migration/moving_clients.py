@@ -100,7 +100,7 @@ class Writer(threading.Thread):
                 if not self.is_idle:
                     self.write(self.count + 1)
                 time.sleep(self.pause)
-        except Exception as error:  # noqa: BLE001: told at the end
+        except Exception as error:  # told at the end
             self.error = error
 
     def write(self, number):

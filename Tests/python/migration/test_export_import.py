@@ -6,22 +6,21 @@ import os
 import random
 import signal
 import subprocess
-import time
 
 import pytest
+from expect import eventually
 
-pytestmark = pytest.mark.cluster(members=1)
+pytestmark = [pytest.mark.suite(quick=True), pytest.mark.cluster(members=1)]
 KEYS = int(os.environ.get("KEYS", 5_000))
 
 
-def command(cluster, *words):
-    return [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], *words]
+def background(cluster, *words, **options):
+    command = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], *words]
+    return cluster.spawn(words[0], *command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options).child
 
 
 def run(cluster, *words, status=0, stdout=subprocess.PIPE, **options):
-    done = subprocess.run(command(cluster, *words), stdout=stdout, stderr=subprocess.PIPE, **options)
-    assert done.returncode == status, done.stderr
-    return done
+    return cluster.try_cli(*words, status=status, text=False, capture_output=False, stdout=stdout, stderr=subprocess.PIPE, **options)
 
 
 def load(cluster, content, *words, status=0):
@@ -165,7 +164,7 @@ def test_a_dry_run_knows_the_size_limit_and_the_quota(cluster):
     assert assert_dry_run_agrees(cluster, numbered(90, "w" * 10_000), 0) == b""
     assert b"quota" in assert_dry_run_agrees(cluster, numbered(300, "v" * 10_000), 2)
     assert b"quota" in assert_dry_run_agrees(cluster, [record("one more", "")], 2)
-    cluster.kill(0)
+    cluster.kill()
     assert b"not checked" in load(cluster, lines([record("a", "")]), "--dry-run", "--timeout", "100ms").stderr
 
 
@@ -185,12 +184,11 @@ def test_an_import_waits_for_a_rate_limit_and_can_be_interrupted(cluster, tmp_pa
         cluster.cli(*line.split(), input="secret\n")
     records, file = numbered(20_000, "v"), tmp_path / "keys.jsonl"
     file.write_bytes(lines(records))
-    words = command(cluster, "import", "--file", file, "--user", "slow:secret", "--output", "json")
-    with subprocess.Popen(words, stderr=subprocess.PIPE) as process:
-        while process.poll() is None and int(cluster.cli("--user", "root:secret", "keys", "--count")) < 3_000:
-            time.sleep(0.1)
-        process.send_signal(signal.SIGINT)
-        report = json.loads(process.communicate()[1])
+    process = background(cluster, "import", "--file", file, "--user", "slow:secret", "--output", "json")
+    eventually(lambda: process.poll() is not None or int(cluster.cli("--user", "root:secret", "keys", "--count")) >= 3_000,
+               "three batches are written", pause=0.1)
+    process.send_signal(signal.SIGINT)
+    report = json.loads(process.communicate()[1])
     assert (process.returncode, report["error"]) == (3, "import interrupted")
     assert_reports_what_was_written(cluster, report, records, "--user", "root:secret")
 
@@ -198,11 +196,10 @@ def test_an_import_waits_for_a_rate_limit_and_can_be_interrupted(cluster, tmp_pa
 def test_an_export_shows_one_revision(cluster):
     records = numbered(300, "v" * 10_000)
     load(cluster, lines([*records, record("other", "")]))
-    words = command(cluster, "export", "k", "--output", "json")
-    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as process:
-        first = process.stdout.read(1)
-        cluster.cli("del", "--prefix", "k")
-        rest, summary = process.communicate()
+    process = background(cluster, "export", "k", "--output", "json", bufsize=0)
+    first = process.stdout.read(1)
+    cluster.cli("del", "--prefix", "k")
+    rest, summary = process.communicate()
     assert [json.loads(line) for line in (first + rest).splitlines()] == records
     assert exported(cluster, "k000299", "--at", str(json.loads(summary)["revision"])) == records[-1:]
 
@@ -213,7 +210,7 @@ def test_a_failed_export_exits_non_zero_and_keeps_the_previous_file(cluster, tmp
         assert b"No space left" in run(cluster, "export", stdout=full, status=74).stderr
     file = tmp_path / "keys.jsonl"
     file.write_text("previous")
-    cluster.kill(0)
+    cluster.kill()
     run(cluster, "export", "--file", file, "--timeout", "100ms", status=3)
     assert [path.read_text() for path in tmp_path.iterdir()] == ["previous"]
 

@@ -7,8 +7,9 @@ import collections
 import random
 
 import grpc
-
+from etcd import rpc_pb2
 from expect import equal, true
+from swiftwater.v1 import kv_pb2
 
 KEYS = sorted(first + second for first in (b"a", b"b", b"c") for second in (b"", b"a", b"b", b"c"))
 WORLD = [b"\0", b"ad", b"bd", b"cd", b"d", *KEYS, *(key + b"\0" for key in KEYS)]
@@ -32,7 +33,7 @@ class Play:
     """Each request comes with the set of rights that it needs; a user is the set of rights that it has."""
 
     def __init__(self, world, seed):
-        self.world, self.random, self.pb, self.kv = world, random.Random(seed), world.rpc, world.kv
+        self.world, self.random, self.pb, self.kv = world, random.Random(seed), rpc_pb2, kv_pb2
         self.root, self.seen = world.root, collections.Counter()
 
     def range(self):
@@ -85,7 +86,8 @@ class Play:
             return self.lease_request(user, key)
         transaction, needed = self.transaction(self.random.sample(KEYS, len(KEYS)))
         both, inspect = needs(READ, key) | needs(WRITE, key), needs(READ, *EVERYTHING) | {"administer"}
-        nested = kv.TransactRequest(operations=[{"transact": {"compare": [{"key": b"a", "version": 0}], "otherwise": [{"delete": {"key": key}}]}}])
+        nested = kv.TransactRequest(operations=[{"transact": {"compare": [{"key": b"a", "version": 0}],
+                                                              "otherwise": [{"delete": {"key": key}}]}}])
         return self.random.choice([("Txn", lambda: user.etcd.Txn(transaction), needed)] * 6 + [
             ("Range", lambda: user.etcd.Range(pb.RangeRequest(key=start, range_end=end, count_only=before)), needs(READ, start, end)),
             ("RangeStream", lambda: list(user.etcd.RangeStream(pb.RangeRequest(key=start, range_end=end))), needs(READ, start, end)),
@@ -100,7 +102,8 @@ class Play:
             ("Transact", lambda: user.kv.Transact(nested), both | needs(READ, b"a")),
             ("Backup", lambda: user.raw("/swiftwater.v1.Cluster/Backup"), inspect),
             ("Snapshot", lambda: user.raw("/etcdserverpb.Maintenance/Snapshot"), inspect),
-            ("RequestLog", lambda: (user.raw("/etcdserverpb.Lease/LeaseLeases"), user.raw("/swiftwater.v1.Cluster/RequestLog", b"\x10\x01")), inspect),
+            ("RequestLog", lambda: (user.raw("/etcdserverpb.Lease/LeaseLeases"),
+                                    user.raw("/swiftwater.v1.Cluster/RequestLog", b"\x10\x01")), inspect),
             ("Compact", lambda: user.kv.Compact(kv.CompactRequest(revision=1)), {"administer"})])
 
     def lease_request(self, user, key):
@@ -113,7 +116,8 @@ class Play:
             ("LeaseRevoke", lambda: user.leases.LeaseRevoke(pb.LeaseRevokeRequest(ID=lease)), deleted),
             ("LeaseKeepAlive", lambda: list(user.leases.LeaseKeepAlive(iter([pb.LeaseKeepAliveRequest(ID=lease)]))), deleted),
             ("leased Put", lambda: user.etcd.Put(pb.PutRequest(key=key, lease=lease)), deleted | needs(WRITE, key)),
-            ("LeaseTimeToLive", lambda: user.leases.LeaseTimeToLive(pb.LeaseTimeToLiveRequest(ID=lease, keys=True)), {(READ, each) for each in attached})])
+            ("LeaseTimeToLive", lambda: user.leases.LeaseTimeToLive(pb.LeaseTimeToLiveRequest(ID=lease, keys=True)),
+             {(READ, each) for each in attached})])
 
     def run(self, users, requests):
         """Each user is made anew under the name of one certificate, and asks any member right after its last role was granted."""
@@ -128,7 +132,6 @@ class Play:
                 self.ask(self.random.choice(callers), set().union(*(roles[role] for role in own)))
             self.root.change("DELETE_USER", user="model")
         true(all(self.seen[name, not allowed] for name, allowed in list(self.seen)), f"each kind is both allowed and refused: {self.seen}")
-        print(f"      {users} users, {self.seen.total()} requests, {sum(n for (_, allowed), n in self.seen.items() if allowed)} of them allowed")
 
     def ask(self, user, rights):
         name, call, needed = self.request(user)

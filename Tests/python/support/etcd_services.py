@@ -45,7 +45,7 @@ class Store:
         start = self.prefix + name
         return {"key": start, "range_end": start[:-1] + bytes([start[-1] + 1])}
 
-    def grant(self, ttl=60, number=0):
+    def grant(self, ttl=600, number=0):
         return self.leases.LeaseGrant(rpc.LeaseGrantRequest(TTL=ttl, ID=number), timeout=SECONDS)
 
 

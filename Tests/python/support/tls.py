@@ -5,7 +5,7 @@ import re
 import time
 
 import grpc
-from expect import true
+from expect import eventually, true
 from google.protobuf import descriptor_pb2
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from members import CHANNEL, Cluster
@@ -93,10 +93,23 @@ def refusal(call):
     raise AssertionError("it was answered")
 
 
+def wait_until_refused(channel):
+    eventually(lambda: refusal(lambda: get_key(kv_of(channel), b"a")), "the certificate is refused", pause=0.1, ignoring=AssertionError)
+
+
 def curl(certificates, url, *words, name="ann"):
     own = ["--cert", certificates.file(f"{name}.crt"), "--key", certificates.file(f"{name}.key")] if name else []
     done = certificates.rig.run("curl", "-sS", "--max-time", PATIENCE, "--cacert", certificates.file("ca.crt"), *own, *words, url)
     return done.stdout, done.stderr
+
+
+def livez(cluster, name="ann"):
+    """What the first member answers a client with that certificate; empty if the handshake fails."""
+    return curl(cluster.certificates, f"https://{cluster.endpoints[0]}/livez", name=name)[0]
+
+
+def wait_for_log(member, text):
+    eventually(lambda: text in member.log(), f"{member.name} logs {text!r}")
 
 
 def methods(certificates, endpoint):

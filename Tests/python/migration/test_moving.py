@@ -1,10 +1,8 @@
 """A store moves from real etcd to Swiftwater, with clients that go on all the time.
 
-    moving.py BINARIES
-
 Writers write to three members of etcd, a watcher follows, a client keeps a lease alive. The store is imported, `swiftwater mirror` follows,
-and is killed, as are a member of etcd and our leader. After the switch-over the clients go on here: every acknowledged write is there at the
-revision that was told, the watcher has heard every revision once and in order, and the lease lives on. Then all goes back to etcd.
+and is killed, as are a member of etcd and our leader. After the switch-over the clients go on here: every acknowledged write is there at
+the revision that was told, the watcher has heard every revision once and in order, and the lease lives on. Then all goes back to etcd.
 """
 
 import json
@@ -13,17 +11,20 @@ import random
 import shutil
 import signal
 import subprocess
-import sys
 import time
 
 import grpc
-
-from raw_protobuf import field
-from etcd_stores import ETCDCTL, Etcd, leader_of, wait_until_ready
+import pytest
+from etcd import rpc_pb2 as rpc
+from etcd import rpc_pb2_grpc as services
+from etcd_stores import Etcd
 from expect import equal, eventually, true
-from moving_clients import EVERYTHING, FORGOTTEN_LEASE, LONG_LEASE, SHORT_LEASE, Client, Keeper, Move, Moved, Watcher, Writer, refuses_writes, rpc, services
-from runner import Runner
+from moving_clients import (EVERYTHING, FORGOTTEN_LEASE, LONG_LEASE, SHORT_LEASE, Client, Keeper, Move, Moved,
+                            Watcher, Writer, refuses_writes)
+from raw_protobuf import field
+from rig import PATIENCE
 
+pytestmark = pytest.mark.suite(slow=True, heavy=True, seconds=90)
 REUSED_LEASE = 4714
 
 
@@ -49,27 +50,31 @@ def fill(etcd):
     return client, put
 
 
+@pytest.fixture
+def etcd():
+    with Etcd(3) as etcd:
+        yield etcd
+
+
 def check_writes_are_refused(endpoint):
     """Whoever is asked says so, and does not wait for a leader who would take it."""
     try:
-        Client([endpoint]).ask(services.KVStub, "Put", rpc.PutRequest(key=b"a", value=b"b"), timeout=30)
+        Client([endpoint]).ask(services.KVStub, "Put", rpc.PutRequest(key=b"a", value=b"b"), timeout=PATIENCE)
     except grpc.RpcError as error:
         true("takes no writes" in error.details(), f"{endpoint}: {error.code()} {error.details()}")
     else:
         raise AssertionError(f"{endpoint} took a write")
 
 
-def check_file(binaries, etcd, client):
+def test_a_file_of_etcds_is_the_whole_store(etcd):
     """The whole store from a file, under --follow and as a restore."""
+    client, put = fill(etcd)
     file = str(etcd.directory / "snapshot.db")
     client.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=FORGOTTEN_LEASE, TTL=5))
-    client.ask(services.KVStub, "Put", rpc.PutRequest(key=b"forgotten", value=b"1", lease=FORGOTTEN_LEASE))
-    granted = time.monotonic()
-    subprocess.run([ETCDCTL, "--endpoints", etcd.endpoints[0], "snapshot", "save", file], check=True, capture_output=True,
-                   env=os.environ | {"ETCDCTL_API": "3"})
-    found = entries(client)
-    revision = client.read(key=b"a").header.revision
-    with Moved(binaries, file, "--follow") as ours:
+    revision = put(b"forgotten", b"1", lease=FORGOTTEN_LEASE).header.revision
+    etcd[0].ctl("snapshot", "save", file)
+    found = entries(client, revision=revision)
+    with Moved(file, "--follow") as ours:
         equal(ours.imported["etcd"], {"revision": revision, "keys": len(found), "verified": True})
         here = Client(ours.endpoints)
         equal(entries(here), found)
@@ -81,20 +86,18 @@ def check_file(binaries, etcd, client):
             check_writes_are_refused(endpoint)
         ours.tool("--endpoints", ours.endpoints[1], "--timeout", "1s", "set", "a", "b", status=3)
         # Its time is over, and etcd may know better.
-        time.sleep(max(0, granted + 6.5 - time.monotonic()))
+        time.sleep(6)
         equal(entries(here), found)
         ours.tool("--endpoints", ours.endpoints[1], "mirror", "--without-etcd")
         written = here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"a", value=b"b")).header.revision
         true(10**9 < written < 10**14, f"revision {written} may have been etcd's, or is too long for Lua")
-        eventually(lambda: not here.read(key=b"forgotten").kvs, "a lease that nobody keeps alive ends", 20)
+        eventually(lambda: not here.read(key=b"forgotten").kvs, "a lease that nobody keeps alive ends")
         equal(entries(here)[1:], [entry for entry in found if entry[0] != b"forgotten"])
-    directory = etcd.directory / "restored"
-    restored = ours.tool("restore", file, "--data-dir", str(directory))
-    equal(restored["etcd"]["keys"], len(found))
-    check_damage(ours, open(file, "rb").read(), etcd.directory)
+        equal(ours.tool("restore", file, "--data-dir", "restored")["etcd"]["keys"], len(found))
+    check_damage(etcd, (etcd.directory / "snapshot.db").read_bytes(), etcd.directory)
 
 
-def check_damage(ours, good, directory):
+def check_damage(rig, good, directory):
     """With a checksum all damage is found. Without one, that of the file's structure never does harm."""
     file, target = directory / "damaged.db", directory / "from-damaged"
     dice = random.Random(1)
@@ -107,9 +110,13 @@ def check_damage(ours, good, directory):
         if round_ % 10 == 9:
             del damaged[dice.randrange(len(damaged)):]
         file.write_bytes(damaged)
-        done = subprocess.run([str(ours.binaries / "swiftwater"), "restore", str(file), "--data-dir", str(target)], capture_output=True, text=True)
+        done = rig.swiftwater("restore", file, "--data-dir", target)
         true(done.returncode in ((65,) if round_ == 0 else (0, 65)), f"round {round_}: {done.returncode}: {done.stdout}{done.stderr}")
         shutil.rmtree(target, ignore_errors=True)
+
+
+def wait_for_revision(client, revision, what):
+    eventually(lambda: client.read(key=b"a").header.revision >= revision, what)
 
 
 def outcome(mirror):
@@ -121,8 +128,9 @@ def outcome(mirror):
         raise AssertionError(f"the switch-over hangs: {mirror.communicate(timeout=10)}") from None
 
 
-def check_move(binaries, etcd, client, put):
+def test_a_store_moves_while_its_clients_go_on(etcd):
     """Everything goes on while the store moves."""
+    client, put = fill(etcd)
     client.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=SHORT_LEASE, TTL=5))
     start = put(b"alive", b"1", lease=SHORT_LEASE).header.revision
     move = Move(etcd.endpoints)
@@ -131,26 +139,29 @@ def check_move(binaries, etcd, client, put):
     clients = [*writers, watcher, keeper]
     for one in clients:
         one.start()
-    with Moved(binaries, ",".join(etcd.endpoints), "--follow") as ours:
+        etcd.callback(setattr, one, "stopped", True)
+    with Moved(",".join(etcd.endpoints), "--follow") as ours:
         move.new = ours.endpoints
         mirror = ours.mirror()
-        eventually(lambda: Client(ours.endpoints).read(key=b"a").header.revision > ours.imported["etcd"]["revision"] + 50, "it follows", 30)
-        for victim in (lambda: (mirror, None), lambda: (etcd.processes[leader_of(etcd)], etcd), lambda: (ours.processes[leader_of(ours)], ours)):
-            process, cluster = victim()
-            process.send_signal(signal.SIGKILL)
-            process.wait()
+        here = Client(ours.endpoints)
+        wait_for_revision(here, ours.imported["etcd"]["revision"] + 50, "it follows")
+        for cluster in None, etcd, ours:
             if cluster:
-                cluster.restart(cluster.processes.index(process))
+                leader = cluster.leader()
+                leader.kill()
+                leader.start()
             else:
+                mirror.kill()
+                mirror.wait()
                 mirror = ours.mirror()
-            before = Client(ours.endpoints).read(key=b"a").header.revision
-            eventually(lambda: Client(ours.endpoints).read(key=b"a").header.revision > before + 100, "it goes on following", 30)
-        for name, request in [("LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE, TTL=5)), ("LeaseRevoke", rpc.LeaseRevokeRequest(ID=REUSED_LEASE)),
+            wait_for_revision(here, here.read(key=b"a").header.revision + 100, "it goes on following")
+        for name, request in [("LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE, TTL=5)),
+                              ("LeaseRevoke", rpc.LeaseRevokeRequest(ID=REUSED_LEASE)),
                               ("LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE, TTL=3_600))]:
             client.ask(services.LeaseStub, name, request)
             if name == "LeaseGrant":
                 revision = put(b"reused", b"", lease=REUSED_LEASE).header.revision
-                eventually(lambda: Client(ours.endpoints).read(key=b"a").header.revision >= revision, "it has the lease", 30)
+                wait_for_revision(here, revision, "it has the lease")
         done = ours.mirror("--switch-over")
         output, errors = outcome(done)
         equal((done.returncode, errors), (0, ""))
@@ -159,15 +170,14 @@ def check_move(binaries, etcd, client, put):
         # The way back releases the leases.
         os.kill(json.loads(output)["release_process"], signal.SIGTERM)
         # The other one sees that its work is done.
-        true("no longer follows" in mirror.communicate(timeout=30)[0].splitlines()[-1], "the mirror ends")
+        true("no longer follows" in mirror.communicate(timeout=PATIENCE)[0].splitlines()[-1], "the mirror ends")
         counts = [writer.count for writer in writers]
-        eventually(lambda: all(writer.count > count + 20 for writer, count in zip(writers, counts)), "writers go on", 30)
-        here = Client(ours.endpoints)
+        eventually(lambda: all(writer.count > count + 20 for writer, count in zip(writers, counts, strict=True)), "writers go on")
         for writer in writers:
             writer.is_paused = True
-        eventually(lambda: all(writer.is_idle for writer in writers), "writers pause", 20)
+        eventually(lambda: all(writer.is_idle for writer in writers), "writers pause")
         end = here.read(key=b"a").header.revision
-        eventually(lambda: watcher.next > end or watcher.problem, f"the watcher hears of revision {end}", 20)
+        eventually(lambda: watcher.next > end or watcher.problem, f"the watcher hears of revision {end}")
         equal([one.error for one in writers if one.error], [])
         equal(watcher.problem, None)
         revisions = [revision for revision, *_ in watcher.events]
@@ -206,23 +216,22 @@ def grant_leases_until_closed(client):
 
 def go_back(etcd, ours, move, writers):
     """The store goes on, and etcd takes its place again."""
-    subprocess.run([ETCDCTL, "--endpoints", etcd.endpoints[0], "alarm", "disarm"], check=True, capture_output=True)
+    etcd[0].ctl("--command-timeout=60s", "alarm", "disarm")
     here, there = Client(ours.endpoints), Client(etcd.endpoints)
-    revision = lambda client: client.read(key=b"a").header.revision  # noqa: E731
     mirror = ours.mirror(to="--to-etcd")
     for _ in range(2):
-        before = revision(here)
-        eventually(lambda: revision(there) > before + 50, "etcd is brought up to date", 30)
+        before = here.read(key=b"a").header.revision
+        wait_for_revision(there, before + 50, "etcd is brought up to date")
         mirror.kill()
         mirror.wait()
         here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"meanwhile", value=str(before).encode()))
         here.ask(services.KVStub, "DeleteRange", rpc.DeleteRangeRequest(key=b"key/1", range_end=b"key/11"))
         # It is frozen below, and a request under way must not time out meanwhile.
         mirror = ours.mirror(to="--to-etcd", timeout="120s")
-    eventually(lambda: [pair.value for pair in there.read(key=b"meanwhile").kvs] == [str(before).encode()], "the last mirror writes", 30)
+    eventually(lambda: [pair.value for pair in there.read(key=b"meanwhile").kvs] == [str(before).encode()], "the last mirror writes")
     here.ask(services.LeaseStub, "LeaseGrant", rpc.LeaseGrantRequest(ID=REUSED_LEASE + 1, TTL=5))
     here.ask(services.KVStub, "Put", rpc.PutRequest(key=b"reused/again", lease=REUSED_LEASE + 1))
-    eventually(lambda: there.read(key=b"reused/again").kvs, "etcd has the lease", 30)
+    eventually(lambda: there.read(key=b"reused/again").kvs, "etcd has the lease")
     mirror.send_signal(signal.SIGSTOP)
     try:
         # A lease comes back with another time to live, a key gets the value that it had, and another lease ends.
@@ -237,13 +246,13 @@ def go_back(etcd, ours, move, writers):
         equal((done.returncode, errors), (0, ""))
         move.is_over = False
         counts = [writer.count for writer in writers]
-        eventually(lambda: all(writer.count > count + 20 for writer, count in zip(writers, counts)), "writers go on in etcd", 30)
+        eventually(lambda: all(writer.count > count + 20 for writer, count in zip(writers, counts, strict=True)), "writers go on in etcd")
         for writer in writers:
             writer.stopped = True
             writer.join()
         # Neither a mirror that lags nor one that is started again overwrites what clients have written to etcd.
         mirror.send_signal(signal.SIGCONT)
-        said = mirror.communicate(timeout=30)
+        said = mirror.communicate(timeout=PATIENCE)
         true("another mirror" in said[0], f"the first mirror ends with {said}")
     finally:
         mirror.kill()
@@ -266,27 +275,10 @@ def check_large_values_on_the_way_back(there, ours):
     """First etcd has more than one page can hold. Then the store has a value that etcd refuses."""
     ours.tool("--endpoints", ",".join(ours.endpoints), "mirror", "--without-etcd")
     for number in range(36):
-        there.ask(services.KVStub, "Put", rpc.PutRequest(key=b"old/%d" % number, value=bytes(1 << 20)), timeout=20)
+        there.ask(services.KVStub, "Put", rpc.PutRequest(key=b"old/%d" % number, value=bytes(1 << 20)))
     outcome(ours.mirror("--until-caught-up", to="--to-etcd"))
     equal(there.read(key=b"old/", range_end=b"old0", count_only=True).count, 0)
     with grpc.insecure_channel(ours.endpoints[0]) as channel:
-        channel.unary_unary("/swiftwater.v1.KV/Set")(field(1, b"too/large") + field(2, field(1, bytes(3 << 19))), timeout=20)
+        channel.unary_unary("/swiftwater.v1.KV/Set")(field(1, b"too/large") + field(2, field(1, bytes(3 << 19))), timeout=PATIENCE)
     said = "".join(outcome(ours.mirror("--until-caught-up", to="--to-etcd")))
     true("too/large" in said and "--max-request-bytes" in said, said)
-
-
-def main():
-    runner = Runner()
-    with Etcd(3) as etcd:
-        for endpoint in etcd.endpoints:
-            wait_until_ready(endpoint)
-        client, put = fill(etcd)
-        runner.check("a file of etcd's is the whole store", check_file, sys.argv[1], etcd, client)
-        runner.check("a store moves while its clients go on", check_move, sys.argv[1], etcd, client, put)
-        if runner.failures:
-            print(etcd.logs())
-    return runner.finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

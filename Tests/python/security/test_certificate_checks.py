@@ -1,0 +1,74 @@
+"""`swiftwaterd --check-config` refuses certificates with which no cluster forms, and says why."""
+
+import pytest
+from expect import true
+from rig import Rig
+from tls import Certificates
+
+pytestmark = pytest.mark.suite(quick=True)
+NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+AUTHORITY = "basicConstraints=critical,CA:TRUE"
+# Title, part of the complaint (None: valid), and what differs from a sound certificate.
+CASES = [
+    ("a sound certificate", None, {}),
+    ("a wildcard name", None, {"host": "n1.example.test"}),
+    ("an intermediate in --cert", None, {"issuer": "middle", "chain": ["middle"]}),
+    ("an intermediate in --ca", None, {"issuer": "middle", "trusted": ["root", "middle"]}),
+    ("for servers only", "excludes clientAuth", {"usage": "serverAuth"}),
+    ("for clients only", "extended key usage", {"usage": "clientAuth"}),
+    ("an intermediate for servers only", "excludes clientAuth", {"issuer": "narrow", "chain": ["narrow"]}),
+    ("--ca without the root", "root authority", {"issuer": "middle", "trusted": ["middle"]}),
+    ("a missing intermediate", "intermediates", {"issuer": "middle"}),
+    ("another authority", "root authority", {"trusted": ["other"]}),
+    ("expired", "expired", {"days": -1}),
+    ("another address", "not valid for 127.0.0.2", {"host": "127.0.0.2"}),
+    ("another name", "not valid for n1.other.test", {"host": "n1.other.test"}),
+]
+
+
+def openssl(rig, words):
+    rig.run("openssl", *words.split(), status=0)
+
+
+def sign(rig, name, issuer, *extensions, days=90):
+    (rig.directory / "extensions").write_text("\n".join(extensions))
+    openssl(rig, f"req -new {NEW_KEY} -keyout {name}.key -subj /CN={name} -out request")
+    openssl(rig, f"x509 -req -in request -CA {issuer}.crt -CAkey {issuer}.key -days {days} -extfile extensions -out {name}.crt")
+
+
+def bundle(rig, file, names):
+    (rig.directory / file).write_text("".join((rig.directory / f"{name}.crt").read_text() for name in names))
+    return file
+
+
+def flags(rig, issuer="root", chain=(), trusted=("root",), usage="serverAuth,clientAuth", days=90, host="127.0.0.1"):
+    sign(rig, "n1", issuer, f"extendedKeyUsage={usage}", "subjectAltName=IP:127.0.0.1,DNS:*.example.test", days=days)
+    return ["--cert", bundle(rig, "cert", ["n1", *chain]), "--key", "n1.key", "--ca", bundle(rig, "ca", trusted),
+            "--initial-cluster", f"n1={host}:1,n2=127.0.0.1:2"]
+
+
+def check(rig, complaint, words):
+    done = rig.run(rig.binaries / "swiftwaterd", "--check-config", "--name", "n1", *words)
+    true(done.returncode == (64 if complaint else 0) and (complaint or "") in done.stderr, f"{done.returncode}: {done.stderr}")
+
+
+@pytest.fixture(scope="module")
+def authorities():
+    with Rig() as rig:
+        for name in ("root", "other"):
+            openssl(rig, f"req -x509 {NEW_KEY} -keyout {name}.key -out {name}.crt -subj /CN={name} -days 90")
+        sign(rig, "middle", "root", AUTHORITY)
+        sign(rig, "narrow", "root", AUTHORITY, "extendedKeyUsage=serverAuth")
+        yield rig
+
+
+@pytest.mark.parametrize("complaint, changes", [pytest.param(*case, id=title) for title, *case in CASES])
+def test_certificate(authorities, complaint, changes):
+    check(authorities, complaint, flags(authorities, **changes))
+
+
+def test_revoked(rig):
+    certificates = Certificates(rig)
+    certificates.member("n1")
+    certificates.make("revoke", "n1")
+    check(rig, "--crl revokes", [*certificates.flags("n1"), "--crl", certificates.file("ca.crl")])
