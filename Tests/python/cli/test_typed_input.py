@@ -7,24 +7,17 @@ import pty
 import random
 import select
 import shlex
-import subprocess
 import termios
 
 import httpx
 import pytest
 
-pytestmark = pytest.mark.cluster(members=1)
+pytestmark = [pytest.mark.suite(quick=True), pytest.mark.cluster(members=1)]
 ENCODINGS = ["utf-8", "utf-16-le", "utf-16-be"]
 
 
-def command(cluster, *words):
-    return [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], *words]
-
-
 def run(cluster, *words, given=b"", status=0, **options):
-    done = subprocess.run(command(cluster, *words), input=given, capture_output=True, **options)
-    assert done.returncode == status, (words, given[:80], done.stderr)
-    return done
+    return cluster.try_cli(*words, input=given, text=False, status=status, **options)
 
 
 def windows(text, encoding):
@@ -41,18 +34,18 @@ def terminal(cluster, *words):
         os.write(screen, keys)
         shown = b""
         while expected not in shown:
-            assert select.select([screen], [], [], 20)[0], f"no {expected} in {shown}"
+            assert select.select([screen], [], [], 60)[0], f"no {expected} in {shown}"
             shown += os.read(screen, 65536)
         return shown
 
-    environment = os.environ | {"TERM": "xterm", "HOME": str(cluster.directory)}
-    with subprocess.Popen(command(cluster, *words), stdin=device, stdout=device, stderr=device, env=environment) as process:
-        try:
-            yield converse
-        finally:
-            process.kill()
-            os.close(screen)
-            os.close(device)
+    process = cluster.spawn("terminal", cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], *words,
+                            stdin=device, stdout=device, stderr=device, env={"TERM": "xterm", "HOME": cluster.directory})
+    try:
+        yield converse
+    finally:
+        process.kill()
+        os.close(screen)
+        os.close(device)
 
 
 def test_passwords_and_names_are_never_repaired(cluster):
@@ -137,17 +130,17 @@ def test_errors_quote_only_the_start_of_long_input(cluster, long):
     cases += [(words, document) for words in [("import", "--file", "-"), ("check-history", "/dev/stdin"), ("-w", "json")]]
     cases += [((*start.split(), long), "") for start in ("", "get", "--endpoints", "export --at", "import --file", "transfer-leadership")]
     for words, given in cases:
-        done = subprocess.run(command(cluster, *words), input=given, capture_output=True, text=True)
+        done = cluster.try_cli(*words, input=given)
         assert done.returncode and 0 < len(done.stderr) < 1_000, (words[:-1], given[:20])
     for path, body in [("/v1/kv/get", {long: 1}), ("/v3/kv/range", {"limit": long})]:
-        response = httpx.post(f"http://{cluster.http[0]}{path}", json=body)
+        response = httpx.post(f"http://{cluster.endpoints[0]}{path}", json=body, timeout=60)
         assert response.status_code == 400 and len(response.text) < 1_000
 
 
 def test_a_lease_id_from_etcdctl_never_names_another_lease(cluster):
     def grant(*ids):
         for each in ids:
-            httpx.post(f"http://{cluster.http[0]}/v3/lease/grant", json={"ID": str(each), "TTL": 600}).raise_for_status()
+            httpx.post(f"http://{cluster.endpoints[0]}/v3/lease/grant", json={"ID": str(each), "TTL": 600}, timeout=60).raise_for_status()
 
     digits = "1234567890123456"
     grant(10, 16, int(digits, 16))

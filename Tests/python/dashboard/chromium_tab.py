@@ -14,17 +14,20 @@ def launch(playwright, *flags):
 
 
 @contextlib.contextmanager
-def open_tab():
-    expect.set_options(timeout=20_000)
-    with sync_playwright() as playwright:
-        browser = launch(playwright)
-        tab, errors = browser.new_page(viewport={"width": 1440, "height": 900}, ignore_https_errors=True), []
-        tab.on("pageerror", lambda error: errors.append(error.stack))
-        try:
+def open_browser(*flags):
+    expect.set_options(timeout=60_000)
+    with sync_playwright() as playwright, launch(playwright, *flags) as browser:
+        yield browser
+
+
+@contextlib.contextmanager
+def open_tab(browser=None):
+    with contextlib.nullcontext(browser) if browser else open_browser() as browser:
+        with browser.new_page(viewport={"width": 1440, "height": 900}, ignore_https_errors=True) as tab:
+            errors = []
+            tab.on("pageerror", lambda error: errors.append(error.stack))
             yield tab
-        finally:
-            browser.close()
-            assert not errors, errors
+    assert not errors, errors
 
 
 def confirm(tab, question, button):

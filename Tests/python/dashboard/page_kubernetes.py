@@ -1,11 +1,10 @@
-"""The dashboard on data written by a real kube-apiserver. `kubernetes.py` runs this check."""
+"""The dashboard on data written by a real kube-apiserver. `test_kubernetes.py` runs this check."""
 
 import json
 
 from chromium_tab import open_tab
-from rig import ROOT
+from dashboard_page import SCREENS, SCREENSHOTS
 from expect import equal, eventually
-from page_design import SCREENS
 from playwright.sync_api import expect
 
 DEPLOYMENTS = "/apis/apps/v1/namespaces/kube-public/deployments"
@@ -16,7 +15,7 @@ def photograph(tab, name):
     for screen, scheme in [("phone", "light"), ("desktop", "dark"), ("desktop", "light")]:
         tab.set_viewport_size(SCREENS[screen])
         tab.emulate_media(color_scheme=scheme)
-        tab.screenshot(path=ROOT / f".build/test-logs/page/kubernetes-{name}-{screen}-{scheme}.png", full_page=True)
+        tab.screenshot(path=SCREENSHOTS / f"kubernetes-{name}-{screen}-{scheme}.png", full_page=True)
         equal(tab.evaluate("() => document.documentElement.scrollWidth"), SCREENS[screen]["width"])
 
 
@@ -64,7 +63,7 @@ def find_the_lease_of_events(tab, api):
         tab.wait_for_timeout(500)
         return tab.locator("#leases a", has_text="/registry/events/").count()
     tab.click("nav a[href='#leases']")
-    eventually(is_listed, "a lease lists an event", seconds=20)
+    eventually(is_listed, "a lease lists an event")
 
 
 def check_dashboard(plane):

@@ -8,10 +8,11 @@ import re
 import httpx
 import pytest
 from chromium_tab import confirm, open_tab
+from expect import eventually
 from playwright.sync_api import expect
-from tls import Certificates, SecureCluster, curl, patiently
+from tls import SecureCluster, curl
 
-pytestmark = pytest.mark.cluster(members=1)
+pytestmark = [pytest.mark.suite(quick=True, seconds=50), pytest.mark.cluster(members=1)]
 MANY = int(os.environ.get("SWIFTWATER_BROWSER_KEYS", 5_100))
 MARKUP = "<img src=x onerror=alert(1)>"
 CLIENT = httpx.Client(timeout=60, headers={"Connection": "close"})
@@ -33,17 +34,17 @@ DELAYS = {
 
 
 @pytest.fixture
-def tab(cluster):
-    with open_tab() as opened:
+def tab(cluster, browser):
+    with open_tab(browser) as opened:
         yield opened
 
 
 def visit(tab, cluster, fragment):
-    tab.goto(f"http://{cluster.http[0]}/#{fragment}")
+    tab.goto(f"http://{cluster.endpoints[0]}/#{fragment}")
 
 
 def post(cluster, path, **body):
-    return CLIENT.post(f"http://{cluster.http[0]}/v1/{path}", json=body).raise_for_status().json()
+    return CLIENT.post(f"http://{cluster.endpoints[0]}/v1/{path}", json=body).raise_for_status().json()
 
 
 def put(cluster, key, data="v", **more):
@@ -155,6 +156,9 @@ def test_an_expired_lease_is_told_from_a_revoked_one_on_a_slow_network(cluster, 
     expect(tab.locator("#versions li")).to_have_count(1)
     if expires:
         put(cluster, "leased", ttl_ms=6_000)
+        short = post(cluster, "kv/get", key="leased")["lease"]
+        eventually(lambda: post(cluster, "lease/keep-alive", id=short) and "of 6 s" in tab.inner_text("#lease"), "the page shows the lease",
+                   pause=0.1)
     else:
         post(cluster, "lease/revoke", id=7)
     expect(tab.locator("#key-gone")).to_have_text(re.compile(r"revision \d+\." + (r" Its lease expired\.$" if expires else "$")))
@@ -193,13 +197,9 @@ def test_the_log_follows_past_large_entries(cluster, tab):
     expect(tab.locator("#newest code")).to_contain_text(["newest", "large2", "large1", "large0"])
 
 
-def test_a_browser_without_a_certificate_gets_instructions(cluster, tab, tmp_path):
-    certificates = Certificates(cluster.binaries, tmp_path / "certs")
-    with SecureCluster(cluster.binaries, certificates, members=1) as secure:
+def test_a_browser_without_a_certificate_gets_instructions(browser):
+    with SecureCluster(members=1) as secure, open_tab(browser) as tab:
         address = f"https://{secure.endpoints[0]}/"
-
-        def api_refuses():
-            assert "UNAUTHENTICATED" in curl(certificates, address + "v1/cluster/status", name=None)[0]
-        patiently(api_refuses, 20)
+        assert "UNAUTHENTICATED" in curl(secure.certificates, address + "v1/cluster/status", name=None)[0]
         assert tab.goto(address).status == 401
         expect(tab.locator("h1")).to_have_text("Client certificate required")

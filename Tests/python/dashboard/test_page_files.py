@@ -2,8 +2,9 @@
 
 import httpx
 import pytest
-from suites import ROOT
+from rig import ROOT
 
+pytestmark = pytest.mark.suite(quick=True)
 PAGE = ROOT / "Sources/API/Dashboard/page"
 TYPES = {".css": "text/css", ".html": "text/html", ".js": "text/javascript", ".json": "application/json", ".svg": "image/svg+xml"}
 
@@ -12,7 +13,7 @@ TYPES = {".css": "text/css", ".html": "text/html", ".js": "text/javascript", ".j
 def test_every_file_is_served_as_it_is_with_its_type(cluster):
     files = [file for file in PAGE.iterdir() if file.name != "certificate.html"]
     assert len(files) > 30
-    with httpx.Client(base_url=f"http://{cluster.http[0]}") as client:
+    with httpx.Client(base_url=f"http://{cluster.endpoints[0]}", timeout=60) as client:
         for file in files:
             response = client.get("/" if file.name == "index.html" else f"/{file.name}")
             assert (response.status_code, response.headers["Content-Type"].partition(";")[0]) == (200, TYPES[file.suffix]), file.name

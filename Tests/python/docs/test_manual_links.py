@@ -1,6 +1,9 @@
 """Links between the Markdown files resolve, the index is complete, and repeated figures agree."""
 
+import pytest
 from manual_pages import ROOT, all_pages, broken_links, local_links, page, rows
+
+pytestmark = pytest.mark.suite(quick=True)
 
 
 def test_every_link_and_anchor_resolves():

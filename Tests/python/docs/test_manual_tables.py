@@ -1,14 +1,13 @@
 """The manual's tables of settings, commands, limits and metrics match the programs and their source."""
 
 import re
-import subprocess
 from fractions import Fraction
 
 import httpx
 import pytest
-from conftest import programs_directory
 from manual_pages import ROOT, blocks, code_spans, page, rows
 
+pytestmark = pytest.mark.suite(quick=True)
 LIMITS = page("reference/limits")
 # The source file and constant behind each row of "Fixed limits".
 CONSTANTS = {
@@ -49,8 +48,9 @@ CONSTANTS = {
 }
 
 
-def run(program, *words):
-    return subprocess.run([programs_directory() / program, *words], capture_output=True, text=True)
+@pytest.fixture
+def run(rig):
+    return lambda program, *words: rig.run(rig.binaries / program, *words, env={"SWIFTWATER_IO_THREADS": None})
 
 
 def amount(cell):
@@ -71,11 +71,10 @@ def constant(reference):
 
 
 def metrics(cluster):
-    return httpx.get(f"http://{cluster.http[0]}/metrics", timeout=30).text
+    return httpx.get(f"http://{cluster.endpoints[0]}/metrics", timeout=30).text
 
 
-def test_settings_and_their_defaults(monkeypatch):
-    monkeypatch.delenv("SWIFTWATER_IO_THREADS", raising=False)
+def test_settings_and_their_defaults(run):
     printed = re.findall(r"^(?:# )?([\w-]+): *(.*?) +#", run("swiftwaterd", "--print-config").stdout, re.M)
     documented = {
         name: "".join(code_spans(default))
@@ -83,13 +82,13 @@ def test_settings_and_their_defaults(monkeypatch):
     assert documented == {name: value.strip('[]"') for name, value in printed}
 
 
-def test_the_example_configuration_is_valid(tmp_path):
+def test_the_example_configuration_is_valid(run, tmp_path):
     (tmp_path / "example.yaml").write_text(blocks(page("reference/settings"), "yaml")[0])
     done = run("swiftwaterd", "--config", tmp_path / "example.yaml", "--check-config")
     assert done.returncode == 0, done.stderr
 
 
-def test_commands_and_their_options():
+def test_commands_and_their_options(run):
     table = rows(page("reference/command-line"), "Command")
     listed = set(re.findall(r"^  ([a-z][\w-]*) .*  \S", run("swiftwater", "--help").stdout, re.M)) - {"swiftwater"}
     assert {usage.split()[0] for row in table for usage in code_spans(row[0])} == listed
@@ -103,7 +102,7 @@ def test_fixed_limits():
     assert {item: amount(limit) for item, limit in rows(LIMITS, "Item")} == {item: constant(name) for item, name in CONSTANTS.items()}
 
 
-def test_request_limits():
+def test_request_limits(run):
     defaults = {
         "`--max-request-size`": ["Codec+EtcdKV.requestBytes", "MemberOptions+Limits.maxMessageBytes"],
         "`--max-value-size`": ["Limits.valueSize", "Limits.valueSize"],

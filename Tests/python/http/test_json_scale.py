@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from process_memory import memory_of
 
+pytestmark = pytest.mark.suite(quick=True)
 WATCHERS = int(os.environ.get("JSON_WATCHERS", "1500"))
 LIST_MB = int(os.environ.get("JSON_LIST_MB", "60"))
 
@@ -56,7 +57,7 @@ def next_changes(watcher):
 
 
 def resident_mb(cluster):
-    return memory_of(cluster.processes[0]) >> 20
+    return memory_of(cluster[0]) >> 20
 
 
 @pytest.mark.cluster(members=1)

@@ -2,8 +2,10 @@
 
 import json
 
-from suites import ROOT
+import pytest
+from rig import ROOT
 
+pytestmark = pytest.mark.suite(quick=True)
 DOCUMENT = json.loads((ROOT / "Sources/API/Dashboard/page/openapi.json").read_text())
 
 

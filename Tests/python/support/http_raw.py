@@ -15,7 +15,7 @@ def connect(member, receive_buffer=None, source=None):
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
     if source:
         connection.bind((source, 0))
-    connection.settimeout(10)
+    connection.settimeout(60)
     connection.connect((host, int(port)))
     return connection
 

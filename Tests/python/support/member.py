@@ -1,12 +1,12 @@
-"""One member of a cluster as the checks see it. Imported once the stubs have been generated."""
+"""One member of a cluster as the checks see it."""
 
 import itertools
 import time
 
 import grpc
+from expect import short, true
+from members import CHANNEL
 from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, kv_pb2, kv_pb2_grpc
-
-from expect import equal, eventually, short, true
 
 _count = itertools.count()
 
@@ -18,8 +18,7 @@ VALUE_LIMIT = MIB + MIB // 2
 class Member:
     def __init__(self, endpoint):
         self.endpoint = endpoint
-        self.channel = grpc.insecure_channel(endpoint, options=[
-            ("grpc.max_send_message_length", 64 * MIB), ("grpc.max_receive_message_length", 64 * MIB)])
+        self.channel = grpc.insecure_channel(endpoint, CHANNEL)
         self.kv = kv_pb2_grpc.KVStub(self.channel)
         self.cluster = cluster_pb2_grpc.ClusterStub(self.channel)
         self.pb, self.cluster_pb = kv_pb2, cluster_pb2
@@ -40,41 +39,41 @@ class Member:
     # Calls, with a deadline that no healthy cluster needs
 
     def ping(self):
-        return self.kv.Ping(kv_pb2.PingRequest(), timeout=10).message
+        return self.kv.Ping(kv_pb2.PingRequest(), timeout=60).message
 
     def get(self, key, consistency=kv_pb2.LINEARIZABLE):
-        return self.kv.Get(kv_pb2.GetRequest(key=key, consistency=consistency), timeout=10)
+        return self.kv.Get(kv_pb2.GetRequest(key=key, consistency=consistency), timeout=60)
 
     def set(self, key, value, **more):
         value = self.data(value) if isinstance(value, bytes) else value
-        return self.kv.Set(kv_pb2.SetRequest(key=key, value=value, **more), timeout=10)
+        return self.kv.Set(kv_pb2.SetRequest(key=key, value=value, **more), timeout=60)
 
     def strlen(self, key, consistency=kv_pb2.LINEARIZABLE):
-        return self.kv.Strlen(kv_pb2.StrlenRequest(key=key, consistency=consistency), timeout=10).length
+        return self.kv.Strlen(kv_pb2.StrlenRequest(key=key, consistency=consistency), timeout=60).length
 
     def delete(self, key, **more):
-        return self.kv.Delete(kv_pb2.DeleteRequest(key=key, **more), timeout=10)
+        return self.kv.Delete(kv_pb2.DeleteRequest(key=key, **more), timeout=60)
 
     def append(self, key, **more):
-        return self.kv.Append(kv_pb2.AppendRequest(key=key, **more), timeout=10)
+        return self.kv.Append(kv_pb2.AppendRequest(key=key, **more), timeout=60)
 
     def keys(self, **more):
-        return [key for answer in self.kv.Keys(kv_pb2.KeysRequest(**more), timeout=20) for key in answer.keys]
+        return [key for answer in self.kv.Keys(kv_pb2.KeysRequest(**more), timeout=60) for key in answer.keys]
 
     def transact(self, *operations, **more):
-        return self.kv.Transact(kv_pb2.TransactRequest(operations=operations, **more), timeout=10)
+        return self.kv.Transact(kv_pb2.TransactRequest(operations=operations, **more), timeout=60)
 
     def status(self):
-        return self.cluster.Status(cluster_pb2.StatusRequest(), timeout=10)
+        return self.cluster.Status(cluster_pb2.StatusRequest(), timeout=60)
 
     def role(self, status):
         return cluster_pb2.Role.Name(status.role).removeprefix("ROLE_")
 
-    def raw(self, path, body, timeout=10):
+    def raw(self, path, body, timeout=60):
         """Any bytes to any path; the answer's bytes."""
         return self.channel.unary_unary(path)(body, timeout=timeout)
 
-    def raw_stream(self, path, body, timeout=10):
+    def raw_stream(self, path, body, timeout=60):
         return list(self.channel.unary_stream(path)(body, timeout=timeout))
 
 

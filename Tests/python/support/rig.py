@@ -65,6 +65,10 @@ def environment(more=None):
     return {name: str(value) for name, value in (inherited | (more or {})).items() if value is not None}
 
 
+def texts(words):
+    return [word if isinstance(word, bytes) else str(word) for word in words]
+
+
 def kill_family(pid):
     """Kills a process and its descendants, which may have process groups of their own. A stopped process starts no more of them."""
     with contextlib.suppress(ProcessLookupError, FileNotFoundError):
@@ -95,7 +99,7 @@ class Process:
         with open(self.log_file, "ab") as log:
             self.log_start = log.tell()
             defaults = dict(cwd=self.rig.directory, env=environment(self.env), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-            self.child = subprocess.Popen([*map(str, [*self.prefix, *self.command()])], **defaults | options)
+            self.child = subprocess.Popen(texts([*self.prefix, *self.command()]), **defaults | options)
         return self
 
     @property
@@ -158,8 +162,7 @@ class Rig(contextlib.ExitStack):
             defaults["errors"] = "replace"
         if options.get("input") is None:
             defaults["stdin"] = subprocess.DEVNULL
-        done = subprocess.run([word if isinstance(word, bytes) else str(word) for word in command], env=environment(env),
-                              **defaults | options)
+        done = subprocess.run(texts(command), env=environment(env), **defaults | options)
         assert status in (None, done.returncode), f"{done.args} exited with {done.returncode}: {done.stdout}{done.stderr}"
         return done
 

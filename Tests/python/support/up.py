@@ -1,62 +1,48 @@
 """A cluster that `swiftwater up` runs, and the command line beside it."""
 
 import json
-import os
-import pathlib
 import re
-import shutil
-import signal
-import subprocess
-import tempfile
+from pathlib import Path
 
-from cluster import free_ports
 from expect import eventually
+from rig import Process, free_ports, kill_family
 
 
-class UpCluster:
-    """`swiftwater up` in a directory of its own; a context manager that leaves nothing behind."""
+class Up(Process):
+    """Its members have the default election timeout and number of I/O threads: `up` passes on no settings."""
 
-    def __init__(self, binaries, nodes=3, faults=True):
-        self.binaries = binaries
-        self.program = str(pathlib.Path(binaries).resolve() / "swiftwater")
-        self.parent = pathlib.Path(tempfile.mkdtemp(prefix="swiftwater-up-"))
-        self.directory = self.parent / "cluster"
+    def __init__(self, rig, nodes=3, faults=True, port=None):
+        port = port or free_ports(2 * nodes)[0]
+        self.directory = rig.directory / f"up-{port}"
         self.names = [f"n{i + 1}" for i in range(nodes)]
-        port = self.free_range(2 * nodes)
         self.endpoints = [f"127.0.0.1:{port + i}" for i in range(nodes)]
         self.http = [f"127.0.0.1:{port + nodes + i}" for i in range(nodes)]
-        self.output = self.parent / "up.out"
-        with open(self.output, "wb") as output:
-            self.process = subprocess.Popen(
-                [self.program, "up", "--nodes", str(nodes), "--data-dir", str(self.directory), "--base-port", str(port),
-                 "--http-base-port", str(port + nodes), *(["--enable-faults"] if faults else [])],
-                stdout=output, stderr=output, stdin=subprocess.DEVNULL, cwd=self.parent)
+        super().__init__(rig, self.directory.name, rig.binaries / "swiftwater", "up", "--nodes", nodes, "--data-dir", self.directory,
+                         "--base-port", port, "--http-base-port", port + nodes, *(["--enable-faults"] if faults else []))
+        rig.callback(self.kill_orphans)
 
-    @staticmethod
-    def free_range(count):
-        """The first of so many free ports in a row."""
-        ports = free_ports(4 * count)
-        for place, port in enumerate(ports):
-            if ports[place:place + count] == list(range(port, port + count)):
-                return port
-        raise AssertionError("no free ports in a row")
+    def start(self):
+        """Waits for the first leader."""
+        super().start()
+        eventually(lambda: self.assert_running() or "leads, in term" in self.log(), "up has a leader")
+        return self
 
-    def wait_for_leader(self):
-        eventually(lambda: "leads, in term" in self.output.read_text() or self.process.poll() is not None, "up has a leader", 40)
-        if self.process.poll() is not None:
-            raise AssertionError(self.output.read_text())
+    def kill_orphans(self):
+        """The rig cannot find the members of an `up` that has died."""
+        if not self.is_running:
+            for number in self.process_ids().values():
+                kill_family(number)
 
     def dashboard(self, member=0):
         """The page's address as `up` prints it: with the token of the laboratory, where there is one."""
-        first, key = re.search(r"dashboard, at any member: http://(\S+?)/(\S*)", self.output.read_text()).groups()
+        first, key = re.search(r"dashboard, at any member: http://(\S+?)/(\S*)", self.log()).groups()
         if first != self.http[0]:
             raise AssertionError(f"the dashboard is at {self.http[0]}, not at {first}")
         return f"http://{self.http[member]}/{key}"
 
-    def run(self, *words, seconds=40):
+    def run(self, *words):
         """The command line, in the directory where `up` was started; (exit code, stdout, stderr)."""
-        done = subprocess.run([self.program, *words], capture_output=True, text=True, cwd=self.parent, timeout=seconds,
-                              env={**os.environ, "SWIFTWATER_ENDPOINTS": ",".join(self.endpoints)})
+        done = self.rig.swiftwater(*words, env={"SWIFTWATER_ENDPOINTS": ",".join(self.endpoints)})
         return done.returncode, done.stdout, done.stderr
 
     def json(self, *words):
@@ -77,7 +63,7 @@ class UpCluster:
         """By name, what each member says of itself."""
         return {member["name"]: member for member in self.json("status")["members"]}
 
-    def leader(self, seconds=20):
+    def leader(self):
         """Who leads in the newest term, once somebody does and all that answer know it."""
         found = []
 
@@ -88,40 +74,30 @@ class UpCluster:
             newest = max((member["term"] for member in answers), default=0)
             found[:] = [member["name"] for member in answers if member["role"] == "leader" and member["term"] == newest]
             return len(found) == 1
-        eventually(look, "somebody leads", seconds)
+        eventually(look, "somebody leads")
         return found[0]
 
     def process_ids(self):
         return {path.stem: int(path.read_text()) for path in self.directory.glob("*.pid")}
 
-    def stop(self):
-        """Ctrl-C; gives back how it ended."""
-        if self.process.poll() is None:
-            self.process.send_signal(signal.SIGINT)
-        return self.process.wait(20)
-
-    def __enter__(self):
-        self.wait_for_leader()
+    def mend(self):
+        """Whole again, whatever an earlier test left behind."""
+        for process in self.of_process("show")["processes"]:
+            if process["state"] != "running":
+                self.of_process("restart", process["name"])
+        eventually(lambda: self.run("lab", "heal")[0] == 0 and all(each["reachable"] for each in self.status().values()), "all answer")
+        self.lab("heal")
+        eventually(lambda: {each.get("leader") for each in self.status().values()} == {self.leader()}, "all follow")
         return self
-
-    def __exit__(self, *_):
-        try:
-            self.stop()
-        except subprocess.TimeoutExpired:
-            for number in self.process_ids().values():
-                os.kill(number, signal.SIGKILL)
-            self.process.kill()
-            self.process.wait()
-        shutil.rmtree(self.parent, ignore_errors=True)
 
 
 def is_running(number):
     """Whether there is such a process, and not only what is left of one."""
     try:
-        return pathlib.Path(f"/proc/{number}/stat").read_text().rsplit(")", 1)[1].split()[0] != "Z"
-    except FileNotFoundError:
+        return Path(f"/proc/{number}/stat").read_text().rsplit(")", 1)[1].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
         return False
 
 
-def wait_until_gone(numbers, seconds=10):
-    eventually(lambda: not any(is_running(number) for number in numbers), "all processes are gone", seconds)
+def wait_until_gone(numbers):
+    eventually(lambda: not any(is_running(number) for number in numbers), "all processes are gone")
