@@ -6,7 +6,7 @@ import Storage
 import Testing
 import VirtualDisk
 
-/// The rules of a repair, on logs that are written by hand. The simulator and Tests/python/faults/healing.py have whole clusters.
+/// The rules of a repair, on logs that are written by hand. The simulator and Tests/python/faults have whole clusters.
 @Suite("Repair") struct RepairTests {
     private static let configuration = Configuration(members: (1...3).map { .init(id: MemberID($0), name: "n\($0)", address: "h:\($0)") })
     private let limits = {

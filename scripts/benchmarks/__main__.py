@@ -21,6 +21,7 @@ BENCHMARKS = {
 FAULT_TESTS = {
     "failover": "How long writers wait when the leader is killed, frozen or cut off.",
     "handover": "How long writers wait when the leader restarts gracefully.",
+    "overload": "How long innocent clients wait during floods, and for a member to recover from disk faults.",
     "replace-all": "Replaces every member under load.",
     "storm": "Kills, partitions and failing disks, with a check of the clients' history.",
     "archive-soak": "Leader kills and an S3 outage, then restores that are compared with a model.",

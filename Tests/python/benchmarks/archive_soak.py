@@ -8,13 +8,12 @@ import os
 import pathlib
 import random
 import shutil
-import tempfile
 import threading
 import time
 
 import grpc
 
-from archive_rig import S3, Keys, Rig, rpc
+from archive_rig import S3, ArchiveRig, Keys, rpc
 from expect import equal, true
 
 
@@ -70,9 +69,9 @@ def storm(cluster, s3, seconds):
         if number == 12:
             s3.start()
         if number < rounds - 1:
-            cluster.kill(leader)
+            leader.kill()
             time.sleep(1)
-            cluster.restart(leader)
+            leader.start()
 
 
 def main():
@@ -81,33 +80,30 @@ def main():
     parser.add_argument("--minutes", type=float, default=10)
     parser.add_argument("--restores", type=int, default=50)
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="swiftwater-archive-") as directory:
-        rig, s3 = Rig(options.binaries.resolve(), pathlib.Path(directory)), S3(pathlib.Path(directory))
-        with rig.stack:
-            rig.stack.callback(s3.stop)
-            true(s3.minio, "this needs MinIO: moto forgets its objects when it stops")
-            os.environ.update(s3.environment)
-            rig.url, key = "s3://bucket/soak", ["--archive-key-file", rig.key()]
-            cluster, _ = rig.cluster(*key, "--snapshot-after", "1MiB", members=3)
-            writer = Writer(cluster.endpoints)
-            writer.start()
-            storm(cluster, s3, 60 * options.minutes)
-            for i in range(3):
-                cluster.kill(i)
-            destroyed, writer.is_done = time.time(), True
-            writer.join()
-            for i in range(3):
-                shutil.rmtree(cluster.directory / f"n{i + 1}")
-            print(rig.run("archive", "verify", rig.url, *key).stdout)
-            (span,) = rig.timelines()[0]["spans"]
-            last = span["to"]["revision"]
-            equal(rig.restore(*key), writer.model(last))
-            lost = [at for *_, at in writer.writes[last - 1:] if at]
-            seconds = destroyed - min(lost, default=destroyed)
-            print(f"{len(writer.writes)} writes; {len(lost)} were lost with the cluster, those of its last {seconds:.2f} s")
-            for revision in random.sample(range(1, last + 1), options.restores):
-                equal(rig.restore(*key, "--at-revision", revision), writer.model(revision))
-            print(f"{options.restores} restores to random revisions equal the model")
+    with ArchiveRig(options.binaries) as rig:
+        s3 = S3(rig)
+        true(s3.minio, "this needs MinIO: moto forgets its objects when it stops")
+        os.environ.update(s3.environment)
+        rig.url, key = "s3://bucket/soak", ["--archive-key-file", rig.key()]
+        cluster, _ = rig.cluster(*key, "--snapshot-after", "1MiB", members=3)
+        writer = Writer(cluster.endpoints)
+        writer.start()
+        storm(cluster, s3, 60 * options.minutes)
+        cluster.kill()
+        destroyed, writer.is_done = time.time(), True
+        writer.join()
+        for member in cluster.members:
+            shutil.rmtree(member.data)
+        print(rig.tool("archive", "verify", rig.url, *key).stdout)
+        (span,) = rig.timelines()[0]["spans"]
+        last = span["to"]["revision"]
+        equal(rig.restore(*key), writer.model(last))
+        lost = [at for *_, at in writer.writes[last - 1:] if at]
+        seconds = destroyed - min(lost, default=destroyed)
+        print(f"{len(writer.writes)} writes; {len(lost)} were lost with the cluster, those of its last {seconds:.2f} s")
+        for revision in random.sample(range(1, last + 1), options.restores):
+            equal(rig.restore(*key, "--at-revision", revision), writer.model(revision))
+        print(f"{options.restores} restores to random revisions equal the model")
 
 
 if __name__ == "__main__":

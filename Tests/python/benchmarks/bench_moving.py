@@ -4,11 +4,10 @@
 """
 
 import os
-import subprocess
 import sys
 import time
 
-from etcd_stores import ETCDCTL, Etcd, wait_until_ready
+from etcd_stores import ETCDCTL, Etcd
 from expect import equal, eventually
 from moving_clients import Client, Move, Moved, Writer, rpc, services
 
@@ -20,8 +19,7 @@ def measure(binaries, mebibytes):
         print(f"{what}: {time.monotonic() - began:.1f} s", flush=True)
         return result
 
-    with Etcd(1, ["--quota-backend-bytes", str(8 << 30)]) as etcd:
-        wait_until_ready(etcd.endpoints[0])
+    with Etcd(1, ["--quota-backend-bytes", str(8 << 30)], binaries=binaries) as etcd:
         client = Client(etcd.endpoints)
 
         def fill_up():
@@ -34,19 +32,19 @@ def measure(binaries, mebibytes):
         move = Move(etcd.endpoints)
         writer = Writer(0, move)
         writer.start()
-        ours = timed("imported, and three members have it", lambda: Moved(binaries, etcd.endpoints[0], "--follow"))
-        with ours:
-            move.new = ours.endpoints
-            print(f"imported: {ours.import_seconds:.1f} s of that, {ours.import_mebibytes:.0f} MiB of memory")
-            timed("caught up", lambda: ours.mirror("--until-caught-up").communicate())
-            out, errors = timed("switched over", lambda: ours.mirror("--switch-over").communicate())
-            print(out, errors)
-            count = writer.count
-            eventually(lambda: writer.count > count + 10, "the writer goes on", 30)
-            writer.stopped = True
-            equal(writer.error, None)
-            subprocess.run([ETCDCTL, "--endpoints", etcd.endpoints[0], "alarm", "disarm"], check=True, capture_output=True)
-            print(*timed("compared, and back in etcd", lambda: ours.mirror("--switch-over", to="--to-etcd").communicate()))
+        ours = timed("imported, and three members have it",
+                     lambda: etcd.enter_context(Moved(etcd.endpoints[0], "--follow", binaries=binaries)))
+        move.new = ours.endpoints
+        print(f"imported: {ours.import_seconds:.1f} s of that, {ours.import_mebibytes:.0f} MiB of memory")
+        timed("caught up", lambda: ours.mirror("--until-caught-up").communicate())
+        out, errors = timed("switched over", lambda: ours.mirror("--switch-over").communicate())
+        print(out, errors)
+        count = writer.count
+        eventually(lambda: writer.count > count + 10, "the writer goes on", 30)
+        writer.stopped = True
+        equal(writer.error, None)
+        etcd.run(ETCDCTL, "--endpoints", etcd.endpoints[0], "alarm", "disarm", status=0)
+        print(*timed("compared, and back in etcd", lambda: ours.mirror("--switch-over", to="--to-etcd").communicate()))
 
 
 if __name__ == "__main__":

@@ -11,16 +11,18 @@ a network namespace and needs root and `ip`: without them it fails.
 """
 
 import argparse
+import itertools
 import os
 import shutil
-import signal
 import statistics
 import subprocess
 import sys
 import threading
 import time
 
-from cluster import Cluster, generate_stubs
+import grpc
+from fleet import Connected, Fleet, until
+from swiftwater.v1 import cluster_pb2, kv_pb2
 
 LIMITS = {"kill": (60, 400), "freeze": (800, 2500), "cut": (800, 2500)}
 
@@ -35,7 +37,7 @@ class Wires:
         self.ip("link", "add", self.bridge, "type", "bridge")
         self.ip("address", "add", "10.177.0.254/24", "dev", self.bridge)
         self.ip("link", "set", self.bridge, "up")
-        for name, address in zip(self.names, self.addresses):
+        for name, address in zip(self.names, self.addresses, strict=True):
             self.ip("netns", "add", name)
             self.ip("link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", name)
             self.ip("link", "set", name, "master", self.bridge, "up")
@@ -58,31 +60,25 @@ class Wires:
         subprocess.run(["ip", "link", "delete", self.bridge], check=False)
 
 
-class Members(Cluster):
+class Wired(Connected):
+    def __init__(self, rig, name, flags):
+        place = int(name[1:]) - 1
+        super().__init__(rig, name, [*flags, "--insecure"], f"{rig.wires.addresses[place]}:7401")
+        self.prefix = ["ip", "netns", "exec", rig.wires.names[place]]
+
+
+class Members(Fleet):
     """Three members, each behind a wire of its own when there are some."""
 
     def __init__(self, binaries, flags, wires):
-        self.flags, self.wires = flags, wires
-        super().__init__(binaries, endpoints=[f"{address}:7401" for address in wires.addresses] if wires else None)
+        self.wires, self.member_type = wires, Wired if wires else Connected
+        super().__init__(3, flags, failover=True, binaries=binaries)
 
-    def arguments(self, i):
-        inside = ["ip", "netns", "exec", self.wires.names[i]] if self.wires else []
-        return inside + super().arguments(i) + self.flags + (["--insecure"] if self.wires else [])
+    def strike(self, fault, member):
+        {"cut": lambda: self.wires.pull(self.members.index(member)), "freeze": member.pause, "kill": member.kill}[fault]()
 
-    def strike(self, fault, place):
-        if fault == "cut":
-            self.wires.pull(place)
-        else:
-            self.processes[place].send_signal(signal.SIGKILL if fault == "kill" else signal.SIGSTOP)
-
-    def relieve(self, fault, place):
-        if fault == "cut":
-            self.wires.plug(place)
-        elif fault == "freeze":
-            self.processes[place].send_signal(signal.SIGCONT)
-        else:
-            self.processes[place].wait(10)
-            self.restart(place)
+    def relieve(self, fault, member):
+        {"cut": lambda: self.wires.plug(self.members.index(member)), "freeze": member.resume, "kill": member.start}[fault]()
 
 
 class Writer(threading.Thread):
@@ -94,14 +90,13 @@ class Writer(threading.Thread):
         self.acknowledged, self.done = {}, False
 
     def run(self):
-        import grpc
         place, count = self.number, 0
         while not self.done:
             count += 1
             member = self.members[place % len(self.members)]
             key = b"failover/%d/%d" % (self.number, count)
             try:
-                member.kv.Set(member.pb.SetRequest(key=key, value=member.data(b"x")), timeout=2)
+                member.kv.Set(kv_pb2.SetRequest(key=key, value={"data": b"x"}), timeout=2)
                 self.acknowledged[key] = time.monotonic()
                 place = self.number
             except grpc.RpcError as error:
@@ -110,28 +105,15 @@ class Writer(threading.Thread):
                 time.sleep(0.001)
 
 
-def statuses(members):
-    """Of all that answer."""
-    import grpc
-    for place, member in enumerate(members):
-        try:
-            yield place, member.cluster.Status(member.cluster_pb.StatusRequest(), timeout=1)
-        except grpc.RpcError:
-            continue
-
-
 def settled_leader(members):
-    """Waits until all follow one leader and have what it has; gives its place."""
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline:
-        seen = list(statuses(members))
-        commits = [status.commit_index for _, status in seen]
-        leaders = [place for place, status in seen if status.role == members[0].cluster_pb.ROLE_LEADER]
-        agreed = len(seen) == len(members) and len({status.leader for _, status in seen}) == 1
-        if agreed and len(leaders) == 1 and max(commits) - min(commits) < 200:
-            return leaders[0]
-        time.sleep(0.05)
-    sys.exit("the members did not agree on a leader within a minute; check the flags after --")
+    """Waits until all follow one leader and have what it has, and returns it."""
+    def find():
+        seen = {member: member.status(1) for member in members}
+        commits = [status.commit_index for status in seen.values()]
+        leaders = [member for member, status in seen.items() if status.role == cluster_pb2.ROLE_LEADER]
+        is_agreed = len(leaders) == 1 and len({status.leader for status in seen.values()}) == 1
+        return is_agreed and max(commits) - min(commits) < 200 and leaders[0]
+    return until(find, "the members agree on a leader")
 
 
 def gap_after(began, writers, fault):
@@ -141,19 +123,18 @@ def gap_after(began, writers, fault):
         time.sleep(0.5 if fault == "kill" else 1.5)
         times = sorted(moment for writer in writers for moment in list(writer.acknowledged.values()) if moment > began - 0.2)
         if times and times[-1] > began + (0.4 if fault == "kill" else 1.2):
-            return max(after - before for before, after in zip(times, times[1:])) * 1000
+            return max(after - before for before, after in itertools.pairwise(times)) * 1000
     sys.exit("nothing was written for a minute")
 
 
 def lost_writes(members, writers):
     """How many acknowledged writes are gone."""
-    kept = set(members[0].keys(prefix=b"failover/"))
+    kept = {key for page in members[0].kv.Keys(kv_pb2.KeysRequest(prefix=b"failover/"), timeout=60) for key in page.keys}
     return sum(key not in kept for writer in writers for key in writer.acknowledged)
 
 
 def measure(cluster, chosen):
-    from member import Member
-    members = [Member(endpoint) for endpoint in cluster.endpoints]
+    members = cluster.start().members
     settled_leader(members)
     writers = [Writer(number, members) for number in range(chosen.writers)]
     for writer in writers:
@@ -162,12 +143,12 @@ def measure(cluster, chosen):
     for turn in range(chosen.times):
         settled_leader(members)
         time.sleep(1)
-        place = settled_leader(members)
+        leader = settled_leader(members)
         began = time.monotonic()
-        cluster.strike(chosen.fault, place)
+        cluster.strike(chosen.fault, leader)
         gaps.append(gap_after(began, writers, chosen.fault))
-        print(f"{turn + 1:3}: n{place + 1} lost, {gaps[-1]:.0f} ms without a write", flush=True)
-        cluster.relieve(chosen.fault, place)
+        print(f"{turn + 1:3}: {leader.name} lost, {gaps[-1]:.0f} ms without a write", flush=True)
+        cluster.relieve(chosen.fault, leader)
     for writer in writers:
         writer.done = True
     for writer in writers:
@@ -190,7 +171,6 @@ def main():
         sys.exit("failover: --fault cut needs root and `ip` (iproute2)")
     median, worst = LIMITS[chosen.fault]
     median, worst = chosen.median or median, chosen.worst or worst
-    stubs = generate_stubs()
     wires = Wires(3) if chosen.fault == "cut" else None
     try:
         with Members(chosen.binaries, chosen.flags, wires) as cluster:
@@ -198,10 +178,10 @@ def main():
     finally:
         if wires:
             wires.close()
-    del stubs
     print(f"{chosen.fault}: median {statistics.median(gaps):.0f} ms, worst {max(gaps):.0f} ms, "
           f"{count:,} writes acknowledged, {lost} of them gone")
     return 1 if lost or statistics.median(gaps) > median or max(gaps) > worst else 0
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

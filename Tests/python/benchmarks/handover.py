@@ -8,13 +8,16 @@ above `--most` milliseconds, or a write that was acknowledged is gone.
 """
 
 import argparse
-import signal
+import itertools
 import statistics
 import sys
 import threading
 import time
 
-from cluster import Cluster, generate_stubs
+import grpc
+from failover import settled_leader
+from fleet import Fleet
+from swiftwater.v1 import kv_pb2
 
 
 class Writer(threading.Thread):
@@ -26,46 +29,18 @@ class Writer(threading.Thread):
         self.acknowledged, self.last, self.done = [], 0, False
 
     def run(self):
-        import grpc
         place = self.number
         value = 0
         while not self.done:
             value += 1
             try:
                 member = self.members[place % len(self.members)]
-                member.kv.Set(member.pb.SetRequest(key=b"handover-%d" % self.number, value=member.data(b"%d" % value)), timeout=2)
+                member.kv.Set(kv_pb2.SetRequest(key=b"handover-%d" % self.number, value={"data": b"%d" % value}), timeout=2)
                 self.last = value
                 self.acknowledged.append(time.monotonic())
             except grpc.RpcError:
                 place += 1
                 time.sleep(0.001)
-
-
-def leader_of(members):
-    import grpc
-    while True:
-        for place, member in enumerate(members):
-            try:
-                status = member.cluster.Status(member.cluster_pb.StatusRequest(), timeout=1)
-                if status.role == member.cluster_pb.ROLE_LEADER:
-                    return place
-            except grpc.RpcError:
-                continue
-        time.sleep(0.02)
-
-
-def settled(members):
-    """Waits until all members follow one leader and have what it has."""
-    import grpc
-    while True:
-        try:
-            seen = [member.cluster.Status(member.cluster_pb.StatusRequest(), timeout=1) for member in members]
-            if len({status.leader for status in seen}) == 1 and seen[0].leader and max(
-                    status.commit_index for status in seen) - min(status.commit_index for status in seen) < 200:
-                return
-        except grpc.RpcError:
-            pass
-        time.sleep(0.05)
 
 
 def main():
@@ -75,40 +50,36 @@ def main():
     parser.add_argument("--writers", type=int, default=8)
     parser.add_argument("--most", type=float, default=50)
     options = parser.parse_args()
-    stubs = generate_stubs()
-    from member import Member
     gaps = []
-    with Cluster(options.binaries) as cluster:
-        members = [Member(endpoint) for endpoint in cluster.endpoints]
-        leader_of(members)
+    with Fleet(failover=True, binaries=options.binaries) as cluster:
+        members = cluster.start().members
         writers = [Writer(number, members) for number in range(options.writers)]
         for writer in writers:
             writer.start()
         for turn in range(options.times):
-            settled(members)
+            settled_leader(members)
             time.sleep(1)
-            place = leader_of(members)
+            leader = cluster.leader()
             began = time.monotonic()
-            cluster.processes[place].send_signal(signal.SIGTERM)
-            code = cluster.processes[place].wait(10)
+            code = leader.stop()
             time.sleep(1.5)
             times = sorted(moment for writer in writers for moment in list(writer.acknowledged) if moment > began - 0.2)
-            gap = max(after - before for before, after in zip(times, times[1:])) * 1000
+            gap = max(after - before for before, after in itertools.pairwise(times)) * 1000
             gaps.append(gap)
-            print(f"{turn + 1:3}: n{place + 1} ended with {code}, {gap:.0f} ms without a write", flush=True)
-            cluster.restart(place)
+            print(f"{turn + 1:3}: {leader.name} ended with {code}, {gap:.0f} ms without a write", flush=True)
+            leader.start()
         for writer in writers:
             writer.done = True
         for writer in writers:
             writer.join(5)
-        settled(members)
+        settled_leader(members)
         lost = 0
         for writer in writers:
-            lost += int(members[0].get(b"handover-%d" % writer.number).value.data) < writer.last
+            lost += int(members[0].kv.Get(kv_pb2.GetRequest(key=b"handover-%d" % writer.number), timeout=60).value.data) < writer.last
         count = sum(len(writer.acknowledged) for writer in writers)
     print(f"median {statistics.median(gaps):.0f} ms, worst {max(gaps):.0f} ms, {count:,} writes acknowledged, {lost} keys went back")
-    del stubs
     sys.exit(1 if lost or statistics.median(gaps) > options.most else 0)
 
 
-main()
+if __name__ == "__main__":
+    main()

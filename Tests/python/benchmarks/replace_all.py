@@ -18,9 +18,9 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-
-from cluster import ROOT, generate_stubs  # noqa: E402
+from fleet import Fleet, Writers
+from rig import ROOT, free_address
+from swiftwater.v1 import cluster_pb2
 
 
 def main():
@@ -33,43 +33,24 @@ def main():
     parser.add_argument("--directory", type=pathlib.Path, default=None)
     chosen = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    stubs = generate_stubs()
-    import fleet as fleets
-
     directory = chosen.directory or ROOT / ".build" / "replacements" / str(time.time_ns() // 1_000_000)
-    try:
-        with fleets.Fleet(directory, 3, newcomers=3) as fleet:
-            replace(fleets, fleet, chosen)
-    except fleets.Wrong as wrong:
-        print(f"replace-all: WRONG: {wrong}\n0 passed, 1 failed")
-        return 1
-    finally:
-        del stubs
-    print("1 passed, 0 failed")
-    return 0
+    with Fleet(failover=True, binaries=chosen.binaries, directory=directory) as fleet:
+        replace(fleet, chosen)
 
 
-class Bench:
-    """`swiftwater bench`, until it is told to stop."""
-
-    def __init__(self, fleet, chosen):
-        self.process = subprocess.Popen(
-            [str(chosen.binaries / "swiftwater"), "--endpoints", fleet.endpoints(), "bench", "--follow", "--reads", "0", "--clients",
-             str(chosen.clients), "--inflight", str(chosen.inflight), "--keys", "100000", "--seconds", "3600", "--output", "json"],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-
-    def stop(self):
-        self.process.send_signal(signal.SIGINT)
-        output, errors = self.process.communicate(timeout=30)
-        return json.loads(output) if output else {"errors": 1, "errors_by_kind": {errors: 1}}
+def report_of(bench):
+    bench.child.send_signal(signal.SIGINT)
+    output, _ = bench.child.communicate(timeout=30)
+    assert output, f"bench ended with {bench.child.returncode}: {bench.log()}"
+    return json.loads(output)
 
 
-def replace(fleets, fleet, chosen):
-    for member in fleet.members[:3]:
-        member.start(chosen.binaries)
-    fleet.wait_for_leader()
-    writers = fleets.Writers(fleet, rate=100)
-    bench = Bench(fleet, chosen)
+def replace(fleet, chosen):
+    fleet.start().wait_for_leader()
+    writers, addresses = Writers(fleet, rate=100), {name: free_address() for name in ("n4", "n5", "n6")}
+    bench = fleet.spawn("bench", fleet.binaries / "swiftwater", "--endpoints", ",".join([*fleet.endpoints, *addresses.values()]), "bench",
+                        "--follow", "--reads", 0, "--clients", chosen.clients, "--inflight", chosen.inflight, "--keys", 100_000,
+                        "--seconds", 3600, "--output", "json", stdout=subprocess.PIPE)
     began = time.monotonic()
     events = []
 
@@ -80,7 +61,8 @@ def replace(fleets, fleet, chosen):
     def add(name):
         time.sleep(chosen.settle)
         note(f"{name} joins")
-        fleet[name].start(chosen.binaries)
+        fleet.members.append(fleet.member_type(fleet, name, ["--join", fleet.running[0].endpoint], addresses[name]))
+        fleet[name].start()
         fleet.wait_for_voters([member.name for member in fleet.running])
         note(f"{name} votes")
 
@@ -88,11 +70,11 @@ def replace(fleets, fleet, chosen):
         time.sleep(chosen.settle)
         leader = fleet.wait_for_leader()
         note(f"{name} goes" + (", which leads" if leader.name == name else ""))
-        request = fleets.cluster_pb2.RemoveServerRequest(name=name)
+        request = cluster_pb2.RemoveServerRequest(name=name)
         answer = leader.cluster.RemoveServer(request, timeout=20)
-        if answer.status != fleets.cluster_pb2.CHANGE_STATUS_OK:
-            raise fleets.Wrong(f"{name} was not removed: {answer}")
-        fleet[name].stop()
+        if answer.status != cluster_pb2.CHANGE_STATUS_OK:
+            raise AssertionError(f"{name} was not removed: {answer}")
+        fleet[name].shut_down()
         fleet.wait_for_voters([member.name for member in fleet.running])
         note(f"{name} has gone")
 
@@ -111,13 +93,13 @@ def replace(fleets, fleet, chosen):
             remove(others[0] if others else old[0])
         time.sleep(chosen.settle)
     finally:
-        found = bench.stop()
+        found = report_of(bench)
     writers.stop()
     writers.verify(fleet.running)
-    judge(fleets, fleet, chosen, found, writers, events)
+    judge(fleet, chosen, found, writers, events)
 
 
-def judge(fleets, fleet, chosen, found, writers, events):
+def judge(fleet, chosen, found, writers, events):
     # The first second begins with connections that are made, the last is not a whole one.
     seconds = found["per_second"][1:int(found["seconds"])]
     median = statistics.median(seconds)
@@ -131,10 +113,10 @@ def judge(fleets, fleet, chosen, found, writers, events):
     print(f"replace-all: {writers.count} writes remembered, none lost at {', '.join(member.name for member in fleet.running)}; "
           f"the slowest took {writers.slowest * 1000:.0f} ms")
     if found["errors"]:
-        raise fleets.Wrong(f"{found['errors']} requests failed although no leader died: {found['errors_by_kind']}")
+        raise AssertionError(f"{found['errors']} requests failed although no leader died: {found['errors_by_kind']}")
     if seconds[slowest] < chosen.least * median:
-        raise fleets.Wrong(f"second {slowest + 1} had {seconds[slowest]} writes, less than {chosen.least:.0%} of the median")
+        raise AssertionError(f"second {slowest + 1} had {seconds[slowest]} writes, less than {chosen.least:.0%} of the median")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

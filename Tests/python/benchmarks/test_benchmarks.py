@@ -2,14 +2,11 @@
 
 import json
 import os
-import subprocess
 import tempfile
 from pathlib import Path
 
 import pytest
-from cluster import ROOT
-
-PROGRAMS = os.environ.get("SWIFTWATER_BIN_DIR", ROOT / ".build/release")
+from rig import ROOT
 
 
 @pytest.fixture
@@ -20,13 +17,13 @@ def directory():
         yield Path(name)
 
 
-def headline(directory, *words):
-    command = [ROOT / "scripts/bench-vs-etcd", "--programs", PROGRAMS, "--data-dir", directory, "--speeds", "full", "--rounds", "1"]
-    return subprocess.run([*command, "--seconds", "0.5", "--keys", "200", *words], capture_output=True, text=True)
+def headline(rig, directory, *words, env=None):
+    command = [ROOT / "scripts/bench-vs-etcd", "--programs", rig.binaries, "--data-dir", directory, "--speeds", "full", "--rounds", "1"]
+    return rig.run(*command, "--seconds", "0.5", "--keys", "200", *words, env=env, timeout=240)
 
 
-def test_the_headline_measures_both_stores_and_leaves_no_data(directory):
-    done = headline(directory, "--json", directory / "results.json")
+def test_the_headline_measures_both_stores_and_leaves_no_data(rig, directory):
+    done = headline(rig, directory, "--json", directory / "results.json")
     assert done.returncode == 0, done.stderr
     results = json.loads((directory / "results.json").read_text())
     assert f"| Measure | etcd {results['machine']['versions']['etcd']} | Swiftwater | Ratio |" in done.stdout
@@ -35,9 +32,8 @@ def test_the_headline_measures_both_stores_and_leaves_no_data(directory):
     assert os.listdir(directory) == ["results.json"]
 
 
-def test_a_member_that_exits_fails_the_run_and_leaves_only_logs(directory, monkeypatch):
-    monkeypatch.setenv("SWIFTWATER_QUOTA", "plenty")
-    done = headline(directory, "--stores", "swiftwater")
+def test_a_member_that_exits_fails_the_run_and_leaves_only_logs(rig, directory):
+    done = headline(rig, directory, "--stores", "swiftwater", env={"SWIFTWATER_QUOTA": "plenty"})
     assert done.returncode == 1
     assert "swiftwater-n1 exited with 64" in done.stderr
     assert {path.suffix for path in directory.glob("*/*")} == {".log", ".out"}

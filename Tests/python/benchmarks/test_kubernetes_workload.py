@@ -15,13 +15,11 @@ def run(cluster, *words, meanwhile=lambda: None):
     """Calls `meanwhile` once the load has begun. Returns the exit status and the report."""
     command = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], "--output", "json", "bench"]
     command += ["--workload", "kubernetes", "--keys", "100", "--rate", "20", "--seconds", "600", "--prefix", PREFIX, *words]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
-        try:
-            assert "phase: load\n" in process.stderr
-            meanwhile()
-        finally:
-            process.terminate()
-        output, _ = process.communicate(timeout=60)
+    process = cluster.spawn("bench", *command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True).child
+    assert "phase: load\n" in process.stderr
+    meanwhile()
+    process.terminate()
+    output, _ = process.communicate(timeout=60)
     return process.returncode, json.loads(output)
 
 

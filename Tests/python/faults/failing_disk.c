@@ -1,4 +1,4 @@
-// Preloaded into a member by full_disks.py: makes one system call on its data directory fail.
+// Preloaded into a member by test_failing_disks.py: makes one system call on its data directory fail.
 //
 // Each call is named "CALL FILE", with the digits left out of FILE, and appended to the file DISK_CALLS. The DISK_FAIL_NTH call
 // named DISK_FAIL fails with the errno DISK_FAIL_WITH; with 0 it never returns.

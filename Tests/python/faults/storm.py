@@ -3,27 +3,34 @@
     storm.py BINARIES --minutes 10 [--members 5] [--seed N] [--clients 12] [--rate 40] [--directory DIR] [--keep]
 
 Afterwards everything is healed, and then: a write succeeds soon, all members hold the same, every acknowledged write is
-there, watchers have heard of each change once, keys with a time to live went in time, and the history of what the clients were told has an order in which it is right (`swiftwater check-history`).
+there, watchers have heard of each change once, keys with a time to live went in time, and the history of what the clients were
+told has an order in which it is right (`swiftwater check-history`).
 Prints figures. Exit status 1 when anything is wrong; the data, the logs, the history and the timeline are kept then.
 
 The seed decides which faults come in which order; what they meet, chance decides.
 """
 
 import argparse
+import contextlib
 import pathlib
 import random
 import resource
-import shutil
 import signal
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+import grpc
+import storm_verdict
+import storm_watchers
+from expect import eventually
+from rig import ROOT
+from storm_faults import FailingSync, FullDisk, SlowDisk
+from storm_load import Client, History
+from storm_members import StormCluster
+from storm_weather import Weather, give_small_disk, tracing_reason
 
-from cluster import ROOT, free_ports, generate_stubs  # noqa: E402
 
-
-def arguments():
+def arguments(words=None):
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binaries", help="where swiftwaterd and swiftwater are")
     parser.add_argument("--minutes", type=float, default=10)
@@ -33,8 +40,8 @@ def arguments():
     parser.add_argument("--rate", type=float, default=40, help="operations a second of each client at most")
     parser.add_argument("--directory", type=pathlib.Path, default=None, help="where members keep their data: on a real disk")
     parser.add_argument("--keep", action="store_true", help="keep everything even when nothing is wrong")
-    parser.add_argument("--skip-unavailable", action="store_true", help="run without the disk faults that need root or strace")
-    chosen = parser.parse_args()
+    parser.add_argument("--skip-unavailable", action="store_true", help="run without the disk faults that need mount or strace")
+    chosen = parser.parse_args(words)
     if chosen.minutes <= 0 or chosen.clients < 1 or chosen.rate <= 0:
         parser.error("minutes, clients and rate are positive")
     if chosen.seed is None:
@@ -44,60 +51,37 @@ def arguments():
     return chosen
 
 
-def main():
-    chosen = arguments()
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    # Whoever ends the storm ends its members too, and gives the small disk back.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    stubs = generate_stubs()
-    from storm_faults import FailingSync, FullDisk, SlowDisk
-    from storm_members import StormCluster, Timeline
-    from storm_weather import SmallDisk, tracing_reason
-
-    directory = chosen.directory.resolve()
-    directory.mkdir(parents=True)
-    timeline = Timeline(directory / "timeline.txt")
-    print(f"storm: {chosen.members} members, {chosen.clients} clients, {chosen.minutes:g} minutes, seed {chosen.seed}, in {directory}", flush=True)
-    # Far from where other clusters look first: a member that is down must find its port free when it comes back.
-    endpoints = [f"127.0.0.1:{port}" for port in free_ports(chosen.members, skip=random.SystemRandom().randrange(3900))]
-    cluster = StormCluster(chosen.binaries, directory, endpoints, timeline)
-    disk = SmallDisk(cluster.members[-1], directory)
-    without = set()
-    if disk.reason:
-        print(f"SKIP  full disks: {disk.reason}", flush=True)
-        without.add(FullDisk)
-    if reason := tracing_reason():
-        print(f"SKIP  slow and failing syncs: {reason}", flush=True)
-        without |= {SlowDisk, FailingSync}
-    if without and not chosen.skip_unavailable:
-        disk.end()
-        sys.exit("storm: some faults are unavailable; run as root, or pass --skip-unavailable")
-    try:
-        storm(chosen, directory, endpoints, cluster, timeline, without)
-    finally:
-        cluster.end()
-        if chosen.keep or timeline.wrong or sys.exc_info()[0]:
-            disk.keep(directory, cluster.members[-1].name)
-        disk.end()
-        del stubs
-    if timeline.wrong:
-        print(f"\nstorm: {len(timeline.wrong)} things are wrong; everything is kept in {directory}\n"
+def run(chosen, judges_delays=True):
+    """Returns what is wrong."""
+    with StormCluster(chosen.members, chosen.binaries, chosen.directory, judges_delays) as cluster:
+        print(f"storm: {chosen.members} members, {chosen.clients} clients, {chosen.minutes:g} minutes, seed {chosen.seed}, "
+              f"in {cluster.directory}", flush=True)
+        without = set()
+        if reason := give_small_disk(cluster):
+            print(f"SKIP  full disks: {reason}", flush=True)
+            without.add(FullDisk)
+        if reason := tracing_reason(cluster):
+            print(f"SKIP  slow and failing syncs: {reason}", flush=True)
+            without |= {SlowDisk, FailingSync}
+        if without and not chosen.skip_unavailable:
+            sys.exit("storm: some faults are unavailable; run as root, or pass --skip-unavailable")
+        storm(chosen, cluster, without)
+        cluster.keeps_directory = chosen.keep or bool(cluster.timeline.wrong)
+    if wrong := cluster.timeline.wrong:
+        print(f"\nstorm: {len(wrong)} things are wrong\n"
               f"storm: again: scripts/storm --minutes {chosen.minutes:g} --members {chosen.members} --seed {chosen.seed}")
-        print(f"0 passed, {len(timeline.wrong)} failed")
-        return 1
-    if not chosen.keep:
-        shutil.rmtree(directory, ignore_errors=True)
-    print("1 passed, 0 failed")
-    return 0
+    return wrong
 
 
-def storm(chosen, directory, endpoints, cluster, timeline, without):
-    import storm_verdict
-    import storm_watchers
-    from storm_load import Client, History
-    from storm_weather import Weather
+def wait_for_leases(cluster):
+    """Until the last leased key is gone. The verdict names those that stay."""
+    with contextlib.suppress(AssertionError):
+        eventually(lambda: not any(key.startswith(b"lease/") for member in cluster.members for key in storm_verdict.listing(member.kv)),
+                   "no leased key is left", 30, pause=0.25, ignoring=grpc.RpcError)
 
+
+def storm(chosen, cluster, without):
+    directory, endpoints, timeline = cluster.directory, cluster.endpoints, cluster.timeline
     seconds = chosen.minutes * 60
     for member in cluster.members:
         member.start()
@@ -108,6 +92,7 @@ def storm(chosen, directory, endpoints, cluster, timeline, without):
     lessee = storm_watchers.Lessee(endpoints, chosen.seed)
     for thread in [*clients, *watchers, lessee]:
         thread.start()
+        cluster.callback(thread.stopping.set)
     weather = Weather(cluster, chosen.seed, seconds, without)
     began = time.monotonic()
     told = 0
@@ -116,7 +101,8 @@ def storm(chosen, directory, endpoints, cluster, timeline, without):
         weather.blow()
         if passed // 60 > told:
             told = passed // 60
-            print(f"storm: {told:.0f} min: {history.lines} operations, {sum(timeline.counts.values())} faults, {storm_verdict.roles(cluster)}", flush=True)
+            print(f"storm: {told:.0f} min: {history.lines} operations, {sum(timeline.counts.values())} faults, "
+                  f"{storm_verdict.roles(cluster)}", flush=True)
         time.sleep(0.02)
 
     weather.end()
@@ -131,23 +117,23 @@ def storm(chosen, directory, endpoints, cluster, timeline, without):
             timeline.complain(f"{client.name} did not end in order: {client.failure}")
     lessee.stopping.set()
     lessee.join(60)
-    # Until the last leased key is gone.
-    time.sleep(6)
+    wait_for_leases(cluster)
     same = storm_verdict.same_state(cluster, timeline)
     held = storm_verdict.agree(cluster, timeline)
     for watcher in watchers:
-        watcher.stop(cluster.members[0].status(5).revision)
+        watcher.stop(cluster.members[0].status().revision)
     events = storm_watchers.same_story(watchers, history.revisions, timeline)
     ended, latest = storm_watchers.lease_ends(lessee, watchers, storm_watchers.elections(cluster), weather.able, held, timeline)
     storm_verdict.nothing_lost(history, held, timeline)
     storm_verdict.record_final_reads(history, held)
     history.file.close()
-    verdict = storm_verdict.check_history(chosen.binaries, directory / "history.jsonl", timeline)
+    verdict = storm_verdict.check_history(cluster, directory / "history.jsonl", timeline)
     lines = storm_verdict.figures(history, cluster, timeline, seconds, weather.able)
     print(f"\nstorm: seed {chosen.seed}: {'WRONG' if timeline.wrong else 'ok'}")
     for line in lines:
         print(line)
-    print(f"calm: a write after {written if written is None else round(written, 2)} s, all members the same after {same if same is None else round(same, 2)} s")
+    print(f"calm: a write after {written if written is None else round(written, 2)} s, "
+          f"all members the same after {same if same is None else round(same, 2)} s")
     print(f"held: {len(held)} keys, the same on {len(cluster.members)} members; {len(history.once)} single sets and "
           f"{sum(1 for items in history.items.values() for _, outcome in items if outcome == 'ok')} items acknowledged, all there"
           if not timeline.wrong else f"held: {len(held)} keys")
@@ -157,4 +143,7 @@ def storm(chosen, directory, endpoints, cluster, timeline, without):
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    # Whoever ends the storm ends its members too.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    sys.exit(1 if run(arguments()) else 0)

@@ -1,8 +1,8 @@
-"""What befalls the members: each fault begins, lasts, and ends. Imported once the stubs are there."""
+"""What befalls the members: each fault begins, lasts, and ends."""
 
+import contextlib
 import os
 import subprocess
-import time
 
 import grpc
 from swiftwater.v1 import cluster_pb2, fault_pb2
@@ -63,7 +63,7 @@ class PowerCut(Fault):
     def begin(self):
         self.members = self.cluster.of(UP)
         for member in self.members:
-            member.process.kill()
+            member.child.kill()
         for member in self.members:
             member.kill()
         return "kill -9 to all of " + ", ".join(member.name for member in self.members) if self.members else None
@@ -279,18 +279,15 @@ class Traced(Fault):
         self.member = self.victim()
         if self.member is None:
             return False
-        self.tracer = subprocess.Popen(
-            ["strace", "-f", "-q", "-o", "/dev/null", "-e", "trace=fdatasync,fsync", *injection, "-p", str(self.member.process.pid)],
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.tracer = self.cluster.spawn(type(self).__name__, "strace", "-f", "-q", "-e", "trace=fdatasync,fsync", *injection,
+                                         "-p", self.member.pid)
         return True
 
     def detach(self):
-        self.tracer.terminate()
-        try:
-            self.tracer.wait(5)
-        except subprocess.TimeoutExpired:
-            self.tracer.kill()
-            self.tracer.wait()
+        self.tracer.child.terminate()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.tracer.wait_for_exit(5)
+        self.tracer.kill()
 
 
 class SlowDisk(Traced):
@@ -316,13 +313,12 @@ class FailingSync(Traced):
         return f"{self.member.name}'s syncs fail with EIO"
 
     def end(self):
-        until = time.monotonic() + 3
-        while self.member.process.poll() is None and time.monotonic() < until:
-            time.sleep(0.02)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.member.wait_for_exit(3)
         self.detach()
         try:
-            # One whose sync failed while the tracer left may be on its way out.
-            status = self.member.process.wait(0.5)
+            # One whose sync failed may still be on its way out.
+            status = self.member.wait_for_exit(30 if "sync(" in self.tracer.log() else 0.5)
         except subprocess.TimeoutExpired:
             self.member.state = UP
             self.cluster.timeline.note(f"{self.member.name} had nothing to sync")

@@ -1,4 +1,4 @@
-"""Clients that write down what they asked for and what they were told. Imported once the stubs are there.
+"""Clients that write down what they asked for and what they were told.
 
 The lines are those of Simulation/Linearizability/History.swift, so that one checker reads what the simulator's clients saw and
 what these saw.
@@ -11,9 +11,8 @@ import threading
 import time
 
 import grpc
+from members import CHANNEL
 from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, kv_pb2, kv_pb2_grpc
-
-from storm_members import CHANNEL
 
 OK, NO, UNKNOWN = "ok", "not applied", "unknown"
 # For so many seconds the contended keys stay the same: short histories of many keys are quick to check.
@@ -70,7 +69,7 @@ class Client(threading.Thread):
         super().__init__(name=f"client {number}", daemon=True)
         self.number, self.history = number, history
         self.random = random.Random(f"{seed}/client/{number}")
-        channels = [grpc.insecure_channel(endpoint, options=[*CHANNEL, ("grpc.use_local_subchannel_pool", 1)]) for endpoint in endpoints]
+        channels = [grpc.insecure_channel(endpoint, CHANNEL) for endpoint in endpoints]
         self.kv = [kv_pb2_grpc.KVStub(channel) for channel in channels]
         self.cluster = [cluster_pb2_grpc.ClusterStub(channel) for channel in channels]
         self.at = number % len(endpoints)
@@ -88,7 +87,7 @@ class Client(threading.Thread):
                 before = time.monotonic()
                 self.step()
                 self.stopping.wait(max(0.0, before + self.pause - time.monotonic()))
-        except Exception as error:  # noqa: BLE001: a client that dies of a defect here must not go unnoticed
+        except Exception as error:  # noqa: BLE001 - a client that dies of a defect here must not go unnoticed
             self.failure = error
             raise
 

@@ -1,19 +1,13 @@
-"""Real members that can be killed, frozen and cut off, as the storm sees them. Imported once the stubs are there."""
+"""Real members that can be killed, frozen and cut off, as the storm sees them."""
 
-import pathlib
 import signal
-import subprocess
 import threading
 import time
 
 import grpc
-from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, fault_pb2, fault_pb2_grpc
-
-# A member that comes back is found again at once, and not after gRPC's patience of up to two minutes. (The second of
-# these is also how long a connection may take to be made.)
-CHANNEL = [("grpc.initial_reconnect_backoff_ms", 50), ("grpc.min_reconnect_backoff_ms", 2000),
-           ("grpc.max_reconnect_backoff_ms", 300), ("grpc.max_send_message_length", 64 << 20),
-           ("grpc.max_receive_message_length", 64 << 20)]
+from expect import eventually
+from fleet import Connected, Fleet
+from swiftwater.v1 import fault_pb2, fault_pb2_grpc
 
 UP, DOWN, FROZEN = "up", "down", "frozen"
 
@@ -21,7 +15,8 @@ UP, DOWN, FROZEN = "up", "down", "frozen"
 class Timeline:
     """What happened when, in a file and for the end; and everything that is wrong."""
 
-    def __init__(self, path):
+    def __init__(self, path, judges_delays=True):
+        self.judges_delays = judges_delays
         self.began = time.monotonic()
         self.file = open(path, "w", encoding="utf-8")
         self.wrong = []
@@ -41,76 +36,57 @@ class Timeline:
         with self.lock:
             self.wrong.append(text)
 
+    def complain_of_delay(self, text):
+        """A busy machine may be the cause."""
+        (self.complain if self.judges_delays else self.note)(text)
 
-class StormMember:
-    """One process. Its state is what the storm wants it to be; `look` complains when it is not."""
 
-    def __init__(self, number, endpoint, directory, arguments, timeline):
-        self.number, self.name, self.endpoint = number, f"n{number}", endpoint
-        self.data, self.log = directory / self.name, directory / f"{self.name}.log"
-        self.arguments, self.timeline = arguments, timeline
-        self.state, self.process = DOWN, None
-        channel = grpc.insecure_channel(endpoint, options=[*CHANNEL, ("grpc.use_local_subchannel_pool", 1)])
-        self.cluster = cluster_pb2_grpc.ClusterStub(channel)
-        self.fault = fault_pb2_grpc.FaultStub(channel)
+class StormMember(Connected):
+    """Its state is what the storm wants it to be; `look` complains when it is not."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.number, self.state, self.fault = int(self.name[1:]), DOWN, fault_pb2_grpc.FaultStub(self.connection)
 
     def start(self):
-        with open(self.log, "ab") as log:
-            self.log_began = log.tell()
-            self.process = subprocess.Popen(
-                [*self.arguments, "--name", self.name, "--listen", self.endpoint, "--data-dir", str(self.data)],
-                stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         self.state = UP
+        return super().start()
 
     def kill(self):
         self.state = DOWN
-        self.process.kill()
-        self.process.wait()
+        super().kill()
 
     def terminate(self):
         """SIGTERM: the contract gives it five seconds, and an exit status of 0. This machine gets a few more."""
-        self.state = DOWN
-        self.process.terminate()
-        began = time.monotonic()
-        try:
-            status = self.process.wait(15)
-        except subprocess.TimeoutExpired:
-            self.kill()
-            return self.timeline.complain(f"{self.name} did not end within 15 s of SIGTERM")
+        self.state, began, timeline = DOWN, time.monotonic(), self.rig.timeline
+        status = self.stop()
         # A program that has said nothing yet ends as any does: nothing of it listens for signals.
-        is_new = self.log.stat().st_size == self.log_began
-        if status != 0 and not (is_new and status == -signal.SIGTERM):
-            self.timeline.complain(f"{self.name} ended with {status} on SIGTERM: {self.last_words()}")
-        self.timeline.note(f"{self.name} ended {time.monotonic() - began:.3f} s after SIGTERM")
+        if status != 0 and (self.log() or status != -signal.SIGTERM):
+            timeline.complain(f"{self.name} ended with {status} on SIGTERM: {self.last_words()}")
+        seconds = time.monotonic() - began
+        (timeline.complain_of_delay if seconds > 15 else timeline.note)(f"{self.name} ended {seconds:.3f} s after SIGTERM")
 
     def freeze(self):
         self.state = FROZEN
-        self.process.send_signal(signal.SIGSTOP)
+        self.pause()
 
     def thaw(self):
-        self.process.send_signal(signal.SIGCONT)
+        self.resume()
         self.state = UP
 
     def look(self):
         """A member that ended by itself is a finding; it is started again."""
-        if self.state == UP and (status := self.process.poll()) is not None:
-            self.timeline.complain(f"{self.name} ended by itself with {status}: {self.last_words()}")
+        if self.state == UP and not self.is_running:
+            self.rig.timeline.complain(f"{self.name} ended by itself with {self.child.returncode}: {self.last_words()}")
             self.start()
 
-    def last_words(self):
-        lines = self.log.read_text(errors="replace").splitlines()
-        return " | ".join(lines[-3:])
 
-    def status(self, timeout=1):
-        return self.cluster.Status(cluster_pb2.StatusRequest(), timeout=timeout)
+class StormCluster(Fleet):
+    member_type = StormMember
 
-
-class StormCluster:
-    def __init__(self, binaries, directory, endpoints, timeline):
-        self.directory, self.timeline = directory, timeline
-        names = ",".join(f"n{i + 1}={endpoint}" for i, endpoint in enumerate(endpoints))
-        arguments = [str(pathlib.Path(binaries) / "swiftwaterd"), "--initial-cluster", names, "--enable-faults"]
-        self.members = [StormMember(i + 1, endpoint, directory, arguments, timeline) for i, endpoint in enumerate(endpoints)]
+    def __init__(self, members, binaries, directory, judges_delays):
+        super().__init__(members, ["--enable-faults"], failover=True, binaries=binaries, directory=directory)
+        self.timeline = Timeline(self.directory / "timeline.txt", judges_delays)
         # What each member shall do to its links, by (member, peer); and which members have not been told yet.
         self.links, self.untold = {}, set()
 
@@ -119,15 +95,7 @@ class StormCluster:
 
     def leader(self):
         """The member that leads in the newest term, as far as anybody says."""
-        found = []
-        for member in self.of(UP):
-            try:
-                status = member.status(0.3)
-            except grpc.RpcError:
-                continue
-            if cluster_pb2.Role.Name(status.role).endswith("LEADER"):
-                found.append((status.term, member.number, member))
-        return max(found)[2] if found else None
+        return self.newest_leader(self.of(UP), 0.3)
 
     # Links. A member that is dead or frozen is told when it can hear.
 
@@ -167,7 +135,8 @@ class StormCluster:
 
         def speaks(one, other):
             return one is other or not any(
-                (link := self.links.get((a.number, b.number))) and (link.drop_to or link.drop_from) for a, b in ((one, other), (other, one)))
+                (link := self.links.get((a.number, b.number))) and (link.drop_to or link.drop_from)
+                for a, b in ((one, other), (other, one)))
         return any(sum(speaks(one, other) for other in up) >= needed for one in up)
 
     def bring_back_all(self):
@@ -177,27 +146,11 @@ class StormCluster:
         for member in self.of(DOWN):
             member.start()
         self.links = {pair: fault_pb2.Link(peer=link.peer) for pair, link in self.links.items()}
-        until = time.monotonic() + 30
-        waiting = list(self.members)
-        while waiting:
-            try:
-                waiting[0].fault.Heal(fault_pb2.HealRequest(), timeout=1)
-                waiting.pop(0)
-            except grpc.RpcError as error:
-                waiting[0].look()
-                if time.monotonic() > until:
-                    self.timeline.complain(f"{waiting[0].name} does not come back within 30 s: {error.details()}")
-                    return
-                time.sleep(0.05)
+        for member in self.members:
+            eventually(lambda member=member: member.look() or member.fault.Heal(fault_pb2.HealRequest(), timeout=5),
+                       f"{member.name} comes back", 30, ignoring=grpc.RpcError)
         self.untold = set()
 
     def look(self):
         for member in self.members:
             member.look()
-
-    def end(self):
-        for member in self.members:
-            if member.process and member.process.poll() is None:
-                member.process.send_signal(signal.SIGCONT)
-                member.process.kill()
-                member.process.wait()

@@ -1,17 +1,15 @@
-"""After the storm: does everybody agree, is everything there, and was every answer right? Imported once the stubs are there."""
+"""After the storm: does everybody agree, is everything there, and was every answer right?"""
 
 import bisect
 import collections
 import itertools
 import re
-import subprocess
 import time
 
 import grpc
-from swiftwater.v1 import cluster_pb2, kv_pb2, kv_pb2_grpc
+from swiftwater.v1 import cluster_pb2, kv_pb2
 
 from storm_load import BIG, NO, OK, UNKNOWN, text
-from storm_members import CHANNEL
 
 # After the last fault, on a machine that does other things as well.
 CALM_SECONDS = 30
@@ -22,11 +20,10 @@ PATIENCE_SECONDS = 15
 
 def first_write(cluster, timeline):
     """Waits until a write succeeds; after how many seconds, or None."""
-    stubs = [kv_pb2_grpc.KVStub(grpc.insecure_channel(member.endpoint, options=CHANNEL)) for member in cluster.members]
     began = time.monotonic()
-    for stub in itertools.cycle(stubs):
+    for member in itertools.cycle(cluster.members):
         try:
-            stub.Set(kv_pb2.SetRequest(key=b"calm", value=kv_pb2.Value(data=b"calm")), timeout=2)
+            member.kv.Set(kv_pb2.SetRequest(key=b"calm", value=kv_pb2.Value(data=b"calm")), timeout=2)
             return time.monotonic() - began
         except grpc.RpcError as error:
             if time.monotonic() - began > CALM_SECONDS:
@@ -79,11 +76,10 @@ def agree(cluster, timeline):
     """Every member's keys and values; complains when they differ. What the first one holds."""
     first = None
     for member in cluster.members:
-        stub = kv_pb2_grpc.KVStub(grpc.insecure_channel(member.endpoint, options=CHANNEL))
-        keys = listing(stub)
+        keys = listing(member.kv)
         if keys != sorted(set(keys)):
             timeline.complain(f"{member.name} lists its keys out of order, or twice")
-        held = values(stub, keys)
+        held = values(member.kv, keys)
         if first is None:
             first = held
             continue
@@ -129,10 +125,10 @@ def record_final_reads(history, held):
         history.record(process, "get", key, None, held.get(key), now, now + 1, OK, 1)
 
 
-def check_history(binaries, path, timeline):
+def check_history(cluster, path, timeline):
     """The same checker that the simulator uses. Says what it found."""
     began = time.monotonic()
-    done = subprocess.run([f"{binaries}/swiftwater", "check-history", str(path)], capture_output=True, text=True, check=False)
+    done = cluster.swiftwater("check-history", path, timeout=None)
     said = (done.stdout + done.stderr).strip()
     if done.returncode != 0:
         # A search that was given up is no proof of anything, and so no success either.
@@ -160,7 +156,7 @@ def figures(history, cluster, timeline, seconds, able):
     total = sum(history.outcomes.values())
     lines.insert(0, f"operations: {total} in {seconds:.0f} s, {history.retried} writes repeated in their session until they were acknowledged")
     lines.append("faults: " + ", ".join(f"{count} {kind}" for kind, count in sorted(timeline.counts.items())))
-    logs = "".join(member.log.read_text(errors="replace") for member in cluster.members)
+    logs = "".join(member.log_file.read_text(errors="replace") for member in cluster.members)
     for words, what in [("became leader", "elections won"), ("stepped down", "leaders stepped down"), ("campaigning", "campaigns"),
                         ("asking whether", "pre-votes asked"), ("lost the connection", "connections lost"),
                         ("truncated uncommitted entries", "times entries without a majority were replaced"), ("installed a snapshot from the leader", "snapshots installed"),
@@ -169,7 +165,7 @@ def figures(history, cluster, timeline, seconds, able):
     terms = re.findall(r"became leader term=(\d+)", logs)
     if len(terms) != len(set(terms)):
         timeline.complain(f"two members led in one term: {[term for term, count in collections.Counter(terms).items() if count > 1][:5]}")
-    status = cluster.members[0].status(5)
+    status = cluster.members[0].status()
     lines.append(f"  term {status.term} at the end, {status.commit_index} entries, revision {status.revision}")
     times = sorted(history.acknowledged)
     if len(times) > 1:
@@ -179,7 +175,8 @@ def figures(history, cluster, timeline, seconds, able):
     lines.append(f"  longest wait while a majority could speak with each other: {wait:.2f} s (at {at / 1e9 - timeline.began:.0f} s); "
                  f"it could for {sum(until - since for since, until in able) / 1e9:.0f} s")
     if wait > PATIENCE_SECONDS:
-        timeline.complain(f"no write was acknowledged for {wait:.1f} s (from {at / 1e9 - timeline.began:.0f} s on), though a majority could speak with each other")
+        timeline.complain_of_delay(f"no write was acknowledged for {wait:.1f} s (from {at / 1e9 - timeline.began:.0f} s on), "
+                                   "though a majority could speak with each other")
     return lines
 
 
@@ -187,7 +184,7 @@ def roles(cluster):
     found = []
     for member in cluster.members:
         try:
-            status = member.status()
+            status = member.status(1)
             found.append(f"{member.name} {cluster_pb2.Role.Name(status.role).removeprefix('ROLE_').lower()} term {status.term}")
         except grpc.RpcError as error:
             found.append(f"{member.name} {error.code().name}")

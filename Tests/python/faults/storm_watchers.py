@@ -1,27 +1,27 @@
-"""Watchers and keys with a time to live, in the storm. Imported once the stubs are there.
+"""Watchers and keys with a time to live, in the storm.
 
-Each watcher follows all keys from member to member, as docs/use/watches.md does. In the end they must have heard the same, each change once
-and in order, and every acknowledged write among it; and no leased key went too early or too late.
+Each watcher follows all keys from member to member, as docs/use/watches.md does. In the end they must have heard the same,
+each change once and in order, and every acknowledged write among it; and no leased key went too early or too late.
 """
 
 import calendar
 import collections
+import itertools
 import random
 import re
 import threading
 import time
 
 import grpc
+from members import CHANNEL
 from swiftwater.v1 import kv_pb2, kv_pb2_grpc, lease_pb2, lease_pb2_grpc
-
-from storm_members import CHANNEL
 
 # For what the machine and the watchers' own members need beside what is promised.
 SLACK_SECONDS = 5
 
 
 def connect(endpoints):
-    return [grpc.insecure_channel(endpoint, options=[*CHANNEL, ("grpc.use_local_subchannel_pool", 1)]) for endpoint in endpoints]
+    return [grpc.insecure_channel(endpoint, CHANNEL) for endpoint in endpoints]
 
 
 class Watcher(threading.Thread):
@@ -35,10 +35,10 @@ class Watcher(threading.Thread):
         self.gone = {}           # leased keys: when their end was heard of
         self.spans = []          # [first revision, last that is told whole]: what was compacted lies between two of them
         self.streams = 0
-        self.call, self.stopping = None, False
+        self.call, self.stopping = None, threading.Event()
 
     def run(self):
-        while not self.stopping:
+        while not self.stopping.is_set():
             begun = []
             try:
                 self.call = self.stubs[self.at].Watch(kv_pb2.WatchRequest(prefix=b"", from_revision=self.next))
@@ -71,7 +71,7 @@ class Watcher(threading.Thread):
         until = time.monotonic() + 30
         while (not self.spans or self.spans[-1][1] < revision) and time.monotonic() < until:
             time.sleep(0.05)
-        self.stopping = True
+        self.stopping.set()
         self.call.cancel()
         self.join(30)
 
@@ -126,7 +126,7 @@ def same_story(watchers, revisions, timeline):
     """Everybody has heard the same, once and in order, and of every acknowledged write."""
     told = collections.defaultdict(dict)
     for watcher in watchers:
-        if any(one[0] > other[0] for one, other in zip(watcher.heard, watcher.heard[1:])):
+        if any(one[0] > other[0] for one, other in itertools.pairwise(watcher.heard)):
             timeline.complain(f"{watcher.name} heard of revisions out of order")
         for revision, key, is_deleted in watcher.heard:
             told[revision][key] = is_deleted
@@ -150,7 +150,7 @@ def elections(cluster):
     offset = time.monotonic() - time.time()
     found = []
     for member in cluster.members:
-        for stamp in re.findall(r"^(\S+) .*became leader", member.log.read_text(errors="replace"), re.M):
+        for stamp in re.findall(r"^(\S+) .*became leader", member.log_file.read_text(errors="replace"), re.M):
             found.append(calendar.timegm(time.strptime(stamp[:19], "%Y-%m-%dT%H:%M:%S")) + offset)
     return found
 
@@ -167,8 +167,8 @@ def heard_everything(watchers):
 
 
 def lease_ends(lessee, watchers, elected, able, held, timeline):
-    """A key stays for its time to live from when it was last kept alive on, and goes a second later at most: while there is a leader, and
-    with a time to live more for each new one."""
+    """A key stays for its time to live from when it was last kept alive on, and goes a second later at most: while there is a
+    leader, and with a time to live more for each new one."""
     gone = {}
     for watcher in watchers:
         for key, at in watcher.gone.items():
@@ -190,5 +190,5 @@ def lease_ends(lessee, watchers, elected, able, held, timeline):
         late = gone[key] - perhaps - ttl * (1 + changes) - leaderless
         latest = max(latest, late)
         if late > 1 + SLACK_SECONDS:
-            timeline.complain(f"{key.decode()} outlived its {ttl} s by {late:.1f} s, with {changes} new leaders")
+            timeline.complain_of_delay(f"{key.decode()} outlived its {ttl} s by {late:.1f} s, with {changes} new leaders")
     return len(gone), latest

@@ -1,56 +1,40 @@
-"""Which fault comes when, and what the machine allows. Imported once the stubs are there."""
+"""Which fault comes when, and what the machine allows."""
 
-import os
 import random
 import shutil
-import subprocess
 import time
 
+from disks import small_disk
 from storm_faults import (Bridge, Drops, FailingSync, Freeze, FullDisk, Kill, LeaderInMinority, LeaderIsolated, Links, LongAbsence,
                           OneWay, Partition, PowerCut, Slow, SlowDisk, Stop, Timer, Transfer)
 
 TMPFS_BYTES = 768 << 20
 
 
-class SmallDisk:
-    """A file system in memory for one member's directory. `reason` says why there is none."""
+def give_small_disk(cluster):
+    """Puts the last member on a small disk. Returns why that failed, or None."""
+    member = cluster.members[-1]
+    try:
+        small_disk(member, TMPFS_BYTES)
+    except AssertionError as error:
+        return str(error)
 
-    def __init__(self, member, directory):
-        self.reason, self.path = None, directory / f"{member.name}-disk"
-        if os.geteuid() != 0:
-            self.reason = "a small file system takes root"
-            return
-        self.path.mkdir()
-        done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={TMPFS_BYTES}", "tmpfs", str(self.path)],
-                              capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            self.reason = f"mount: {done.stderr.strip()}"
-            self.path.rmdir()
-            return
-        member.data = self.path / member.name
-
-    def keep(self, directory, name):
-        """Copies what is on it to where it stays."""
-        if self.reason is None:
-            shutil.copytree(self.path / name, directory / name)
-
-    def end(self):
-        if self.reason is None:
-            subprocess.run(["umount", "-l", str(self.path)], check=False)
+    @cluster.push
+    def keep(error, *_):
+        member.kill()
+        if (error or cluster.keeps_directory) and member.data.exists():
+            shutil.copytree(member.data, cluster.directory / member.name)
+    return None
 
 
-def tracing_reason():
+def tracing_reason(rig):
     """Why strace cannot be used here; None when it can."""
     if shutil.which("strace") is None:
         return "strace is missing (scripts/setup installs it)"
-    sleeper = subprocess.Popen(["sleep", "30"])
-    try:
-        tracer = subprocess.run(["timeout", "-s", "INT", "0.5", "strace", "-q", "-o", "/dev/null", "-p", str(sleeper.pid)],
-                                capture_output=True, text=True, check=False)
-        return f"strace may not attach here: {tracer.stderr.strip()}" if "not permitted" in tracer.stderr else None
-    finally:
-        sleeper.kill()
-        sleeper.wait()
+    sleeper = rig.spawn("sleeper", "sleep", "30")
+    tracer = rig.run("timeout", "-s", "INT", "0.5", "strace", "-q", "-o", "/dev/null", "-p", sleeper.pid)
+    sleeper.kill()
+    return f"strace may not attach here: {tracer.stderr.strip()}" if "not permitted" in tracer.stderr else None
 
 
 class Weather:
@@ -76,7 +60,7 @@ class Weather:
     def blow(self):
         """One look: ends what is over, begins what is due."""
         now = time.monotonic()
-        for until, fault, what in [entry for entry in self.active if entry[0] <= now]:
+        for _, fault, what in [entry for entry in self.active if entry[0] <= now]:
             self.active = [entry for entry in self.active if entry[1] is not fault]
             fault.end()
             self.cluster.timeline.note(f"over: {what}")

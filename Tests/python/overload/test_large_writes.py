@@ -7,5 +7,5 @@ import pytest
 def test_two_hundred_writers_of_large_values_keep_their_connections(cluster):
     load = ["--clients", "200", "--inflight", "2", "--value-size", str(1 << 20), "--keys", "10", "--reads", "0", "--seconds", "2"]
     print(cluster.cli("bench", *load))
-    for log in cluster.directory.glob("*.log"):
-        assert "of them on this connection" not in log.read_text()
+    for member in cluster.members:
+        assert "of them on this connection" not in member.log()

@@ -1,6 +1,5 @@
 """Clusters whose members come, go and change, and writers that know what they were told."""
 
-import contextlib
 import functools
 import json
 import threading
@@ -42,12 +41,7 @@ class Fleet(Cluster):
 
     def find_leader(self):
         """Who leads in the newest term and has been seen to take a write; None as long as there is none."""
-        terms = {}
-        for member in self.running:
-            with contextlib.suppress(grpc.RpcError):
-                if (status := member.status(2)).role == cluster_pb2.ROLE_LEADER:
-                    terms[member] = status.term
-        if leader := max(terms, key=terms.get, default=None):
+        if leader := self.newest_leader(self.running):
             leader.kv.Set(kv_pb2.SetRequest(key=b"fleet/leader", value=kv_pb2.Value(data=leader.name.encode())), timeout=5)
         return leader
 

@@ -7,6 +7,7 @@ import functools
 import gzip
 import socket
 import struct
+import time
 import urllib.parse
 
 import grpc
@@ -77,12 +78,15 @@ def wait_until_read(connection, frames=b""):
 
 
 def until_closed(connection):
-    """Reads until the other side ends it; how many bytes came."""
-    count = 0
-    connection.settimeout(PATIENCE)
+    """Reads until the other side ends it; how many bytes came. Gives up before a member ends it for an unanswered keepalive."""
+    count, until = 0, time.monotonic() + 30
     with contextlib.suppress(ConnectionError):
-        while got := connection.recv(65536):
+        while (left := until - time.monotonic()) > 0:
+            connection.settimeout(left)
+            if not (got := connection.recv(65536)):
+                break
             count += len(got)
+        true(left > 0, "the connection is still open")
     return count
 
 

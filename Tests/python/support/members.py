@@ -126,16 +126,18 @@ class Cluster(Rig):
         for member in running:
             member.wait_for_exit()
 
+    def newest_leader(self, among, timeout=2):
+        """The member that claims to lead in the newest term, or None."""
+        terms = {}
+        for member in among:
+            with contextlib.suppress(grpc.RpcError):
+                if (status := member.status(timeout)).role == cluster_pb2.ROLE_LEADER:
+                    terms[member] = status.term
+        return max(terms, key=terms.get, default=None)
+
     def leader(self, among=None):
-        """Waits for a leader among the members that run, and returns the one with the newest term."""
-        def find():
-            terms = {}
-            for member in among or self.running:
-                with contextlib.suppress(grpc.RpcError):
-                    if (status := member.status(timeout=2)).role == cluster_pb2.ROLE_LEADER:
-                        terms[member] = status.term
-            return max(terms, key=terms.get, default=None)
-        return eventually(find, "a member leads", pause=0.05)
+        """Waits for a leader among the members that run."""
+        return eventually(lambda: self.newest_leader(among or self.running), "a member leads", pause=0.05)
 
     def followers(self):
         leader = self.leader()

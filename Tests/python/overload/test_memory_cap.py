@@ -1,20 +1,19 @@
-"""Three members that may map 700 MiB each are filled to their quota and emptied, with a watcher, a backup and a killed member.
-
-    memory_cap.py BINARIES [SIZE…]      one round for each value size; 262144 and 300 unless others are given
-"""
+"""Three members that may map 700 MiB each are filled to their quota and emptied, with a watcher, a backup and a killed member."""
 
 import base64
 import concurrent.futures
 import itertools
-import sys
 
 import grpc
 import httpx
-
-from etcd_services import Watches, fails, rpc
+import pytest
+from etcd import rpc_pb2 as rpc
+from etcd_services import Watches, fails
 from expect import equal, true
-from runner import Runner
+from process_memory import memory_of
 from sized import Sized, batch_size, count, puts
+
+pytestmark = pytest.mark.suite(seconds=45, heavy=True)
 
 NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
 
@@ -53,15 +52,14 @@ def list_as_json(endpoint, keys, size):
 def fill_and_empty(cluster, number, size):
     """One member is down while the store fills, and so has to catch up from a snapshot."""
     absent, asked = number % 3, (number + 1) % 3
-    cluster.kill(absent)
+    cluster[absent].kill()
     store = cluster.stores[asked]
     equal(count(store, b"kept/"), number)
     lease = store.grant(3600).ID
     store.put(b"kept/%d" % number, lease=lease)
     written = fill_up(store, size)
     true(written * (size + 220) > 120 << 20, f"only {written} keys fit")
-    cluster.restart(absent)
-    cluster.connect()
+    cluster.start()
     equal([count(each, b"junk/") for each in cluster.stores], [written] * 3)
     equal(alarms(store), {rpc.NOSPACE})
     fails(*NO_SPACE, store.leases.LeaseGrant, rpc.LeaseGrantRequest(TTL=60))
@@ -74,18 +72,15 @@ def fill_and_empty(cluster, number, size):
         store.put(b"resumed")
         equal(len(watch.events(written)), written)
     equal([(count(each, b"junk/"), count(each, b"kept/"), alarms(each)) for each in cluster.stores], [(0, number + 1, set())] * 3)
-    print(f"      {written} keys; peak MiB: address space {cluster.mebibytes('VmPeak')}, resident {cluster.mebibytes('VmHWM')}")
+    peaks = {field: [memory_of(member, field) >> 20 for member in cluster.members] for field in ("VmPeak", "VmHWM")}
+    print(f"      {written} keys of {size} bytes; MiB: {peaks}")
 
 
-def main():
-    runner = Runner()
-    with Sized(sys.argv[1], cap=700 << 20) as cluster:
-        for number, size in enumerate(map(int, sys.argv[2:] or [262_144, 300])):
-            if not runner.check(f"filled with values of {size} bytes, and emptied", fill_and_empty, cluster, number, size):
-                print("exit codes:", [process.poll() for process in cluster.processes])
-                break
-    return runner.finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_members_are_filled_with_large_values_and_then_with_small_ones():
+    """The second round needs the memory that the first has freed."""
+    cluster = Sized()
+    for member in cluster.members:
+        member.prefix = ["prlimit", f"--data={700 << 20}", "--core=0"]
+    with cluster:
+        for number, size in enumerate([262_144, 300]):
+            fill_and_empty(cluster, number, size)

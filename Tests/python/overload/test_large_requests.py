@@ -1,25 +1,25 @@
-"""Large requests that etcd serves: deletions, revokes, transactions, and raised limits.
-
-    large_requests.py BINARIES [KEYS]      120,000 keys in each deletion, unless another number is given
-"""
+"""Large requests that etcd serves: deletions, revokes, transactions, and raised limits."""
 
 import concurrent.futures
-import sys
+import os
 import threading
 import time
 
 import httpx
-
-from etcd_services import Watches, fails, rpc
+import pytest
+from etcd import rpc_pb2 as rpc
+from etcd_services import Watches, fails
 from expect import equal, eventually, true
-from runner import Runner, checks_of
 from sized import Sized, count, fill, puts
 
-KEYS = int(sys.argv[2]) if len(sys.argv) > 2 else 120_000
+pytestmark = pytest.mark.suite(seconds=30, heavy=True)
+
+# In each deletion.
+KEYS = int(os.environ.get("SWIFTWATER_TEST_KEYS", 120_000))
 
 
 def expect_one_revision(cluster, before, delete):
-    store, term = cluster.follower(), cluster.status().raftTerm
+    store, term = cluster.store(cluster.followers()[0]), cluster[0].status().term
     with Watches(store).create(**store.all(b"a/")) as watch:
         watch.next()
         began = time.monotonic()
@@ -28,25 +28,27 @@ def expect_one_revision(cluster, before, delete):
         events = watch.events(KEYS)
     equal((len(events), {(event.type, event.kv.mod_revision) for event in events}), (KEYS, {(1, before + 1)}))
     equal([(count(each, b"a/"), count(each, b"a/", revision=before)) for each in cluster.stores], [(0, KEYS)] * 3)
-    equal(cluster.status().raftTerm, term)
+    equal(cluster[0].status().term, term)
 
 
-def check_a_large_prefix_is_deleted_in_one_revision(binaries):
-    with Sized(binaries) as cluster:
+@pytest.mark.latency
+def test_a_large_prefix_is_deleted_in_one_revision():
+    with Sized() as cluster:
         before = fill(cluster.stores[0], b"a/", KEYS)
         expect_one_revision(cluster, before, lambda store: store.kv.DeleteRange(rpc.DeleteRangeRequest(**store.all(b"a/")), timeout=60))
 
 
-def check_a_large_lease_is_revoked_in_one_revision(binaries):
-    with Sized(binaries) as cluster:
+@pytest.mark.latency
+def test_a_large_lease_is_revoked_in_one_revision():
+    with Sized() as cluster:
         lease = cluster.stores[0].grant(600).ID
         before = fill(cluster.stores[0], b"a/", KEYS, lease=lease)
         expect_one_revision(cluster, before, lambda store: store.leases.LeaseRevoke(rpc.LeaseRevokeRequest(ID=lease), timeout=60))
 
 
-def check_transactions_compare_read_and_delete_large_ranges(binaries):
-    with Sized(binaries) as cluster:
-        store = cluster.follower()
+def test_transactions_compare_read_and_delete_large_ranges():
+    with Sized() as cluster:
+        store = cluster.store(cluster.followers()[0])
         fill(store, b"a/", 110_000, size=300)
         exist = [rpc.Compare(**store.all(b"a/"), target=rpc.Compare.VERSION, result=rpc.Compare.GREATER, version=0)]
         read = store.kv.Txn(rpc.TxnRequest(compare=exist, success=[{"request_range": store.all(b"a/")}]), timeout=60)
@@ -58,9 +60,9 @@ def check_transactions_compare_read_and_delete_large_ranges(binaries):
         equal(left.response_range.count, 1)
 
 
-def check_a_revoke_answers_with_the_revision_of_its_deletion(binaries):
-    with Sized(binaries) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
-        store, done = cluster.follower(), threading.Event()
+def test_a_revoke_answers_with_the_revision_of_its_deletion():
+    with Sized() as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+        store, done = cluster.store(cluster.followers()[0]), threading.Event()
 
         def write():
             while not done.is_set():
@@ -78,10 +80,10 @@ def check_a_revoke_answers_with_the_revision_of_its_deletion(binaries):
             writer.result()
 
 
-def check_lease_ids_differ_between_clusters_and_ttls_have_etcds_range(binaries):
+def test_lease_ids_differ_between_clusters_and_ttls_have_etcds_range():
     ids = set()
     for _ in range(2):
-        with Sized(binaries, members=1) as cluster:
+        with Sized(1) as cluster:
             store = cluster.stores[0]
             leases = [store.grant(ttl) for ttl in (0, 1, 9_000_000_000)]
             ids |= {lease.ID for lease in leases}
@@ -91,9 +93,9 @@ def check_lease_ids_differ_between_clusters_and_ttls_have_etcds_range(binaries):
     equal(len(ids), 6)
 
 
-def check_raised_limits_hold_on_every_api(binaries):
-    with Sized(binaries, "--max-request-size", "10MiB", "--max-txn-ops", "2000") as cluster:
-        store, most = cluster.follower(), 10 << 20
+def test_raised_limits_hold_on_every_api():
+    with Sized(3, ["--max-request-size", "10MiB", "--max-txn-ops", "2000"]) as cluster:
+        store, most = cluster.store(cluster.followers()[0]), 10 << 20
 
         def native(route, body):
             return httpx.post(f"http://{cluster.endpoints[0]}/v1/kv/{route}", json=body, timeout=60, trust_env=False)
@@ -109,23 +111,11 @@ def check_raised_limits_hold_on_every_api(binaries):
         step = {"set": {"key": "n", "value": {"data": "v"}}}
         equal(native("transact", {"operations": [step] * 2000}).status_code, 200)
         true("--max-txn-ops" in native("transact", {"operations": [step] * 2001}).text, "the limit is named")
-        cluster.kill(0)
-        cluster.restart(0)
-        cluster.connect()
+        cluster[0].kill()
+        cluster.start()
         equal(len(eventually(lambda: cluster.stores[0].kv.Range(rpc.RangeRequest(key=b"/big")).kvs, "the key")[0].value), most - 100)
 
 
-def check_a_raised_value_limit_holds_for_etcds_clients(binaries):
-    with Sized(binaries, "--max-value-size", "4MiB", members=1) as cluster:
+def test_a_raised_value_limit_holds_for_etcds_clients():
+    with Sized(1, ["--max-value-size", "4MiB"]) as cluster:
         equal(cluster.stores[0].put(b"k", bytes(4 << 20)), 2)
-
-
-def main():
-    runner = Runner()
-    for title, check in checks_of(sys.modules[__name__]):
-        runner.check(title, check, sys.argv[1])
-    return runner.finish()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

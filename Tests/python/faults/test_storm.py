@@ -1,0 +1,11 @@
+"""Half a minute of scripts/storm, without its limits on delays."""
+
+import pytest
+import storm
+from rig import programs
+
+pytestmark = pytest.mark.suite(seconds=50)
+
+
+def test_a_short_storm_loses_nothing_and_stays_linearizable():
+    assert storm.run(storm.arguments([str(programs()), "--minutes", "0.5", "--skip-unavailable"]), judges_delays=False) == []
