@@ -17,7 +17,8 @@ from etcd_stores import ETCDCTL, Etcd, store_under_test
 
 # What differs, with the reason: lines of the script, or whole commands that are not in it.
 DIFFERENT = {
-    "auth": "compared in `test_users`", "user": "compared in `test_users`", "role": "compared in `test_users`",
+    "auth": "compared in `test_etcdctl_users`", "user": "compared in `test_etcdctl_users`",
+    "role": "compared in `test_etcdctl_users`",
     "completion": "asks no server", "downgrade": "refused: no etcd reads our files",
     "check": "loads the cluster for a minute: run by hand",
 }

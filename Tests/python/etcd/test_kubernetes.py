@@ -253,6 +253,7 @@ def test_restart(plane):
     """A new kube-apiserver finds what the last one left."""
     plane.api()("POST", MAPS, {"metadata": {"name": "left"}})
     names = {item["metadata"]["name"] for item in plane.api()("GET", MAPS)["items"]}
-    plane.api_process.stop()
+    # SIGTERM would wait a minute for the controllers' watches.
+    plane.api_process.kill()
     plane.start_api()
     equal({item["metadata"]["name"] for item in plane.api()("GET", MAPS)["items"]} ^ names, set())

@@ -5,10 +5,13 @@ import select
 import signal
 import threading
 
+import pytest
 from etcd import rpc_pb2 as rpc
 from expect import equal, eventually, true
 from migration_rig import Etcd, adopt, refusal
 from rig import PATIENCE
+
+pytestmark = pytest.mark.suite(seconds=35)
 
 
 def renew_until(stop, etcd, lease):

@@ -3,11 +3,13 @@
 import os
 import struct
 
+import pytest
 from etcd import rpc_pb2 as rpc
 from expect import equal, eventually, true
 from members import ELECTION_TIMEOUT
 from migration_rig import Etcd, Server, prefix, put
 
+pytestmark = pytest.mark.suite(seconds=40)
 # More than one request of the mirror can name.
 KEYS = int(os.environ.get("KEYS", "56000"))
 LARGE_REQUESTS = ("--max-request-bytes", str(12 << 20))

@@ -10,6 +10,7 @@ import shutil
 from functools import partial
 
 import grpc
+import pytest
 from chromium_tab import launch
 from etcd_stores import ETCDCTL, PATIENT, Etcd
 from expect import equal, eventually, true
@@ -17,6 +18,8 @@ from playwright.sync_api import sync_playwright
 from rig import PATIENCE
 from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, raft_pb2, raft_pb2_grpc
 from tls import Certificates, curl, get_key, kv_of, livez, methods, refusal, routes, set_key, wait_for_log, wait_until_refused
+
+pytestmark = pytest.mark.suite(seconds=30)
 
 
 def test_clients(shared, certificates):

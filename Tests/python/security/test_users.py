@@ -1,12 +1,8 @@
-"""Three members with TLS, users and roles: who gets what, by which way, and what the audit trail says of it.
-
-USERS and SEED set the length and the course of the comparison with the model.
-"""
+"""Three members with TLS, users and roles: who gets what, by which way, and what the audit trail says of it."""
 
 import concurrent.futures
 import contextlib
 import json
-import os
 import re
 import ssl
 import subprocess
@@ -17,14 +13,12 @@ import grpc
 import pytest
 from chromium_tab import launch
 from etcd import rpc_pb2
-from etcd_stores import ETCD_DISTRO, PATIENT, Etcd
 from expect import equal, eventually, true
 from http2 import connect
 from playwright.sync_api import expect, sync_playwright
 from rig import PATIENCE
 from swiftwater.v1 import cluster_pb2, kv_pb2
 from tls import curl, methods, refusal, routes, set_key
-from users_model import Play
 from users_world import PASSWORD, World
 
 pytestmark = pytest.mark.suite(seconds=60)
@@ -84,10 +78,6 @@ def test_no_method_and_no_route_answers_who_is_no_user(world):
         code, body = world.http(path, *(["-d", '{"user":"","password":""}'] if method == "POST" else []))
         true(code == 401 or "user name is empty" in body or path.startswith(("/livez", "/readyz"))
              or path in ("/", "/health", "/version", "/v3/auth/authenticate"), (path, code, body))
-
-
-def test_random_users_get_what_the_model_allows(world):
-    Play(world, int(os.environ.get("SEED", 1))).run(int(os.environ.get("USERS", 400)), 8)
 
 
 def test_a_nested_transaction_bypasses_nothing_CVE_2026_33343(world):
@@ -290,23 +280,6 @@ def test_a_member_that_was_away_shows_nothing_by_its_old_roles(world):
     true(code in (401, 503), (code, body))
 
 
-SCRIPT = """auth status; auth enable; user add root:r; auth enable; --user root:r auth disable; user add root:r
-    user add a:p; user add b --no-password; user list
-    user get a; user get x; role add app; role add app; role list; role get app; role get x; user grant-role a x; user grant-role x app
-    role grant-permission app read k; role grant-permission app readwrite --prefix p/; role grant-permission app write a c
-    role grant-permission app read --from-key x; role grant-permission app write k; role grant-permission x read k; role get app
-    role revoke-permission app a c; role revoke-permission app a c; role get app; user grant-role a app; user grant-role a app
-    user get a --detail; user revoke-role b app
-    --user a:p get k; auth status; auth enable; get k; put k v; user list; --user a:wrong get k; --user x:p get k
-    --user a:p put k v; --user a:p get k; --user a:p put p/1 v; --user a:p get --prefix p/; --user a:p get --prefix p; --user a:p del x
-    --user a:p get --from-key y; --user a:p user get a; --user a:p user get b; --user a:p role get app; --user a:p role get root
-    --user a:p user list; --user a:p role add x; --user a:p auth disable; --user root:r auth status; --user root:r user delete root
-    --user root:r role delete root; --user root:r user revoke-role root root; --user root:r user passwd a --interactive=false
-    --user a:p get p/1
-    --user a:typed get p/1; --user root:r role delete app; --user root:r user get a; --user a:typed get p/1; --user root:r user delete a
-    --user root:r user delete a; --user root:r auth disable; get k; auth status"""
-
-
 def test_a_lone_member_shows_nothing_when_its_last_entry_may_turn_authentication_on(new_world):
     world = new_world
     world.root.change("ADD_USER", user="root", password=PASSWORD)
@@ -317,17 +290,5 @@ def test_a_lone_member_shows_nothing_when_its_last_entry_may_turn_authentication
     world.kill()
     world[0].start()
     url, body = f"https://{world.endpoints[0]}/v1/kv/get", '{"key":"a","consistency":"LOCAL"}'
-    said = eventually(lambda: curl(world.certificates, url, "-d", body, name="nobody")[0], "the member answers")
-    true(re.search("who you are|UNAUTHENTICATED", said), said)
-
-
-@pytest.mark.cluster(members=1)
-def test_etcdctl_answers_as_with_etcd(cluster):
-    def said(store, line):
-        done = store.run(ETCD_DISTRO / "etcdctl", "--endpoints", store.endpoints[0], *PATIENT, *line.split(), input="typed\n")
-        return line, done.returncode, done.stdout, re.findall("^Error.*", done.stderr, re.M)
-
-    with Etcd(1, ["--bcrypt-cost", "4"], ETCD_DISTRO / "etcd") as etcd:
-        pairs = [(said(etcd, line), said(cluster, line)) for line in re.split(r"; |\n +", SCRIPT)]
-    true(sum(a[1] == 0 for a, _ in pairs) > 30, "too few commands succeed to compare anything")
-    true(all(a == b for a, b in pairs), [(a, b) for a, b in pairs if a != b])
+    eventually(lambda: re.search("who you are|UNAUTHENTICATED", curl(world.certificates, url, "-d", body, name="nobody")[0]),
+               "the member refuses the read", pause=0.1)
