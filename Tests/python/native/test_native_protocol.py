@@ -4,7 +4,7 @@ import threading
 
 import grpc
 import pytest
-from expect import equal, true
+from expect import equal, eventually, true
 from google.protobuf import descriptor_pb2
 from grpc import StatusCode
 from grpc_health.v1 import health_pb2, health_pb2_grpc
@@ -93,15 +93,23 @@ def test_threads_share_a_channel(member):
     equal(errors, [])
 
 
-def test_health(member):
+def serving(member):
+    """A timer sets the status, so a new member reports it a moment after its first read."""
     stub = health_pb2_grpc.HealthStub(member.channel)
+    eventually(lambda: stub.Check(health_pb2.HealthCheckRequest(), timeout=60).status == health_pb2.HealthCheckResponse.SERVING,
+               "it serves")
+    return stub
+
+
+def test_health(member):
+    stub = serving(member)
     for service in ("", "swiftwater.v1.KV", "swiftwater.v1.Cluster"):
         equal(stub.Check(health_pb2.HealthCheckRequest(service=service), timeout=60).status, health_pb2.HealthCheckResponse.SERVING)
     fails(lambda: stub.Check(health_pb2.HealthCheckRequest(service="no.such"), timeout=60), StatusCode.NOT_FOUND)
 
 
 def test_health_watch(member):
-    stub = health_pb2_grpc.HealthStub(member.channel)
+    stub = serving(member)
     known = stub.Watch(health_pb2.HealthCheckRequest(), timeout=60)
     equal(next(known).status, health_pb2.HealthCheckResponse.SERVING)
     known.cancel()
