@@ -5,7 +5,6 @@ import PackageDescription
 // targets above it. docs/ARCHITECTURE.md tells what each is for; HouseTests holds the order.
 
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
-let configuration = Target.Dependency.product(name: "Configuration", package: "swift-configuration")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
@@ -49,7 +48,7 @@ func busyRoom(_ folder: String, _ dependencies: [Target.Dependency]) -> Target {
 }
 
 /// Tests that compute much. The others take longer to optimize than to run.
-let optimizedTests = ["KeyspaceTests", "HouseTests"]
+let optimizedTests = ["KeyspaceTests", "HouseTests", "VirtualDisk"]
 
 /// Emitting the module in a job of its own would expand every macro twice.
 let unoptimized = SwiftSetting.unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"])
@@ -81,8 +80,6 @@ let package = Package(
     dependencies: [
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
-        // Without its readers of JSON and YAML: they need all of Foundation, and with it ICU's data.
-        .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
         // For its HTTP/1.1 parser (docs/internals/decisions/runtime.md).
@@ -96,6 +93,8 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
+        // Without its readers of JSON and YAML: they need all of Foundation, and with it ICU's data.
+        .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
     ],
     targets: [
         // System libraries: a module map and a shim header each.
@@ -167,7 +166,7 @@ let package = Package(
             name: "swiftwaterd",
             dependencies: [
                 "CArguments", "CJemalloc", "CMemory", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base", "EventLoop",
-                "TLS", "Wire", logging, argumentParser, configuration,
+                "TLS", "Wire", logging, argumentParser,
             ],
             swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(
@@ -190,25 +189,23 @@ let package = Package(
                 ifNIO("Metrics", "swift-metrics"),
                 ifNIO("Tracing", "swift-distributed-tracing"),
                 ifNIO("ServiceLifecycle", "swift-service-lifecycle"),
-                nioCore, logging, configuration,
+                ifNIO("Configuration", "swift-configuration"),
+                nioCore, logging,
             ],
             path: "swiftwater-client/Sources/SwiftwaterClient",
             swiftSettings: [.enableUpcomingFeature("ExistentialAny"), .enableUpcomingFeature("NonisolatedNonsendingByDefault")]
                 + ["Logging", "Metrics", "Tracing", "ServiceLifecycle", "Configuration"].map { .define($0) }),
 
-        // A member that fails as it is told, for the tests of what speaks to members.
-        .target(
-            name: "FakeMember", dependencies: ["Base", "Consensus", "Keyspace", "EventLoop", "GRPC", "Wire"],
-            path: "Tests/FakeMember", swiftSettings: settings),
+        // Shared by tests. As test targets, they are left out of a plain `swift build`.
+        tests("FakeMember", ["Base", "Consensus", "Keyspace", "EventLoop", "GRPC", "Wire"]),
+        tests("VirtualDisk", ["Storage", "LogFormat", "Base"]),
+
         tests("BaseTests", ["Base"]),
         tests("ConsensusTests", ["Consensus", "Base"], resources: [.copy("Scenarios")]),
         tests("KeyspaceTests", ["Keyspace", "Base"]),
         tests("AdmissionTests", ["Admission", "Base"]),
         tests("WatchTests", ["Watch", "Admission", "Keyspace", "Base"]),
         tests("LogFormatTests", ["LogFormat", "Base"]),
-        .target(
-            name: "VirtualDisk", dependencies: ["Storage", "LogFormat", "Base"], path: "Tests/VirtualDisk",
-            swiftSettings: settings),
         tests("StorageTests", ["VirtualDisk", "Storage", "LogFormat", "Consensus", "Disk", "Base", deque]),
         tests(
             "ReplicaTests",

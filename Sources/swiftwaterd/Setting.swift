@@ -1,21 +1,32 @@
 import ArgumentParser
 import Base
-import Configuration
 
 /// One flag of the daemon, which is also an environment variable and a key of the file.
 struct Setting {
+    enum Kind {
+        /// A flag without a value.
+        case bool
+        case string
+        /// A flag that may be repeated.
+        case list
+    }
+
+    enum Value {
+        case bool(Bool)
+        case string(String)
+        case list([String])
+    }
+
     let name: String
-    /// `bool` for a flag without a value, `stringArray` for one that may be repeated.
-    let type: ConfigType
+    let kind: Kind
     /// What the help calls its value.
     let valueName: String
     let defaultValue: String?
 
     static let variablePrefix = "SWIFTWATER_"
 
-    var key: AbsoluteConfigKey { [name] }
     var variable: String { Self.variable(for: name) }
-    var takesList: Bool { type == .stringArray || valueName.hasSuffix(",…") }
+    var takesList: Bool { kind == .list || valueName.hasSuffix(",…") }
 
     static func variable(for name: String) -> String { variablePrefix + name.uppercased().map { $0 == "-" ? "_" : $0 } }
 
@@ -27,34 +38,38 @@ struct Setting {
         }
         return flags.compactMap { flag in
             guard let name = string(flag["preferredName"]?["name"]), !actions.contains(name) else { return nil }
-            let type: ConfigType = string(flag["kind"]) == "flag" ? .bool : flag["isRepeating"]?.text == "true" ? .stringArray : .string
-            return Setting(name: name, type: type, valueName: string(flag["valueName"]) ?? name, defaultValue: string(flag["defaultValue"]))
+            let kind: Kind = string(flag["kind"]) == "flag" ? .bool : flag["isRepeating"]?.text == "true" ? .list : .string
+            return Setting(name: name, kind: kind, valueName: string(flag["valueName"]) ?? name, defaultValue: string(flag["defaultValue"]))
         }
     }
 
     private static func string(_ json: JSONText?) -> String? { if case .string(let text) = json { text } else { nil } }
 
-    /// The value that a file or a command line gives in `words`. A word that is no truth value stays a string, and fails when it is read.
-    func value(_ words: [String]) -> ConfigValue {
+    /// The value that `words` give. A word that is no truth value stays a string, which `Settings` reports.
+    func value(_ words: [String]) -> Value {
         let text = words.joined(separator: ",")
         let truths = ["true": true, "yes": true, "1": true, "false": false, "no": false, "0": false]
-        let content: ConfigContent =
-            switch type {
-            case .bool: truths[text.lowercased()].map { .bool($0) } ?? .string(text)
-            case .stringArray: .stringArray(text.split(separator: ",", omittingEmptySubsequences: false).map(String.init))
-            default: .string(text)
-            }
-        return ConfigValue(content, isSecret: false)
+        return switch kind {
+        case .bool: truths[text.lowercased()].map { .bool($0) } ?? .string(text)
+        case .string: .string(text)
+        case .list: .list(text.split(separator: ",", omittingEmptySubsequences: false).map(String.init))
+        }
     }
 
-    /// How a command line says `content`.
-    func arguments(_ content: ConfigContent) -> [String] {
-        switch content {
-        case .bool(true): ["--\(name)"]
+    /// The value of the environment variable. Only there, white space around a list's items is ignored.
+    func value(in environment: [String: String]) -> Value? {
+        guard let text = environment[variable] else { return nil }
+        guard case .list(let items) = value([text]) else { return value([text]) }
+        return .list(items.map { String($0.drop(while: \.isWhitespace).reversed().drop(while: \.isWhitespace).reversed()) })
+    }
+
+    /// How a command line says `value`.
+    func arguments(_ value: Value) -> [String] {
+        switch value {
+        case .bool(let isSet): isSet ? ["--\(name)"] : []
         case .string(""): ["--\(name)", ""]
         case .string(let text): ["--\(name)=\(text)"]
-        case .stringArray(let texts): texts.flatMap { arguments(.string($0)) }
-        default: []
+        case .list(let texts): texts.flatMap { arguments(.string($0)) }
         }
     }
 }

@@ -1,6 +1,5 @@
 import ArgumentParser
 import Base
-import Configuration
 
 /// What is wrong with the settings: a line for each mistake, which begins with where it stands.
 struct SettingsFailure: Error {
@@ -18,14 +17,14 @@ struct Settings {
     }
 
     private struct Source {
-        let provider: any ConfigProvider
+        let value: (Setting) -> Setting.Value?
         /// Where a person finds the setting in this source.
         let origin: (Setting) -> String
     }
 
     private let all: [Setting]
     /// By name, the winner first.
-    private var given: [String: [(content: ConfigContent, origin: String)]] = [:]
+    private var given: [String: [(value: Setting.Value, origin: String)]] = [:]
     private var mistakes: [String] = []
     /// Variables with our prefix that mean nothing here, and resemble no setting.
     private(set) var ignoredVariables: [String] = []
@@ -40,7 +39,7 @@ struct Settings {
         all = try Setting.all()
         add(source(arguments: arguments))
         add(source(environment: environment))
-        if case .string(let path) = given["config"]?.first?.content { add(try source(file: path)) }
+        if case .string(let path) = given["config"]?.first?.value { add(try source(file: path)) }
         guard mistakes.isEmpty else { throw SettingsFailure(lines: mistakes) }
     }
 
@@ -49,7 +48,7 @@ struct Settings {
         all = try Setting.all()
         for (name, value) in translated {
             guard let setting = all.first(where: { $0.name == name }) else { preconditionFailure("there is no setting \(name)") }
-            given[name] = [(setting.value([value.text]).content, value.origin)]
+            given[name] = [(setting.value([value.text]), value.origin)]
         }
         let displaced = all.filter { !names.contains($0.name) }.map(\.variable).filter { environment[$0]?.isEmpty == false }
         displacedVariables = displaced
@@ -58,18 +57,18 @@ struct Settings {
     }
 
     /// The command line that says the same as all sources together.
-    var arguments: [String] { all.flatMap { setting in given[setting.name]?.first.map { setting.arguments($0.content) } ?? [] } }
+    var arguments: [String] { all.flatMap { setting in given[setting.name]?.first.map { setting.arguments($0.value) } ?? [] } }
 
     /// The first address setting that is given as an https:// URL.
     var settingThatNeedsTLS: String? {
         ["listen", "advertise", "initial-cluster", "join", "http"].first { name in
-            given[name]?.first.map { Self.yaml($0.content).lowercased().contains("https://") } ?? false
+            given[name]?.first.map { Self.yaml($0.value).lowercased().contains("https://") } ?? false
         }
     }
 
     /// The peers that are given as https:// URLs. Their flags keep only host and port.
     var securePeers: [HostPort] {
-        let texts = ["initial-cluster", "join"].compactMap { given[$0]?.first.map { Self.yaml($0.content) } }
+        let texts = ["initial-cluster", "join"].compactMap { given[$0]?.first.map { Self.yaml($0.value) } }
         let words = texts.flatMap { $0.split(whereSeparator: "\",= \\".contains) }
         return words.filter { $0.lowercased().hasPrefix("https://") }.compactMap { HostPort(argument: String($0)) }
     }
@@ -78,24 +77,23 @@ struct Settings {
 
     /// Also judges values that another source overrides: they would fail on the day when it no longer does.
     private mutating func add(_ source: Source) {
-        var found: [(setting: Setting, content: ConfigContent)] = []
+        var found: [(setting: Setting, value: Setting.Value)] = []
         for setting in all {
-            do {
-                guard let value = try source.provider.value(forKey: setting.key, type: setting.type).value else { continue }
-                found.append((setting, value.content))
-            } catch {
-                // Every text is a string and a list of strings: only a truth value can fail.
+            guard let value = source.value(setting) else { continue }
+            if setting.kind == .bool, case .string = value {
                 mistakes.append("\(source.origin(setting)): '\(setting.name)' must be true or false")
+            } else {
+                found.append((setting, value))
             }
         }
         // Each parse takes time in proportion to all flags, so values are parsed singly only to locate a mistake.
-        let unchecked = found.filter { source.origin($0.setting) != Self.commandLine }.flatMap { $0.setting.arguments($0.content) }
+        let unchecked = found.filter { source.origin($0.setting) != Self.commandLine }.flatMap { $0.setting.arguments($0.value) }
         let areValid = unchecked.isEmpty || (try? Command.parse(unchecked)) != nil
-        for (setting, content) in found {
+        for (setting, value) in found {
             let origin = source.origin(setting)
             do {
-                if !areValid { _ = try Command.parse(setting.arguments(content)) }
-                given[setting.name, default: []].append((content, origin))
+                if !areValid { _ = try Command.parse(setting.arguments(value)) }
+                given[setting.name, default: []].append((value, origin))
             } catch {
                 mistakes.append("\(origin): \(Command.message(for: error))")
             }
@@ -104,16 +102,16 @@ struct Settings {
 
     private func source(arguments: [String]) -> Source {
         var words: [String: [String]] = [:]
-        var values: [AbsoluteConfigKey: ConfigValue] = [:]
+        var values: [String: Setting.Value] = [:]
         var rest = arguments[...]
         while let argument = rest.popFirst() {
             let parts = argument.split(separator: "=", maxSplits: 1).map(String.init)
             guard let setting = all.first(where: { "--\($0.name)" == parts.first }) else { continue }
-            let word = setting.type == .bool ? "true" : parts.count == 2 ? parts[1] : rest.popFirst() ?? ""
+            let word = setting.kind == .bool ? "true" : parts.count == 2 ? parts[1] : rest.popFirst() ?? ""
             words[setting.name, default: []].append(word)
-            values[setting.key] = setting.value(setting.type == .stringArray ? words[setting.name, default: []] : [word])
+            values[setting.name] = setting.value(setting.kind == .list ? words[setting.name, default: []] : [word])
         }
-        return Source(provider: InMemoryProvider(values: values)) { _ in Self.commandLine }
+        return Source(value: { values[$0.name] }, origin: { _ in Self.commandLine })
     }
 
     private mutating func source(environment: [String: String]) -> Source {
@@ -127,7 +125,7 @@ struct Settings {
                 ignoredVariables.append(variable)
             }
         }
-        return Source(provider: EnvironmentVariablesProvider(environmentVariables: ours).prefixKeys(with: "swiftwater"), origin: \.variable)
+        return Source(value: { $0.value(in: ours) }, origin: \.variable)
     }
 
     /// The client's variables, and those that Kubernetes sets for each Service whose name begins with "swiftwater".
@@ -137,7 +135,7 @@ struct Settings {
     }
 
     private mutating func source(file path: String) throws(SettingsFailure) -> Source {
-        var values: [AbsoluteConfigKey: ConfigValue] = [:]
+        var values: [String: Setting.Value] = [:]
         var lines: [String: Int] = [:]
         for entry in try SettingsFile.documents(at: path).joined() {
             func refuse(_ reason: String) { mistakes.append("\(path):\(entry.line): '\(entry.key)' \(reason)") }
@@ -154,13 +152,13 @@ struct Settings {
             switch entry.value {
             case _ where setting.name == "config": refuse("cannot be set in a configuration file")
             case .nothing, .list([]): refuse("has no value: set one, or remove the key")
-            case .text(let text): values[setting.key] = setting.value([text])
-            case .list(let texts) where setting.takesList: values[setting.key] = setting.value(texts)
+            case .text(let text): values[setting.name] = setting.value([text])
+            case .list(let texts) where setting.takesList: values[setting.name] = setting.value(texts)
             case .list, .mapping, .nested:
                 refuse(setting.takesList ? "takes a string or a list of strings: \(setting.valueName)" : "takes one value")
             }
         }
-        return Source(provider: InMemoryProvider(values: values)) { "\(path):\(lines[$0.name, default: 0])" }
+        return Source(value: { values[$0.name] }, origin: { "\(path):\(lines[$0.name, default: 0])" })
     }
 
     // MARK: For people
@@ -181,20 +179,20 @@ struct Settings {
     var yaml: String {
         all.map { setting in
             let values = given[setting.name] ?? []
-            let fallback = setting.type == .bool ? .bool(false) : setting.defaultValue.map { setting.value([$0]).content }
-            let content = values.first?.content ?? fallback
-            let entry = (content == nil || setting.name == "config" ? "# " : "") + "\(setting.name): \(content.map(Self.yaml) ?? "")"
-            let origin = values.first.map { "from \($0.origin)" } ?? (content == nil ? "not set" : "default")
-            let losers = values.dropFirst().map { ", over \(Self.yaml($0.content)) from \($0.origin)" }
+            let fallback = setting.kind == .bool ? .bool(false) : setting.defaultValue.map { setting.value([$0]) }
+            let value = values.first?.value ?? fallback
+            let entry = (value == nil || setting.name == "config" ? "# " : "") + "\(setting.name): \(value.map(Self.yaml) ?? "")"
+            let origin = values.first.map { "from \($0.origin)" } ?? (value == nil ? "not set" : "default")
+            let losers = values.dropFirst().map { ", over \(Self.yaml($0.value)) from \($0.origin)" }
             return entry + String(repeating: " ", count: max(2, 44 - entry.count)) + "# " + origin + losers.joined()
         }.joined(separator: "\n")
     }
 
-    private static func yaml(_ content: ConfigContent) -> String {
-        switch content {
+    private static func yaml(_ value: Setting.Value) -> String {
+        switch value {
         case .string(let text): JSONText.string(text).text
-        case .stringArray(let texts): JSONText.array(texts.map { .string($0) }).text
-        default: "\(content == .bool(true))"
+        case .list(let texts): JSONText.array(texts.map { .string($0) }).text
+        case .bool(let isSet): "\(isSet)"
         }
     }
 }
