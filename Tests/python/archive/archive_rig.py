@@ -128,7 +128,7 @@ class Restored(Members):
     """The one member of a directory that `restore` has made."""
 
     def __init__(self, binaries, data, endpoint, flags=()):
-        super().__init__(0, flags, binaries=binaries)
+        super().__init__(0, flags, failover=True, binaries=binaries)
         self.members = [Nameless(self, "restored", self.flags, endpoint)]
         self[0].data = data
         # A restored cluster keeps the feature level of its archive.
@@ -142,7 +142,8 @@ class ArchiveRig(Rig):
         self.url = self.archive.as_uri()
 
     def cluster(self, *flags, members=1, url=None, prefix=()):
-        cluster = Members(members, ["--archive", url or self.url, *flags], binaries=self.binaries)
+        # A lone member cannot lose an election, and waits for one timeout after each restart.
+        cluster = Members(members, ["--archive", url or self.url, *flags], failover=members == 1, binaries=self.binaries)
         cluster[0].prefix = prefix
         self.enter_context(cluster).wait_for_archive()
         return cluster, Keys(cluster.endpoints[0])

@@ -16,6 +16,7 @@ from chromium_tab import launch
 from expect import eventually
 from rig import ROOT
 
+pytestmark = pytest.mark.suite(seconds=70)
 GOLDEN = ROOT / "Tests/ArchiveTests/Golden"
 
 

@@ -10,6 +10,8 @@ from archive_rig import FAST, Keys, Restored, now
 from expect import eventually
 from rig import free_address
 
+pytestmark = pytest.mark.suite(seconds=40)
+
 
 def metric(cluster, name):
     lines = urllib.request.urlopen(f"http://{cluster.endpoints[0]}/metrics").read().decode().splitlines()

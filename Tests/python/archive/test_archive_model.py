@@ -15,6 +15,7 @@ from archive_rig import FAST, Keys, Restored, now
 from expect import eventually
 from rig import free_address
 
+pytestmark = pytest.mark.suite(seconds=40)
 FIRST, LAST = map(int, os.environ.get("SWIFTWATER_ARCHIVE_SEEDS", "1..1").split(".."))
 Moment = collections.namedtuple("Moment", "time values key cluster")
 

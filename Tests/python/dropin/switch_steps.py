@@ -7,7 +7,9 @@ from pathlib import Path
 from etcd_rig import initial_cluster, output
 from expect import eventually
 
-FLAGS = {"strict-reconfig-check": "false"}
+LAX = {"strict-reconfig-check": "false"}
+# For tests of failover, and for a lone member, which waits for one election timeout after each restart.
+FLAGS = LAX | {"heartbeat-interval": 30, "election-timeout": 300}
 # Bitnami's image erases the data directory when it reads one of these.
 REMOVED, MISMATCH = "the member has been permanently removed from the cluster", '"error":"cluster ID mismatch"'
 ERASING = (REMOVED, MISMATCH, "ignored streaming request; ID mismatch", '"level":"fatal"')
@@ -58,7 +60,7 @@ def copy(etcd, source, target):
     output(etcd.run("cp", "-a", source, target))
 
 
-def switched(etcd, count, flags=FLAGS):
+def switched(etcd, count, flags=LAX):
     """A running cluster in which etcd has set k to `before`."""
     members = etcd.cluster(count, flags, real=True)
     put(members[0], "before")

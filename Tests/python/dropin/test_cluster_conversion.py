@@ -3,11 +3,12 @@
 import contextlib
 
 import pytest
-from etcd_rig import http_get, initial_cluster, leader
+from etcd_rig import PATIENT, http_get, initial_cluster, leader
 from expect import eventually
 from mixed_load import ALL, Session
 from switch_steps import kill
 
+pytestmark = pytest.mark.suite(seconds=90)
 FLAGS = {"backend-batch-interval": "1h", "strict-reconfig-check": "false"}
 
 
@@ -17,6 +18,7 @@ def local_keys(member):
 
 def add(etcd, members, name, *words):
     new = etcd.member(name, FLAGS | {"initial-cluster-state": "existing"})
+    new.defaults = members[0].defaults = PATIENT
     new.flags["initial-cluster"] = initial_cluster([*members, new])
     members[0].ctl("member", "add", name, f"--peer-urls={new.peer_url}", *words)
     return new

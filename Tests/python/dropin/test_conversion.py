@@ -13,6 +13,7 @@ from etcd_stores import ETCD
 from mixed_load import MixedLoad, Session
 from switch_steps import refusal
 
+pytestmark = pytest.mark.suite(seconds=40)
 # The database lags behind the log, and elections are quick.
 LAGGING = {
     "backend-batch-interval": "1h", "backend-batch-limit": 10**8, "bcrypt-cost": 4, "heartbeat-interval": 20, "election-timeout": 200}

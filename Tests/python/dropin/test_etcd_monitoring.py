@@ -9,7 +9,7 @@ import httpx
 import pytest
 from etcd import rpc_pb2 as pb
 from etcd import rpc_pb2_grpc as rpc
-from etcd_rig import SCALE, http_get, initial_cluster, leader
+from etcd_rig import PATIENT, SCALE, http_get, initial_cluster, leader
 from expect import eventually
 
 SIZE, FAILURES = "etcd_mvcc_db_total_size_in_bytes", "etcd_network_peer_sent_failures_total"
@@ -196,7 +196,7 @@ def test_a_founder_that_waits_for_the_others_is_alive_and_has_no_leader(etcd):
 
 
 def test_a_learner_is_ready_once_promoted_and_leaves_no_series_when_removed(etcd):
-    first, learner = etcd.member().start(), etcd.member("m2", {"initial-cluster-state": "existing"})
+    first, learner = etcd.member(flags=PATIENT).start(), etcd.member("m2", PATIENT | {"initial-cluster-state": "existing"})
     learner.flags["initial-cluster"] = initial_cluster([first, learner])
     added = f"{first.json('member', 'add', 'm2', '--learner', '--peer-urls', learner.peer_url)['member']['ID']:x}"
     learner.start(wait=False)

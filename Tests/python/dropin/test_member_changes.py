@@ -4,11 +4,12 @@ import json
 import shutil
 
 import pytest
-from etcd_rig import ETCD_BIN, http_get, initial_cluster, leader, output
+from etcd_rig import ETCD_BIN, PATIENT, http_get, initial_cluster, leader, output
 from expect import eventually
 
+pytestmark = pytest.mark.suite(seconds=50)
 # The strict check makes every change wait until the members have been connected for some seconds.
-LAX = {"strict-reconfig-check": "false"}
+LAX = PATIENT | {"strict-reconfig-check": "false"}
 REMOVED = "the member has been permanently removed from the cluster"
 
 
@@ -78,8 +79,8 @@ def test_a_learner_keeps_its_id_and_votes_only_when_promoted(etcd):
 
 
 def test_an_unstarted_voter_does_not_stop_a_cluster_of_one(etcd):
-    first, = start(etcd.member("m1"))
-    second = etcd.member("m2")
+    first, = start(etcd.member("m1", PATIENT))
+    second = etcd.member("m2", PATIENT)
     own = f"{add(first, second, [first])['ID']:x}"
     first.ctl("put", "a", "b")
     assert "not enough started members" in refusal(first, "add", "x", f"--peer-urls=http://127.0.0.1:{etcd.port()}")

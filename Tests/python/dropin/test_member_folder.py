@@ -7,8 +7,10 @@ import pytest
 from etcd_rig import ETCD_BIN, NativeMember, output
 from expect import eventually
 from mixed_load import MixedLoad, Session
-from switch_steps import (FLAGS, add_again, assert_keeps_etcd_out, copy, finalize, kill, listed, logs, put, refusal, released, switched,
-                          tool, value)
+from switch_steps import (FLAGS, LAX, add_again, assert_keeps_etcd_out, copy, finalize, kill, listed, logs, put, refusal, released,
+                          switched, tool, value)
+
+pytestmark = pytest.mark.suite(seconds=60)
 
 
 @pytest.fixture(params=["converted", "founded"])
@@ -19,7 +21,7 @@ def kind(request):
 @pytest.fixture
 def member(etcd, kind):
     """A stopped member with two keys, of which k is `after`."""
-    [member] = switched(etcd, 1) if kind == "converted" else etcd.cluster(1, FLAGS)
+    [member] = switched(etcd, 1, FLAGS) if kind == "converted" else etcd.cluster(1, FLAGS)
     put(member, "after")
     put(member, "1", key="other")
     member.stop()
@@ -84,7 +86,7 @@ def test_members_that_were_reset_join_a_forced_cluster(etcd):
 
 
 def test_a_member_that_converts_again_elects_no_leader_that_lacks_its_writes(etcd):
-    holder, forgetful, lagging = members = etcd.cluster(3, FLAGS, real=True)
+    holder, forgetful, lagging = members = etcd.cluster(3, LAX, real=True)
     kill(members)
     copy(etcd, forgetful.data, "saved")
     etcd.start(members)

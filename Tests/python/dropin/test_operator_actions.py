@@ -14,7 +14,7 @@ from expect import eventually
 from mixed_load import ALL, Session
 from switch_steps import FLAGS, add_again, assert_keeps_etcd_out, kill, restore, switched
 
-FAILOVER = FLAGS | {"heartbeat-interval": 30, "election-timeout": 300}
+pytestmark = pytest.mark.suite(seconds=60)
 
 
 class Operator:
@@ -22,7 +22,7 @@ class Operator:
 
     def __init__(self, etcd, seed):
         self.etcd, self.random, self.numbers = etcd, random.Random(seed), itertools.count()
-        self.members = switched(etcd, 3, FAILOVER)
+        self.members = switched(etcd, 3, FLAGS)
         self.keys = {self.members[0].status()["header"]["cluster_id"]: {b"k"}}
         self.wiped, self.restored, self.forced, self.saved = set(), set(), set(), set()
 

@@ -3,8 +3,11 @@
 import shutil
 
 import pytest
-from etcd_rig import output
-from switch_steps import ERASING, FLAGS, MISMATCH, REMOVED, add_again, kill, logs, put, refusal, remove, restore, switched, tool, value
+from etcd_rig import PATIENT, output
+from switch_steps import (ERASING, FLAGS, LAX, MISMATCH, REMOVED, add_again, kill, logs, put, refusal, remove, restore, switched, tool,
+                          value)
+
+pytestmark = pytest.mark.suite(seconds=80)
 
 
 def save(member, text):
@@ -37,7 +40,7 @@ def test_a_member_restored_from_another_snapshot_waits_and_names_both(etcd):
     save(source, "older")
     save(source, "newer")
     source.kill()
-    odd, *others = members = etcd.founders(3, FLAGS)
+    odd, *others = members = etcd.founders(3, LAX)
     etcd.restore("newer.db", members)
     restore(odd, "older.db", members)
     assert value(etcd.start(others)[0]) == "newer"
@@ -47,8 +50,8 @@ def test_a_member_restored_from_another_snapshot_waits_and_names_both(etcd):
 
 def test_a_founder_restored_alone_is_not_overwritten_by_its_old_peers(etcd):
     """kubeadm's first node has these flags."""
-    [first] = switched(etcd, 1)
-    others = [add_again(etcd.member(name, FLAGS), to=[first]) for name in ("second", "third")]
+    [first] = switched(etcd, 1, LAX | PATIENT)
+    others = [add_again(etcd.member(name, LAX | PATIENT), to=[first]) for name in ("second", "third")]
     save(first, "good")
     first.kill()
     etcd.restore("good.db", [first])
@@ -60,7 +63,7 @@ def test_a_founder_restored_alone_is_not_overwritten_by_its_old_peers(etcd):
 
 
 def test_our_restore_on_every_member_is_refused(etcd):
-    members = etcd.cluster(3, FLAGS)
+    members = etcd.cluster(3, LAX)
     save(members[0], "good")
     kill(members)
     for member in members:
@@ -74,7 +77,7 @@ def test_our_restore_on_every_member_is_refused(etcd):
 
 
 def test_a_member_removed_before_the_switch_says_so(etcd):
-    *others, gone = etcd.cluster(3, FLAGS, real=True)
+    *others, gone = etcd.cluster(3, LAX, real=True)
     gone.kill()
     remove(gone, others[0].wait_until_ready())
     kill(others)
@@ -85,7 +88,7 @@ def test_a_member_removed_before_the_switch_says_so(etcd):
 
 @pytest.mark.parametrize("real", [False, True], ids=["our files", "etcd's files"])
 def test_only_a_restored_quorum_makes_installers_erase_a_member(etcd, real):
-    *others, last = members = etcd.cluster(3, FLAGS, real=real)
+    *others, last = members = etcd.cluster(3, LAX, real=real)
     save(last, "good")
     kill(members)
     for member in others:

@@ -15,6 +15,8 @@ from rig import PATIENCE, ROOT, Process, Rig, free_ports
 ETCD_BIN = Path(os.environ.get("ETCD_BIN") or ROOT / ".venv-etcd/usr/bin").resolve()
 # Multiplies the amount of data in the tests that load a store.
 SCALE = int(os.environ.get("SWIFTWATER_SCALE", 1))
+# For members of a cluster of several: long enough that a busy machine causes no election. The shortest lease grows with it.
+PATIENT = {"election-timeout": 3000}
 
 
 def http_get(url, context: ssl.SSLContext | None = None, timeout=PATIENCE):
@@ -111,8 +113,6 @@ class EtcdRig(Rig):
         """A member that is not started yet, and would found a cluster of one."""
         member = EtcdMember(self, name, scheme, peer_scheme)
         member.flags |= flags or {}
-        # Long enough that a busy machine causes no election. The shortest lease grows with it.
-        member.defaults = {"election-timeout": 3000}
         return member
 
     def founders(self, count=3, flags=None, failover=False, **schemes):
@@ -120,8 +120,7 @@ class EtcdRig(Rig):
         members = [self.member(f"m{i + 1}", flags, **schemes) for i in range(count)]
         for member in members:
             member.flags["initial-cluster"] = initial_cluster(members)
-            if failover:
-                member.defaults = {}
+            member.defaults = {} if failover or count == 1 else PATIENT
         return members
 
     def start(self, members, real=False):
