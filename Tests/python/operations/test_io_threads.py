@@ -1,5 +1,6 @@
 """`--io-threads`. Half of all suites run with two of them, and `scripts/test --io-threads 2` runs every suite that way."""
 
+import asyncio
 import base64
 import concurrent.futures
 import os
@@ -7,6 +8,7 @@ import pathlib
 
 import grpc
 import pytest
+from etcd_compare import Comparison, pair
 from expect import eventually
 from tls import SecureCluster, curl, get_key, kv_of, refusal, set_key
 
@@ -57,7 +59,7 @@ def test_large_ranges_arrive_whole_under_the_name_etcd_and_over_a_unix_socket(et
     member.client_url = "unix://local:1"
 
     def read(limit):
-        return [base64.b64decode(pair["value"]).decode() for pair in member.json("get", "--prefix", "k", f"--limit={limit}")["kvs"]]
+        return [base64.b64decode(item["value"]).decode() for item in member.json("get", "--prefix", "k", f"--limit={limit}")["kvs"]]
 
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         assert all(pool.map(lambda limit: read(limit) == values[:limit], [2, 12, 3, 12]))
@@ -95,3 +97,9 @@ def test_certificates_count_on_every_thread():
             eventually(lambda series=series: series in curl(certificates, f"https://{member.endpoint}/metrics")[0], series)
             eventually(lambda reason=reason: reason in member.log(), reason)
         assert cluster.stop() == [0]
+
+
+def test_threads_change_no_answer_of_etcds_api():
+    with pair() as stores, asyncio.Runner() as runner:
+        asyncio.set_event_loop(runner.get_loop())
+        assert runner.run(Comparison(*stores).compare(1)), "the output has the difference, and the requests that lead to it"
