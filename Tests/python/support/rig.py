@@ -16,7 +16,8 @@ ROOT = Path(__file__).resolve().parents[3]
 PATIENCE = 60
 CRASH = re.compile(r"(?:WARNING|ERROR): \w+Sanitizer|Fatal access conflict|Fatal error: |\*\*\* Program crashed")
 # A port that is free now may belong to a member that has not started yet, or is about to restart.
-PORTS_GIVEN = set()
+# Browsers refuse port 10080.
+PORTS_GIVEN = {10080}
 # Goes before a command that may use default ports or foreign addresses. Its network has only a loopback interface (SIOCSIFFLAGS).
 OWN_NETWORK = ["unshare", "-Urn", sys.executable, "-Sc", """import fcntl, os, socket, struct, sys
 fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))
