@@ -85,7 +85,7 @@ def main():
         true(s3.minio, "this needs MinIO: moto forgets its objects when it stops")
         os.environ.update(s3.environment)
         rig.url, key = "s3://bucket/soak", ["--archive-key-file", rig.key()]
-        cluster, _ = rig.cluster(*key, "--snapshot-after", "1MiB", members=3)
+        cluster, _ = rig.cluster(*key, "--snapshot-after", "1MiB", "--election-timeout", "500ms", members=3)
         writer = Writer(cluster.endpoints)
         writer.start()
         storm(cluster, s3, 60 * options.minutes)

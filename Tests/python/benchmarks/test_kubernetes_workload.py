@@ -34,7 +34,7 @@ def test_a_run_reads_its_keys_back_and_deletes_only_them(cluster):
 
 
 @pytest.mark.parametrize("watchers", ["0", "1"])
-@pytest.mark.parametrize("command, arguments", [("set", ["altered"]), ("del", ["--prefix"])])
+@pytest.mark.parametrize("command, arguments", [("set", ["altered"]), ("del", ["--prefix"])], ids=["altered", "lost"])
 def test_an_altered_or_lost_key_fails_the_run(cluster, watchers, command, arguments):
     def tamper():
         for key in cluster.cli("keys", PODS, "--limit", "3").split():

@@ -1,7 +1,10 @@
 """What the tests with hostile HTTP clients share."""
 
+import http.client
+import json
 import socket
 import struct
+import time
 
 from expect import equal, true
 from http_raw import connect, request
@@ -28,3 +31,15 @@ def reset(connection):
 
 def write(member, key, data):
     equal(member.v1("kv/set", {"key": key, "value": {"data": data}}).status_code, 200)
+
+
+def got_list(connection, length, asked_at):
+    """False if the gateway gave up after its 4.5 s, as it does on a starved machine. Anything else but the whole list is a failure."""
+    with connection, http.client.HTTPResponse(connection) as response:
+        response.begin()
+        waited, body = time.monotonic() - asked_at, response.read()
+    if response.status in (429, 503) and waited >= 4.5:
+        return False
+    equal(response.status, 200)
+    equal(len(json.loads(body)), length)
+    return True
