@@ -7,7 +7,6 @@ import PackageDescription
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
-let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let histogram = Target.Dependency.product(name: "Histogram", package: "hdrhistogram-swift")
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
@@ -124,7 +123,7 @@ let package = Package(
         room("Core/Watch", ["Base", "Keyspace", "Admission", deque, heap]),
         room("Core/Storage", ["Base", "Consensus", "LogFormat", deque]),
         room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", deque, heap]),
-        room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", containers]),
+        room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica"]),
         room("Core/Archive", ["Base", "Consensus", "Keyspace", "Replica"]),
         room(
             "Tools/Simulation",
@@ -209,7 +208,7 @@ let package = Package(
         tests("StorageTests", ["VirtualDisk", "Storage", "LogFormat", "Consensus", "Disk", "Base", deque]),
         tests(
             "ReplicaTests",
-            [containers, "VirtualDisk", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
+            ["VirtualDisk", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
             resources: [.copy("Golden")]),
         .testTarget(
             name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],

@@ -26,7 +26,7 @@ enum Rooms {
     static let bannedWords = ["Foundation", ".random", "shuffled", "Date(", "Clock", "Task", "async", "await", "print"]
 
     /// Modules from outside that a pure room may use: data structures without a clock or a hash order.
-    static let pureGuests: Set = ["BasicContainers", "DequeModule", "HeapModule"]
+    static let pureGuests: Set = ["DequeModule", "HeapModule"]
 }
 
 /// The modules a file imports, with their lines. `@testable`, `public import`, `import struct M.T` and

@@ -1,5 +1,4 @@
 import Base
-import BasicContainers
 import Consensus
 import Keyspace
 import Replica
@@ -13,23 +12,19 @@ import VirtualDisk
 struct StormTests {
     @Test("no acknowledged write is lost, none is applied twice, and all members agree", arguments: 1...40 as ClosedRange<UInt64>)
     func storm(seed: UInt64) throws {
-        let groups = seed.isMultiple(of: 3) ? 2 : 1
-        let cluster = VirtualCluster(seed.isMultiple(of: 4) ? 5 : 3, groups: groups, seed: seed)
+        let cluster = VirtualCluster(seed.isMultiple(of: 4) ? 5 : 3, seed: seed)
         let size = cluster.members.count
         cluster.delay = { .microseconds(200 + $0.next(below: 30_000)) }
         let losses = SharedRandom(seed: seed ^ 0xfeed)
         cluster.lets = { _ in losses.next(below: 20) != 0 }
         var random = SplitMix64(seed: seed &* 77)
-        var appended: [(id: RequestID, member: Int, group: Int, suffix: String)] = []
+        var appended: [(id: RequestID, member: Int, suffix: String)] = []
         for number in 0..<150 {
             disturb(cluster, &random)
             let member = Int(random.next(below: UInt64(size))) + 1
             if cluster[member].isUp {
                 let suffix = "<\(number)>"
-                for group in 0..<groups {
-                    let id = cluster.write(.append(key: "log", suffix: Bytes(utf8: suffix)), at: member, of: group)
-                    appended.append((id, member, group, suffix))
-                }
+                appended.append((cluster.write(.append(key: "log", suffix: Bytes(utf8: suffix)), at: member), member, suffix))
             }
             cluster.run(for: .milliseconds(5 + random.next(below: 60)))
         }
@@ -41,23 +36,20 @@ struct StormTests {
         }
         let leader = cluster.electLeader()
         cluster.run(for: .seconds(8))
-        for group in 0..<groups { check(group, appended.filter { $0.group == group }, cluster, at: leader.number, seed) }
+        check(appended, cluster, at: leader.number, seed)
         // What was lost on its way to a leader or back: the transport says so.
         for member in cluster.members { cluster.breakForwards(to: member.number) }
         cluster.run(for: .seconds(2))
-        for group in 0..<groups {
-            let revisions = Set(cluster.members.map { $0.replica!.node.groups[group].replica.revision })
-            #expect(revisions.count == 1, "seed \(seed): members disagree: \(revisions)")
-        }
+        let revisions = Set(cluster.members.map { $0.replica!.replica.revision })
+        #expect(revisions.count == 1, "seed \(seed): members disagree: \(revisions)")
         for member in cluster.members { #expect(member.waiting.isEmpty, "seed \(seed): n\(member.number) owes answers") }
     }
 
-    /// Each acknowledged append stands in the group's log once, and no other one twice.
+    /// Each acknowledged append is in the log once, and no other one twice.
     private func check(
-        _ group: Int, _ appended: [(id: RequestID, member: Int, group: Int, suffix: String)], _ cluster: VirtualCluster, at member: Int,
-        _ seed: UInt64
+        _ appended: [(id: RequestID, member: Int, suffix: String)], _ cluster: VirtualCluster, at member: Int, _ seed: UInt64
     ) {
-        let read = cluster.read(.get(key: "log"), at: member, of: group)
+        let read = cluster.read(.get(key: "log"), at: member)
         guard case .data(let bytes)? = cluster.answer(to: read, at: member)?.value, let text = bytes.utf8String else {
             Issue.record("seed \(seed): nothing can be read after the storm")
             return

@@ -1,6 +1,5 @@
 import Admission
 import Base
-import BasicContainers
 import Consensus
 import Keyspace
 import Replica
@@ -30,12 +29,12 @@ final class VirtualCluster {
     private(set) var sent: [Message] = []
     private(set) var snapshotReplies: [SnapshotReply.Result] = []
 
-    init(_ size: Int, newcomers: Int = 0, groups: Int = 1, seed: UInt64 = 1) {
+    init(_ size: Int, newcomers: Int = 0, seed: UInt64 = 1) {
         random = SplitMix64(seed: seed)
         let configuration = Configuration(
             members: (1...size).map { .init(id: MemberID(UInt64($0)), name: "n\($0)", address: "h:\($0)") })
         members = (1...size + newcomers).map {
-            VirtualMember(number: $0, configuration: configuration, isNewcomer: $0 > size, groups: groups, now: now)
+            VirtualMember(number: $0, configuration: configuration, isNewcomer: $0 > size, now: now)
         }
     }
 
@@ -101,19 +100,19 @@ final class VirtualCluster {
             }
             // Its answer is not waited for longer.
             mail.append((now + .milliseconds(300), nextOrder(), member.number, { if !$0.isGreeted(id) { $0.input.heard.append(lost) } }))
-        case .forward(let number, let group, let id, let writes):
+        case .forward(let number, let id, let writes):
             call(from: member, to: id, number, .forwarded(number, .failure(failure))) { other, call in
-                other.input.heard.append(.forward(call, group: group, from: member.id, writes))
+                other.input.heard.append(.forward(call, from: member.id, writes))
             }
         case .answer(let call, _, let results): answer(call, member) { .forwarded($0, .success(results)) }
-        case .sendPiece(var chunk, let group, let id, _):
+        case .sendPiece(var chunk, let id, _):
             let lost = Heard.pieceAnswered(chunk.call, .failure(failure))
             guard !cut.contains([member.number, Int(id.rawValue)]), self[Int(id.rawValue)].isUp else {
                 return member.input.heard.append(lost)
             }
             call(from: member, to: id, chunk.call, lost, bytes: chunk.data.count) { other, call in
                 chunk.call = call
-                other.input.turns[group].snapshotChunks.append(chunk)
+                other.input.turn.snapshotChunks.append(chunk)
             }
         case .introduce, .enrol: preconditionFailure("members are added by their ids here")
         }
@@ -181,7 +180,7 @@ final class VirtualCluster {
         var bytes = 0
         if case .appendEntries(let append) = message.body { for entry in append.entries { bytes += entry.packed.count } }
         post(to: Int(message.to.rawValue), from: Int(message.from.rawValue), bytes: bytes) {
-            $0.input.turns[Int(message.group)].messages.append(message)
+            $0.input.turn.messages.append(message)
         }
     }
 
@@ -194,7 +193,7 @@ final class VirtualCluster {
 
     @discardableResult
     func ask(
-        _ number: Int, _ body: Request.Body, by caller: Caller = .anonymous, of group: Int = 0, deadline: Instant = .never,
+        _ number: Int, _ body: Request.Body, by caller: Caller = .anonymous, deadline: Instant = .never,
         from flow: Flow = .member, isUrgent: Bool = false
     )
         -> RequestID
@@ -202,29 +201,24 @@ final class VirtualCluster {
         let id = nextRequest()
         var request = Request(id: id, deadline: deadline, caller: caller, body: body)
         (request.flow, request.isUrgent) = (flow, isUrgent)
-        self[number].ask(request, of: group)
+        self[number].ask(request)
         return id
     }
 
     @discardableResult
-    func write(_ operation: Operation, at number: Int, of group: Int = 0) -> RequestID {
-        ask(number, .write(Command.single(operation).encode(), version: Command.version), of: group)
+    func write(_ operation: Operation, at number: Int) -> RequestID {
+        ask(number, .write(Command.single(operation).encode(), version: Command.version))
     }
 
     @discardableResult
-    func read(_ operation: Operation, at number: Int, of group: Int = 0, _ freshness: Freshness = .linearizable) -> RequestID {
-        ask(number, .read(.single(operation), freshness), of: group)
+    func read(_ operation: Operation, at number: Int, _ freshness: Freshness = .linearizable) -> RequestID {
+        ask(number, .read(.single(operation), freshness))
     }
 
     /// Runs until the request is answered; its answer.
     func answer(to id: RequestID, at number: Int, within limit: Interval = .seconds(10)) -> Answer.Result? {
         run(for: limit) { self[number].answers[id] != nil }
         return self[number].answers[id]
-    }
-
-    /// Who leads a group.
-    func leader(of group: Int) -> VirtualMember? {
-        members.first { $0.isUp && $0.replica!.node.groups[group].replica.role == .leader && !isCutOff($0.number) }
     }
 
     func electLeader() -> VirtualMember {

@@ -1,5 +1,4 @@
 import Base
-import BasicContainers
 import Consensus
 import Keyspace
 import LogFormat
@@ -13,11 +12,9 @@ import Watch
 /// answered stays in `answers`.
 final class VirtualMember {
     let number: Int
-    /// How many Raft groups it belongs to.
-    let groups: Int
-    /// Of each group, what another thread is to do.
-    private var work: [SnapshotWork?] = []
-    private var longEntries: [Int: LongEntry] = [:]
+    /// What another thread is to do.
+    private var work: SnapshotWork?
+    private var longEntry: LongEntry?
     var replies: [SnapshotReply] = []
     /// It knows no configuration until a leader tells it one.
     let isNewcomer: Bool
@@ -91,15 +88,14 @@ final class VirtualMember {
         return limits
     }()
 
-    init(number: Int, configuration: Configuration, isNewcomer: Bool = false, groups: Int = 1, now: Instant) {
+    init(number: Int, configuration: Configuration, isNewcomer: Bool = false, now: Instant) {
         self.number = number
-        self.groups = groups
         self.isNewcomer = isNewcomer
         self.configuration = configuration
         id = MemberID(UInt64(number))
         let identity = Identity(
             member: id, name: "n\(number)", cluster: configuration.clusterID, configuration: configuration.encode())
-        _ = disk.run(Storage.format(identity, groups: groups, limits: Self.storageLimits))
+        _ = disk.run(Storage.format(identity, limits: Self.storageLimits))
         start(now: now)
     }
 
@@ -114,23 +110,15 @@ final class VirtualMember {
         parameters.tailBytes = 4 << 10
         do {
             let log = WriteAheadLog(recovered, limits: Self.storageLimits, now: now)
-            func makeReplica(of group: Int, on log: borrowing WriteAheadLog) throws(RecoveryFailure) -> Replica {
-                try Replica(
-                    recovered, group: UInt64(group), on: log, from: disk, first: isNewcomer ? Configuration(members: []) : configuration,
-                    seed: UInt64(number + 100 * group) &* 1000 &+ starts, parameters: parameters, storageLimits: Self.storageLimits,
-                    limits: limits, now: now)
-            }
-            let first = try makeReplica(of: 0, on: log)
-            var others = UniqueArray<Replica>()
-            for group in 1..<groups { others.append(try makeReplica(of: group, on: log)) }
-            replica = Process(Node(first, on: log, identity: identity, address: "h:\(number)", limits: nodeLimits, now: now))
-            while !others.isEmpty { replica?.node.add(others.remove(at: 0)) }
+            let restored = try Replica(
+                recovered, on: log, from: disk, first: isNewcomer ? Configuration(members: []) : configuration,
+                seed: UInt64(number) &* 1000 &+ starts, parameters: parameters, storageLimits: Self.storageLimits, limits: limits, now: now)
+            replica = Process(Node(restored, on: log, identity: identity, address: "h:\(number)", limits: nodeLimits, now: now))
         } catch {
             preconditionFailure("the disk of n\(number) cannot be read: \(error)")
         }
-        input = NodeInput(groups: groups)
-        (work, replies) = (Array(repeating: nil, count: groups), [])
-        longEntries = [:]
+        input = NodeInput()
+        (work, longEntry, replies) = (nil, nil, [])
         operations = []
         diskDone = nil
         waiting = []
@@ -157,29 +145,27 @@ final class VirtualMember {
         if turnTime > .zero { turnDone = now + turnTime }
         turn.now = now
         turn.wallMs = 1_700_000_000_000 + wallOffsetMs + now.nanoseconds / 1_000_000
-        var effects = NodeEffects(groups: groups)
+        var effects = NodeEffects()
         process.node.step(&input, into: &effects)
-        failure = effects.groups.lazy.compactMap(\.failure).first
+        failure = effects.failure
         guard failure == nil else { return }
-        for (number, group) in effects.groups.enumerated() {
-            events += group.events
-            news += group.news
-            work[number] = group.snapshotWork ?? work[number]
-            longEntries[number] = group.longEntry ?? longEntries[number]
-            replies += group.snapshotReplies
-            group.send.forEach(send)
-        }
+        events += effects.group.events
+        news += effects.group.news
+        work = effects.group.snapshotWork ?? work
+        longEntry = effects.group.longEntry ?? longEntry
+        replies += effects.group.snapshotReplies
+        effects.group.send.forEach(send)
         operations += effects.operations
         queued.formUnion(effects.queued)
         for case .refused(_, let complaint) in effects.notes { complaints.append(complaint) }
         for order in effects.orders {
-            if case .forward(_, _, _, let writes) = order {
+            if case .forward(_, _, let writes) = order {
                 forwards += writes.map(\.id)
                 callSizes.append(writes.count)
             }
             obey(order)
         }
-        for answer in effects.groups.flatMap(\.answers) {
+        for answer in effects.group.answers {
             precondition(waiting.remove(answer.id) != nil, "\(answer.id) was answered twice, or never asked")
             answers[answer.id] = answer.result
             ages[answer.id] = answer.age
@@ -207,18 +193,15 @@ final class VirtualMember {
     /// Does the work that goes on elsewhere.
     func runWork() {
         guard isUp, !isWorkHung else { return }
-        for group in work.indices {
-            if let long = longEntries.removeValue(forKey: group) {
-                long.run()
-                input.turns[group].hasLongEntryRun = true
-            }
-            guard var next = work[group].take() else { continue }
-            input.turns[group].snapshotWork = next.run()
+        if let long = longEntry.take() {
+            long.run()
+            turn.hasLongEntryRun = true
         }
+        if var next = work.take() { turn.snapshotWork = next.run() }
     }
 
-    func ask(_ request: Request, of group: Int = 0) {
+    func ask(_ request: Request) {
         waiting.insert(request.id)
-        input.turns[group].requests.append(request)
+        input.turn.requests.append(request)
     }
 }

@@ -58,10 +58,10 @@ extension Node {
         return "waiting for a leader that can connect to this member at \(reservation.endpoint)"
     }
 
-    mutating func claimAnswered(_ answer: Result<Hello, CallFailure>, by endpoint: String, _ turns: inout [Turn]) {
+    mutating func claimAnswered(_ answer: Result<Hello, CallFailure>, by endpoint: String, _ turn: inout Turn) {
         claim?.asking.removeAll { $0 == endpoint }
         guard case .success(let hello) = answer, hello.cluster == identity.cluster, let placed = hello.configuration else { return }
-        if hello.isReceiverRemoved { turns[0].removedAt = placed.index }
+        if hello.isReceiverRemoved { turn.removedAt = placed.index }
         if !placed.configuration.members.isEmpty, placed.index >= claim?.known?.index ?? 0 { claim.update { $0.known = placed } }
     }
 

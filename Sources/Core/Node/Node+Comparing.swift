@@ -26,7 +26,7 @@ extension Node {
             (comparing.digest, comparing.pause) = (replica.digest, limits.comparisonPause)
             comparing.at = min(comparing.at, now + comparing.pause)
         }
-        if effects.groups[0].isContradicted { comparing.at = min(comparing.at, now + limits.greetingPause) }
+        if effects.group.isContradicted { comparing.at = min(comparing.at, now + limits.greetingPause) }
         // A new leader's snapshot would replace committed entries unseen: it waits for the leader's answer.
         if comparing.term != replica.term, let leader = replica.leader {
             comparing.term = replica.term
@@ -67,7 +67,7 @@ extension Node {
         let configuration = replica.configuration
         let opponents = peers.count { $0.isForked && configuration[$0.id]?.isVoter == true }
         guard member == replica.leader || member == comparing.stranger || opponents >= configuration.quorum else { return }
-        effects.groups[0].failure = .forked(entries)
+        effects.group.failure = .forked(entries)
     }
 
     mutating func surveyed(_ member: MemberID, _ holdings: Holdings, into effects: inout NodeEffects) {
@@ -79,7 +79,7 @@ extension Node {
         if theirs == own {
             if agreeing + 1 >= replica.configuration.quorum { (comparing.at, comparing.pause) = (.never, .zero) }
         } else if agreeing >= replica.configuration.quorum {
-            effects.groups[0].failure = effects.groups[0].failure ?? .diverged(at: own.index)
+            effects.group.failure = effects.group.failure ?? .diverged(at: own.index)
         } else {
             effects.notes.append(.differs(member, at: own.index))
         }

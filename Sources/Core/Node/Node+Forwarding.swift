@@ -1,6 +1,5 @@
 import Admission
 @_spi(Sabotage) import Base
-import BasicContainers
 import Consensus
 import Keyspace
 import LogFormat
@@ -8,7 +7,6 @@ import Replica
 
 /// Writes that were passed on to the leader in one call.
 struct PassedOn {
-    let group: Int
     let to: MemberID
     let ids: [RequestID]
     /// The leader leads no more: how long its answer is waited for.
@@ -31,25 +29,25 @@ extension Node {
     // MARK: The follower
 
     /// The writes of one turn, in as few calls as it takes.
-    mutating func passOn(of group: Int, _ turns: inout [Turn], into effects: inout NodeEffects) {
-        guard !effects.groups[group].forwards.isEmpty else { return }
-        if groups[group].intake.hasJobs {
-            for part in byClass(effects.groups[group].forwards, of: group) { passOn(part, of: group, &turns, into: &effects) }
+    mutating func passOn(_ turn: inout Turn, into effects: inout NodeEffects) {
+        guard !effects.group.forwards.isEmpty else { return }
+        if intake.hasJobs {
+            for part in byClass(effects.group.forwards) { passOn(part, &turn, into: &effects) }
         } else {
-            passOn(effects.groups[group].forwards, of: group, &turns, into: &effects)
+            passOn(effects.group.forwards, &turn, into: &effects)
         }
-        effects.groups[group].forwards.clear()
+        effects.group.forwards.clear()
     }
 
     private typealias Outgoing = [(to: MemberID, write: Forward)]
 
     /// A call is answered as a whole, so a keep-alive must not share one with a bulk write that may wait at the leader.
-    private func byClass(_ writes: Outgoing, of group: Int) -> [Outgoing] {
+    private func byClass(_ writes: Outgoing) -> [Outgoing] {
         var (liveness, normal, bulk) = (Outgoing(), Outgoing(), Outgoing())
         var sessionsInBulk = Set<UInt64>()
         for next in writes {
             let session = next.write.proposal.sessionID
-            switch sessionsInBulk.contains(session) ? .bulk : groups[group].intake.requestClass(of: next.write.id) {
+            switch sessionsInBulk.contains(session) ? .bulk : intake.requestClass(of: next.write.id) {
             case .system, .liveness: liveness.append(next)
             case .normal: normal.append(next)
             case .bulk:
@@ -60,17 +58,17 @@ extension Node {
         return [liveness, normal, bulk]
     }
 
-    private mutating func passOn(_ all: Outgoing, of group: Int, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func passOn(_ all: Outgoing, _ turn: inout Turn, into effects: inout NodeEffects) {
         var rest = all[...]
         while let leader = rest.first?.to {
             let writes = popCall(from: &rest)
             // It may have been given up in this very turn: then nothing has left yet.
-            guard leader == groups[group].replica.leader, reaches(leader) else {
-                for write in writes { turns[group].forwardResults.append(ForwardResult(id: write.id, result: .failure(.notLeader))) }
+            guard leader == replica.leader, reaches(leader) else {
+                for write in writes { turn.forwardResults.append(ForwardResult(id: write.id, result: .failure(.notLeader))) }
                 continue
             }
-            let call = forwards.add(PassedOn(group: group, to: leader, ids: writes.map(\.id)))
-            effects.orders.append(.forward(call, group: group, to: leader, writes))
+            let call = forwards.add(PassedOn(to: leader, ids: writes.map(\.id)))
+            effects.orders.append(.forward(call, to: leader, writes))
         }
     }
 
@@ -90,53 +88,53 @@ extension Node {
     }
 
     /// What the leader answered. A write that it left out has an unknown outcome.
-    mutating func settle(_ call: CallID, _ answer: Result<[ForwardResult], CallFailure>, _ turns: inout [Turn]) {
+    mutating func settle(_ call: CallID, _ answer: Result<[ForwardResult], CallFailure>, _ turn: inout Turn) {
         guard let passed = forwards.take(call) else { return }
         switch answer {
         case .failure(let failure):
             let failure = failure.isUndone ? Failure.notLeader : .leaderSilent
-            for id in passed.ids { turns[passed.group].forwardResults.append(ForwardResult(id: id, result: .failure(failure))) }
+            for id in passed.ids { turn.forwardResults.append(ForwardResult(id: id, result: .failure(failure))) }
         case .success(let results):
             var waiting = Set(passed.ids)
-            for result in results where waiting.remove(result.id) != nil { turns[passed.group].forwardResults.append(result) }
+            for result in results where waiting.remove(result.id) != nil { turn.forwardResults.append(result) }
             for id in passed.ids where waiting.contains(id) {
-                turns[passed.group].forwardResults.append(ForwardResult(id: id, result: .failure(.answerUnreadable)))
+                turn.forwardResults.append(ForwardResult(id: id, result: .failure(.answerUnreadable)))
             }
         }
     }
 
     /// After a change of leader, waits one election timeout for the old leader's answers: one that has handed over still sends them,
     /// and mostly at once. One that was silent for so long already is cut off, and nothing may ever come from it.
-    mutating func noteLeader(of group: Int) {
-        let leader = groups[group].replica.leader
-        guard leader != groups[group].lastLeader else { return }
-        let last = groups[group].lastLeader
-        groups[group].lastLeader = leader
+    mutating func noteLeader() {
+        let leader = replica.leader
+        guard leader != lastLeader else { return }
+        let last = lastLeader
+        lastLeader = leader
         reviewAnnouncements()
         guard let last, last != identity.member, forwards.count > 0 else { return }
-        let timeout = groups[group].replica.electionTimeout
+        let timeout = replica.electionTimeout
         // Its successor may have been heard in this very turn: then it was no silence that ended its leadership.
-        let isCutOff = leader == nil && (groups[group].replica.leaderHeard.map { $0 >= timeout.lowerBound } ?? false)
+        let isCutOff = leader == nil && (replica.leaderHeard.map { $0 >= timeout.lowerBound } ?? false)
         let expiry = isCutOff ? now : now + timeout.upperBound
-        forwards.updateAll { if $0.group == group, $0.to == last { $0.expiry = min($0.expiry, expiry) } }
+        forwards.updateAll { if $0.to == last { $0.expiry = min($0.expiry, expiry) } }
     }
 
     /// When the next one is given up.
     var forwardsExpiry: Instant { forwards.reduce(.never) { min($0, $1.expiry) } }
 
-    mutating func giveUpForwards(_ turns: inout [Turn], into effects: inout NodeEffects) {
+    mutating func giveUpForwards(_ turn: inout Turn, into effects: inout NodeEffects) {
         guard forwards.count > 0, forwardsExpiry <= now else { return }
-        giveUp(forwards.numbers { $0.expiry <= now }, &turns, into: &effects)
+        giveUp(forwards.numbers { $0.expiry <= now }, &turn, into: &effects)
     }
 
     /// Nothing will be heard from this peer any more.
-    mutating func giveUpForwards(to peer: MemberID, _ turns: inout [Turn], into effects: inout NodeEffects) {
-        giveUp(forwards.numbers { $0.to == peer }, &turns, into: &effects)
+    mutating func giveUpForwards(to peer: MemberID, _ turn: inout Turn, into effects: inout NodeEffects) {
+        giveUp(forwards.numbers { $0.to == peer }, &turn, into: &effects)
     }
 
-    private mutating func giveUp(_ calls: [CallID], _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func giveUp(_ calls: [CallID], _ turn: inout Turn, into effects: inout NodeEffects) {
         for call in calls {
-            settle(call, .failure(CallFailure("given up", isUndone: false)), &turns)
+            settle(call, .failure(CallFailure("given up", isUndone: false)), &turn)
             effects.orders.append(.cancel(call))
         }
     }
@@ -150,7 +148,7 @@ extension Node {
     private static var own: UInt64 { 1 << 63 }
 
     mutating func take(
-        _ writes: [Forward], for group: Int, of call: CallID, from peer: MemberID, _ turns: inout [Turn], into effects: inout NodeEffects
+        _ writes: [Forward], of call: CallID, from peer: MemberID, _ turn: inout Turn, into effects: inout NodeEffects
     ) {
         guard !writes.isEmpty else { return effects.orders.append(.answer(call, to: peer, [])) }
         let batch = batches.add(Batch(call: call, from: peer, waiting: writes.count))
@@ -163,23 +161,23 @@ extension Node {
             request.flow = Flow(tenant: peer.rawValue, connection: batch)
             // A member writes on its own account to take waiters out of a lock's queue.
             request.isUrgent = request.caller == .member
-            turns[group].requests.append(request)
+            turn.requests.append(request)
         }
     }
 
     /// Takes out the answers to requests of this node's own.
-    mutating func takeAnswers(of group: Int, into effects: inout NodeEffects) {
+    mutating func takeAnswers(into effects: inout NodeEffects) {
         var kept = 0
-        for place in effects.groups[group].answers.indices {
-            let answer = effects.groups[group].answers[place]
+        for place in effects.group.answers.indices {
+            let answer = effects.group.answers[place]
             guard answer.id.rawValue & Self.own != 0 else {
-                if kept < place { effects.groups[group].answers.swapAt(kept, place) }
+                if kept < place { effects.group.answers.swapAt(kept, place) }
                 kept += 1
                 continue
             }
             settle(answer, into: &effects)
         }
-        effects.groups[group].answers.removeSubrange(kept...)
+        effects.group.answers.removeSubrange(kept...)
     }
 
     private mutating func settle(_ answer: Answer, into effects: inout NodeEffects) {

@@ -32,22 +32,22 @@ extension Node {
     }
 
     private func refuse(_ newcomer: Newcomer, _ failure: Failure, into effects: inout NodeEffects) {
-        effects.groups[0].answers.append(Answer(id: newcomer.id, result: .failed(failure)))
+        effects.group.answers.append(Answer(id: newcomer.id, result: .failed(failure)))
     }
 
     mutating func introduced(
-        _ call: CallID, _ answer: Result<Hello, CallFailure>, _ turns: inout [Turn], into effects: inout NodeEffects
+        _ call: CallID, _ answer: Result<Hello, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects
     ) {
         switch (introductions.take(call), answer) {
-        case (.newcomer(let newcomer)?, _): admit(newcomer, answer, &turns, into: &effects)
-        case (.movedPeer(let id, let address)?, .success(let hello)): found(hello, at: address, seeking: id, &turns, into: &effects)
+        case (.newcomer(let newcomer)?, _): admit(newcomer, answer, &turn, into: &effects)
+        case (.movedPeer(let id, let address)?, .success(let hello)): found(hello, at: address, seeking: id, &turn, into: &effects)
         case (.claimant(let reservation)?, .success(let hello)): grant(reservation, to: hello)
-        case (.ownClaim(let endpoint)?, _): claimAnswered(answer, by: endpoint, &turns)
+        case (.ownClaim(let endpoint)?, _): claimAnswered(answer, by: endpoint, &turn)
         case (.movedPeer?, .failure), (.claimant?, .failure), (nil, _): break
         }
     }
 
-    private func admit(_ newcomer: Newcomer, _ answer: Result<Hello, CallFailure>, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private func admit(_ newcomer: Newcomer, _ answer: Result<Hello, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects) {
         switch answer {
         case .failure(let failure):
             let reason =
@@ -58,7 +58,7 @@ extension Node {
             if let objection = objection(to: hello, as: newcomer.name) {
                 return refuse(newcomer, Failure(.failedPrecondition, "the member at \(newcomer.address) \(objection)"), into: &effects)
             }
-            turns[0].requests.append(
+            turn.requests.append(
                 Request(
                     id: newcomer.id, deadline: newcomer.deadline, caller: .member, body: .changeMembers(change(for: newcomer, hello.from))))
         }

@@ -1,5 +1,4 @@
 import Base
-import BasicContainers
 import Consensus
 import LogFormat
 import Replica
@@ -38,19 +37,10 @@ extension Node {
     public func peer(_ id: MemberID) -> Peer? { peers.first { $0.id == id } }
     public func peer(named name: String) -> Peer? { peers.first { $0.name == name } }
 
-    mutating func keepPeers(_ turns: inout [Turn], into effects: inout NodeEffects) {
-        var changes = 0
-        for place in groups.indices { changes += groups[place].replica.configurationChanges }
-        guard changes != peersMadeAt || hasDepartingPeers else { return }
-        peersMadeAt = changes
-        var members: [Configuration.Member] = []
-        var departing: [MemberID] = []
-        var leaders: [MemberID] = []
-        for place in groups.indices {
-            members += groups[place].replica.configuration.members.filter { member in !members.contains { $0.id == member.id } }
-            departing += groups[place].replica.departing
-            if let leader = groups[place].replica.leader { leaders.append(leader) }
-        }
+    mutating func keepPeers(_ turn: inout Turn, into effects: inout NodeEffects) {
+        guard replica.configurationChanges != peersMadeAt || hasDepartingPeers else { return }
+        peersMadeAt = replica.configurationChanges
+        let (members, departing) = (replica.configuration.members, replica.departing)
         hasDepartingPeers = !departing.isEmpty
         for peer in peers {
             let member = members.first { $0.id == peer.id }
@@ -58,12 +48,12 @@ extension Node {
             if member == nil {
                 if departing.contains(peer.id) { continue }
                 // A leader that removes itself still answers what was passed on to it, also when another one leads already.
-                if leaders.contains(peer.id) || owesAnswers(peer.id) {
+                if replica.leader == peer.id || owesAnswers(peer.id) {
                     hasDepartingPeers = true
                     continue
                 }
             }
-            giveUpForwards(to: peer.id, &turns, into: &effects)
+            giveUpForwards(to: peer.id, &turn, into: &effects)
             effects.orders.append(.disconnect(peer.id))
             peers.removeAll { $0.id == peer.id }
         }
@@ -81,14 +71,14 @@ extension Node {
         change(&peers[place])
     }
 
-    /// The leader of a group, when this member has heard it for a while without being able to connect to it.
-    mutating func uncallableLeader(of group: Int) -> MemberID? {
-        guard let leader = groups[group].replica.leader, leader != identity.member, !reaches(leader) else {
-            groups[group].cannotCallSince = nil
+    /// The leader, when this member has heard it for a while without being able to connect to it.
+    mutating func uncallableLeader() -> MemberID? {
+        guard let leader = replica.leader, leader != identity.member, !reaches(leader) else {
+            cannotCallSince = nil
             return nil
         }
-        let since = groups[group].cannotCallSince ?? now
-        groups[group].cannotCallSince = since
+        let since = cannotCallSince ?? now
+        cannotCallSince = since
         return now - since >= limits.callPatience ? leader : nil
     }
 
@@ -111,9 +101,7 @@ extension Node {
         }
     }
 
-    mutating func greeted(
-        _ id: MemberID, _ answer: Result<Hello, CallFailure>, _ turns: inout [Turn], into effects: inout NodeEffects
-    ) {
+    mutating func greeted(_ id: MemberID, _ answer: Result<Hello, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects) {
         // A second greeting may have been under way: one is enough.
         guard let peer = peer(id), peer.isConnected, !peer.isGreeted else { return }
         switch answer {
@@ -129,10 +117,8 @@ extension Node {
                     id, "has committed different entries from index \(first): a data directory was rolled back (docs/operate/recovery.md)",
                     into: &effects)
             }
-            for group in turns.indices {
-                turns[group].greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota))
-            }
-            if hello.isReceiverRemoved { turns[0].removedAt = hello.configuration?.index ?? 0 }
+            turn.greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota))
+            if hello.isReceiverRemoved { turn.removedAt = hello.configuration?.index ?? 0 }
             update(id) { [now] in
                 $0.isGreeted = true
                 $0.greetedAt = now
@@ -178,7 +164,7 @@ extension Node {
         }
     }
 
-    mutating func disconnected(_ id: MemberID, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    mutating func disconnected(_ id: MemberID, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard let peer = peer(id), peer.isConnected else { return }
         update(id) {
             $0.isConnected = false
@@ -186,22 +172,20 @@ extension Node {
             $0.greetAt = .never
         }
         guard peer.isGreeted else { return }
-        lose(id, &turns)
+        lose(id, &turn)
         effects.notes.append(.disconnected(id))
     }
 
-    mutating func streamEnded(_ id: MemberID, _ reason: String, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    mutating func streamEnded(_ id: MemberID, _ reason: String, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard peer(id)?.isGreeted == true else { return }
-        lose(id, &turns)
+        lose(id, &turn)
         complain(id, "closed the replication stream: \(reason)", into: &effects)
     }
 
     /// Whoever answers there next may be of another version.
-    private mutating func lose(_ id: MemberID, _ turns: inout [Turn]) {
+    private mutating func lose(_ id: MemberID, _ turn: inout Turn) {
         update(id) { $0.isGreeted = false }
-        for group in turns.indices {
-            turns[group].greetings.append(Greeting(member: id, level: nil))
-            turns[group].unreachable.append(id)
-        }
+        turn.greetings.append(Greeting(member: id, level: nil))
+        turn.unreachable.append(id)
     }
 }

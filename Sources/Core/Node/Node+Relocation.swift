@@ -82,13 +82,13 @@ extension Node {
         return (known.compactMap(\.self) + further).map { member?.endpoint(at: $0) ?? $0 }.filter { $0 != route(to: peer.address) }
     }
 
-    mutating func found(_ hello: Hello, at address: String, seeking id: MemberID, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    mutating func found(_ hello: Hello, at address: String, seeking id: MemberID, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard hello.from == id, hello.cluster == identity.cluster, let peer = peer(id), !peer.isGreeted,
             otherAddresses(of: peer).contains(address)
         else { return }
         relocation.detours.removeAll { $0.peer == id }
         if address != peer.address { relocation.detours.append(.init(peer: id, configured: peer.address, address: address)) }
-        disconnected(id, &turns, into: &effects)
+        disconnected(id, &turn, into: &effects)
         effects.orders.append(.disconnect(id))
         effects.orders.append(.connect(id, address: address))
         effects.notes.append(.found(id, address: address))

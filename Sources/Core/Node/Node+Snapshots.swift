@@ -1,5 +1,4 @@
 import Base
-import BasicContainers
 import Consensus
 import Replica
 
@@ -9,7 +8,6 @@ import Replica
 struct Transfer {
     /// Its number among this node's, and that of its reads.
     let number: UInt64
-    let group: Int
     let send: SnapshotToSend
     let address: String
     let began: Instant
@@ -42,39 +40,35 @@ extension Node {
         transfers.first { $0.send.to == peer }.map { ($0.next, $0.send.length) }
     }
 
-    mutating func carrySnapshots(_ turns: inout [Turn], into effects: inout NodeEffects) {
-        for group in effects.groups.indices {
-            for send in effects.groups[group].snapshotsToSend { begin(send, of: group, &turns, into: &effects) }
-            effects.groups[group].snapshotsToSend.clear()
-            for piece in effects.groups[group].snapshotPieces { take(piece, &turns, into: &effects) }
-            effects.groups[group].snapshotPieces.clear()
-        }
+    mutating func carrySnapshots(_ turn: inout Turn, into effects: inout NodeEffects) {
+        for send in effects.group.snapshotsToSend { begin(send, &turn, into: &effects) }
+        effects.group.snapshotsToSend.clear()
+        for piece in effects.group.snapshotPieces { take(piece, &turn, into: &effects) }
+        effects.group.snapshotPieces.clear()
         for transfer in transfers {
-            if !groups[transfer.group].replica.leads(in: transfer.send.term) {
-                // The group waits for no word of a transfer in a term that is over.
+            if !replica.leads(in: transfer.send.term) {
+                // The replica waits for no word of a transfer in a term that is over.
                 close(transfer, into: &effects)
             } else if transfer.expiry <= now {
-                fail(transfer, "the transfer timed out", &turns, into: &effects)
+                fail(transfer, "the transfer timed out", &turn, into: &effects)
             } else if transfer.sendAgainAt <= now, let piece = transfer.sent {
                 post(piece, of: transfer.number, into: &effects)
             }
         }
     }
 
-    private mutating func begin(_ send: SnapshotToSend, of group: Int, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func begin(_ send: SnapshotToSend, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard let peer = peer(send.to), peer.isGreeted else {
-            return turns[group].snapshotsSent.append(SnapshotSent(token: send.token, installed: nil))
+            return turn.snapshotsSent.append(SnapshotSent(token: send.token, installed: nil))
         }
         lastTransfer += 1
         transfers.append(
-            Transfer(
-                number: lastTransfer, group: group, send: send, address: route(to: peer.address), began: now,
-                expiry: now + limits.transferPatience))
-        advance(lastTransfer, &turns, into: &effects)
+            Transfer(number: lastTransfer, send: send, address: route(to: peer.address), began: now, expiry: now + limits.transferPatience))
+        advance(lastTransfer, &turn, into: &effects)
     }
 
     /// Sends and reads what there is to send and to read.
-    private mutating func advance(_ number: UInt64, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func advance(_ number: UInt64, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard let place = transfers.firstIndex(where: { $0.number == number }) else { return }
         if transfers[place].sent == nil, let piece = transfers[place].ahead, piece.offset == transfers[place].next {
             transfers[place].ahead = nil
@@ -87,21 +81,21 @@ extension Node {
         guard transfer.ahead?.offset != transfer.next, transfer.reading == nil, transfer.next < transfer.send.length else { return }
         transfers[place].ahead = nil
         transfers[place].reading = transfer.next
-        turns[transfer.group].snapshotReads.append(
+        turn.snapshotReads.append(
             SnapshotRead(
                 id: number, index: transfer.send.index, offset: transfer.next,
                 count: min(limits.pieceBytes, transfer.send.length - transfer.next)))
     }
 
     /// What was read; without bytes when the file is gone.
-    private mutating func take(_ piece: SnapshotPiece, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func take(_ piece: SnapshotPiece, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard let place = transfers.firstIndex(where: { $0.number == piece.id }), let offset = transfers[place].reading else { return }
         guard let bytes = piece.bytes, !bytes.isEmpty else {
-            return fail(transfers[place], "a newer snapshot has replaced it", &turns, into: &effects)
+            return fail(transfers[place], "a newer snapshot has replaced it", &turn, into: &effects)
         }
         transfers[place].reading = nil
         transfers[place].ahead = Transfer.Piece(offset: offset, bytes: bytes)
-        advance(piece.id, &turns, into: &effects)
+        advance(piece.id, &turn, into: &effects)
     }
 
     private mutating func post(_ piece: Transfer.Piece, of number: UInt64, into effects: inout NodeEffects) {
@@ -113,43 +107,43 @@ extension Node {
         let chunk = SnapshotChunk(
             call: number, term: send.term, index: send.index, indexTerm: send.indexTerm, offset: piece.offset, data: piece.bytes,
             isLast: piece.offset + piece.bytes.count == send.length)
-        effects.orders.append(.sendPiece(chunk, group: transfer.group, to: send.to, address: transfer.address))
+        effects.orders.append(.sendPiece(chunk, to: send.to, address: transfer.address))
     }
 
     mutating func pieceAnswered(
-        _ number: UInt64, _ answer: Result<SnapshotReply.Result, CallFailure>, _ turns: inout [Turn], into effects: inout NodeEffects
+        _ number: UInt64, _ answer: Result<SnapshotReply.Result, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects
     ) {
         guard let place = transfers.firstIndex(where: { $0.number == number }) else { return }
         let transfer = transfers[place]
         transfers[place].expiry = now + limits.transferPatience
         switch answer {
-        case .failure(let failure): fail(transfer, failure.reason, &turns, into: &effects)
-        case .success(.refused(let reason)): fail(transfer, "it was refused: \(reason)", &turns, into: &effects)
+        case .failure(let failure): fail(transfer, failure.reason, &turn, into: &effects)
+        case .success(.refused(let reason)): fail(transfer, "it was refused: \(reason)", &turn, into: &effects)
         case .success(.wait): transfers[place].sendAgainAt = now + limits.piecePause
         case .success(.next(let offset)):
             guard offset >= 0, offset < transfer.send.length else {
-                return fail(transfer, "the peer requested data past the end of the snapshot", &turns, into: &effects)
+                return fail(transfer, "the peer requested data past the end of the snapshot", &turn, into: &effects)
             }
             transfers[place].sent = nil
             transfers[place].next = offset
-            advance(number, &turns, into: &effects)
+            advance(number, &turn, into: &effects)
         case .success(.installed):
             effects.notes.append(
                 .snapshotArrived(
                     transfer.send.to, index: transfer.send.index, bytes: transfer.bytesSent, after: now - transfer.began))
-            end(transfer, installed: transfer.send.index, &turns, into: &effects)
+            end(transfer, installed: transfer.send.index, &turn, into: &effects)
         }
     }
 
-    private mutating func fail(_ transfer: Transfer, _ reason: String, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func fail(_ transfer: Transfer, _ reason: String, _ turn: inout Turn, into effects: inout NodeEffects) {
         effects.notes.append(
             .snapshotFailed(transfer.send.to, index: transfer.send.index, bytes: transfer.bytesSent, reason))
-        end(transfer, installed: nil, &turns, into: &effects)
+        end(transfer, installed: nil, &turn, into: &effects)
     }
 
-    private mutating func end(_ transfer: Transfer, installed: Index?, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func end(_ transfer: Transfer, installed: Index?, _ turn: inout Turn, into effects: inout NodeEffects) {
         close(transfer, into: &effects)
-        turns[transfer.group].snapshotsSent.append(SnapshotSent(token: transfer.send.token, installed: installed))
+        turn.snapshotsSent.append(SnapshotSent(token: transfer.send.token, installed: installed))
     }
 
     private mutating func close(_ transfer: Transfer, into effects: inout NodeEffects) {

@@ -1,14 +1,13 @@
 public import Admission
 public import Base
-import BasicContainers
 public import Consensus
 public import LogFormat
 public import Replica
 public import Storage
 
-/// What one process decides: its groups with their state machines, their common log, whom it speaks to, and what it asks of them. It takes a
-/// `NodeInput` and leaves `NodeEffects`; it knows no sockets, no threads and no clock. A server carries its messages over gRPC, the
-/// simulator over a network that breaks.
+/// What one process decides: its replica, its log, whom it speaks to, and what it asks of them. It takes a `NodeInput` and leaves
+/// `NodeEffects`; it knows no sockets, no threads and no clock. A server carries its messages over gRPC, the simulator over a network
+/// that breaks.
 public struct Node: ~Copyable {
     public let identity: Identity
     /// HOST:PORT as others reach this process.
@@ -19,14 +18,18 @@ public struct Node: ~Copyable {
     let version: String
     let limits: NodeLimits
 
-    /// The Raft groups that this process belongs to, by their numbers, and the log that they write to. Members join the process by its
-    /// first group.
-    var groups = UniqueArray<Group>()
+    public var replica: Replica
+    var intake: Intake
     var log: WriteAheadLog
+
+    /// The leader after the last turn.
+    var lastLeader: MemberID?
+    /// Since when this member has had a leader and no connection to it.
+    var cannotCallSince: Instant?
 
     /// The other members that it speaks to, by id.
     var peers: [Peer] = []
-    /// How many changes of their configurations the groups had seen when `peers` was made.
+    /// How many configuration changes the replica had seen when `peers` was made.
     var peersMadeAt: Int?
     /// Some of them are members no more, and have yet to hear of it.
     var hasDepartingPeers = false
@@ -80,7 +83,8 @@ public struct Node: ~Copyable {
             }
         }
         self.log = log
-        groups.append(Group(replica: replica, limits: limits.scheduler))
+        intake = Intake(limits.scheduler, beside: replica.limits)
+        self.replica = replica
         self.identity = identity
         self.address = address
         self.httpAddress = httpAddress
@@ -92,74 +96,71 @@ public struct Node: ~Copyable {
     /// One turn of the loop, from everything that happened to everything that follows from it. What follows at once is put into
     /// `input` again, for the next turn.
     public mutating func step(_ input: inout NodeInput, into effects: inout NodeEffects) {
-        now = max(now, input.turns[0].now)
-        for heard in input.heard { take(heard, &input.turns, into: &effects) }
+        now = max(now, input.turn.now)
+        for heard in input.heard { take(heard, &input.turn, into: &effects) }
         input.heard.clear()
         for newcomer in input.newcomers { introduce(newcomer, into: &effects) }
         input.newcomers.clear()
-        for place in groups.indices { groups[place].intake.hear(input, now: now) }
+        intake.hear(input, now: now)
         input.released.clear()
         input.cancelled.clear()
         input.closesQueues = false
         if now >= publishAt { publish() }
-        guard stepGroups(&input, into: &effects) else { return }
-        for group in groups.indices { noteLeader(of: group) }
-        keepPeers(&input.turns, into: &effects)
+        guard stepReplica(&input, into: &effects) else { return }
+        noteLeader()
+        keepPeers(&input.turn, into: &effects)
         greetAgain(into: &effects)
         searchForPeers(into: &effects)
-        for group in groups.indices { passOn(of: group, &input.turns, into: &effects) }
-        giveUpForwards(&input.turns, into: &effects)
-        if batches.count > 0 { for group in groups.indices { takeAnswers(of: group, into: &effects) } }
-        carrySnapshots(&input.turns, into: &effects)
+        passOn(&input.turn, into: &effects)
+        giveUpForwards(&input.turn, into: &effects)
+        if batches.count > 0 { takeAnswers(into: &effects) }
+        carrySnapshots(&input.turn, into: &effects)
         enrol(into: &effects)
         pursueClaim(into: &effects)
         compare(into: &effects)
         findDeadline()
     }
 
-    /// Each group takes its turn; then the log writes what all of them have, with one sync. False: the process must stop.
-    private mutating func stepGroups(_ input: inout NodeInput, into effects: inout NodeEffects) -> Bool {
+    /// The replica takes its turn; then the log writes what it has gathered, with one sync. False: the process must stop.
+    private mutating func stepReplica(_ input: inout NodeInput, into effects: inout NodeEffects) -> Bool {
         for completion in input.completions where !log.completed(completion.operation, completion.result, now: now) {
-            let taker = groups.indices.first { groups[$0].replica.completed(completion) }
-            precondition(taker != nil, "a disk operation ended that nobody had begun")
+            let isExpected = replica.completed(completion)
+            precondition(isExpected, "a disk operation ended that nobody had begun")
         }
         input.completions.clear()
         log.startTurn(now: now)
-        for place in groups.indices {
-            input.turns[place].now = input.turns[0].now
-            input.turns[place].wallMs = input.turns[0].wallMs
-            input.turns[place].uncallable = uncallableLeader(of: place)
-            groups[place].step(&input.turns[place], on: log, into: &effects.groups[place], queued: &effects.queued)
-            guard effects.groups[place].failure == nil else { return false }
-        }
-        for place in groups.indices { groups[place].replica.gather(into: &log) }
+        input.turn.uncallable = uncallableLeader()
+        intake.admit(&input.turn.requests, to: &replica, into: &effects.group)
+        replica.step(&input.turn, on: log, into: &effects.group)
+        intake.settle(&replica, &effects.group, queued: &effects.queued)
+        guard effects.failure == nil else { return false }
+        replica.gather(into: &log)
         log.nextOperations(into: &effects.operations)
-        for place in groups.indices { groups[place].replica.nextOperations(&log, into: &effects.operations) }
+        replica.nextOperations(&log, into: &effects.operations)
         return true
     }
 
-    private mutating func take(_ heard: Heard, _ turns: inout [Turn], into effects: inout NodeEffects) {
+    private mutating func take(_ heard: Heard, _ turn: inout Turn, into effects: inout NodeEffects) {
         switch heard {
         case .connected(let id): connected(id, into: &effects)
-        case .disconnected(let id): disconnected(id, &turns, into: &effects)
-        case .streamEnded(let id, let reason): streamEnded(id, reason, &turns, into: &effects)
-        case .greeted(let id, let answer): greeted(id, answer, &turns, into: &effects)
+        case .disconnected(let id): disconnected(id, &turn, into: &effects)
+        case .streamEnded(let id, let reason): streamEnded(id, reason, &turn, into: &effects)
+        case .greeted(let id, let answer): greeted(id, answer, &turn, into: &effects)
         case .greetedBy(let hello):
             noteAddress(in: hello)
             verifyClaim(of: hello, into: &effects)
             greeted(by: hello, into: &effects)
-        case .forward(let call, let group, let from, let writes): take(writes, for: group, of: call, from: from, &turns, into: &effects)
-        case .forwarded(let call, let answer): settle(call, answer, &turns)
-        case .pieceAnswered(let transfer, let answer): pieceAnswered(transfer, answer, &turns, into: &effects)
-        case .introduced(let call, let answer): introduced(call, answer, &turns, into: &effects)
+        case .forward(let call, let from, let writes): take(writes, of: call, from: from, &turn, into: &effects)
+        case .forwarded(let call, let answer): settle(call, answer, &turn)
+        case .pieceAnswered(let transfer, let answer): pieceAnswered(transfer, answer, &turn, into: &effects)
+        case .introduced(let call, let answer): introduced(call, answer, &turn, into: &effects)
         case .surveyed(let id, let holdings): surveyed(id, holdings, into: &effects)
         case .enrolled(let answer): enrolled(answer, into: &effects)
         }
     }
 
     private mutating func findDeadline() {
-        var next = min(log.deadline, comparing.at, relocation.searchAt, publishAt)
-        for place in groups.indices { next = min(next, groups[place].intake.hasMore ? now : groups[place].replica.deadline) }
+        var next = min(log.deadline, comparing.at, relocation.searchAt, publishAt, intake.hasMore ? now : replica.deadline)
         for place in peers.indices { next = min(next, peers[place].greetAt) }
         if forwards.count > 0 { next = min(next, forwardsExpiry) }
         for transfer in transfers { next = min(next, transfer.deadline) }
@@ -187,21 +188,14 @@ public struct Node: ~Copyable {
     /// The sequence of the log's last durable frame.
     public var durableSequence: UInt64 { log.durableSequence }
 
-    /// The first group's.
-    public var admission: AdmissionStatistics { groups[0].intake.statistics }
+    public var admission: AdmissionStatistics { intake.statistics }
     /// Whether a request waits in the scheduler or holds capacity there.
-    package var hasScheduledRequests: Bool { groups[0].intake.hasJobs }
-
-    /// The first group's.
-    public var replica: Replica {
-        _read { yield groups[0].replica }
-        _modify { yield &groups[0].replica }
-    }
+    package var hasScheduledRequests: Bool { intake.hasJobs }
 
     /// Why a message is not for this process; nil when it is. `certified`: who sent it, where a certificate says so.
     public func objection(to header: Header, from certified: String?, now: Instant) -> String? {
         if header.cluster != identity.cluster { return "this member belongs to cluster \(identity.cluster), not to \(header.cluster)" }
-        if header.group >= groups.count { return "there is no group \(header.group) here" }
+        if header.group != 0 { return "there is no group \(header.group) here" }
         if header.to != identity.member { return "this is member \(identity.member), not \(header.to): was its disk replaced?" }
         guard let certified else { return nil }
         if let name = peers.first(where: { $0.id == header.from })?.name ?? replica.configuration[header.from]?.name {

@@ -5,8 +5,8 @@ public import Storage
 
 /// Everything that reached a process in one turn of its loop. The buffers are reused: `Node.step` empties them.
 public struct NodeInput: ~Copyable {
-    /// What each group hears, in the order of their numbers.
-    public var turns: [Turn]
+    /// For the replica.
+    public var turn = Turn()
     /// Disk operations that ended, in order.
     public var completions: [DiskCompletion] = []
     /// From the transport.
@@ -20,22 +20,11 @@ public struct NodeInput: ~Copyable {
     /// From this turn on, requests fail with `Failure.stopping` instead of waiting. The member's own requests still wait.
     public var closesQueues = false
 
-    public init(groups: Int = 1) { turns = Array(repeating: Turn(), count: groups) }
-
-    /// For the first group, which is a server's only one.
-    @inlinable public var turn: Turn {
-        _read { yield turns[0] }
-        _modify { yield &turns[0] }
-    }
+    public init() {}
 
     /// Whether nothing has happened but time.
     @inlinable public var isEmpty: Bool {
-        guard completions.isEmpty, heard.isEmpty, newcomers.isEmpty, released.isEmpty, cancelled.isEmpty, !closesQueues else {
-            return false
-        }
-        // Not `allSatisfy`, which copies each turn.
-        for group in turns.indices where !turns[group].isEmpty { return false }
-        return true
+        completions.isEmpty && heard.isEmpty && newcomers.isEmpty && released.isEmpty && cancelled.isEmpty && !closesQueues && turn.isEmpty
     }
 }
 
@@ -64,8 +53,8 @@ public struct Newcomer: Sendable {
 
 /// What a process wants done after a turn.
 public struct NodeEffects: Sendable {
-    /// Of each group; their answers are those that requests of this process's callers got.
-    public var groups: [ReplicaEffects]
+    /// The replica's effects. Its answers are those for this process's own callers.
+    public var group = ReplicaEffects()
     public var operations: [DiskOperation] = []
     public var orders: [Order] = []
     /// What happened to peers, also when nobody watches the group.
@@ -73,22 +62,13 @@ public struct NodeEffects: Sendable {
     /// Requests that began to wait in the scheduler. A request may wait several times, and may be answered in the same turn.
     public var queued: [RequestID] = []
 
-    public init(groups: Int = 1) { self.groups = Array(repeating: ReplicaEffects(), count: groups) }
+    public init() {}
 
-    /// Of the first group, which is a server's only one.
-    @inlinable public var group: ReplicaEffects {
-        _read { yield groups[0] }
-        _modify { yield &groups[0] }
-    }
-
-    /// The process must stop: one of its groups cannot go on.
-    public var failure: ReplicaFailure? {
-        for group in groups.indices where groups[group].failure != nil { return groups[group].failure }
-        return nil
-    }
+    /// Why the process must stop.
+    public var failure: ReplicaFailure? { group.failure }
 
     public mutating func removeAll() {
-        for place in groups.indices { groups[place].removeAll() }
+        group.removeAll()
         operations.clear()
         orders.clear()
         notes.clear()

@@ -13,13 +13,13 @@ public enum Order: Sendable {
     /// Say Hello on the connection. Answered by `Heard.greeted`.
     case greet(MemberID, Hello)
     /// Pass writes on to the leader. Answered by `Heard.forwarded`, unless it is cancelled.
-    case forward(CallID, group: Int, to: MemberID, [Forward])
+    case forward(CallID, to: MemberID, [Forward])
     case cancel(CallID)
     /// Answer the writes that came with `Heard.forward`.
     case answer(CallID, to: MemberID, [ForwardResult])
     /// Send a piece of a snapshot on the transfer's own connection, so that bulk never stands before heartbeats. Answered by
     /// `Heard.pieceAnswered`.
-    case sendPiece(SnapshotChunk, group: Int, to: MemberID, address: String)
+    case sendPiece(SnapshotChunk, to: MemberID, address: String)
     /// Close the connection of this transfer.
     case endTransfer(UInt64)
     /// Say Hello to whoever answers at an address. Answered by `Heard.introduced`.
@@ -41,7 +41,7 @@ public enum Heard: Sendable {
     /// Somebody has said Hello to this member.
     case greetedBy(Hello)
     /// A follower passes on writes. Answered by `Order.answer`.
-    case forward(CallID, group: Int, from: MemberID, [Forward])
+    case forward(CallID, from: MemberID, [Forward])
     case forwarded(CallID, Result<[ForwardResult], CallFailure>)
     case pieceAnswered(UInt64, Result<SnapshotReply.Result, CallFailure>)
     case introduced(CallID, Result<Hello, CallFailure>)

@@ -6,8 +6,6 @@ import Watch
 // What the node and the server may know about a replica.
 extension Replica {
     public var id: MemberID { core.raft.id }
-    /// The number of its group in the process.
-    public var group: Int { Int(core.raft.group) }
     public var view: View { core.raft.view }
     public var configuration: Configuration { core.raft.configuration }
     public var configurationIndex: Index { core.raft.configurationIndex }

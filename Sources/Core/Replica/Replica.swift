@@ -64,13 +64,13 @@ public struct Replica: ~Copyable {
         deadline = findDeadline()
     }
 
-    /// An operation of the disk ended. False: it was none of this group's.
+    /// An operation of the disk ended. False: it was not this replica's.
     public mutating func completed(_ completion: DiskCompletion) -> Bool {
         core.storage.completed(completion.operation, completion.result, into: &storageEvents)
     }
 
-    /// One turn of the loop, from everything that happened to everything that follows from it: but for the disk, which all groups of the
-    /// process write to together, with `gather` and `nextOperations`.
+    /// One turn of the loop, from everything that happened to everything that follows from it: but for the disk, which `gather` and
+    /// `nextOperations` serve.
     public mutating func step(_ turn: inout Turn, on log: borrowing WriteAheadLog, into effects: inout ReplicaEffects) {
         core.now = max(core.now, turn.now)
         core.input.now = core.now

@@ -137,7 +137,7 @@ public actor Member {
         peers.obey(effects)
         for operation in effects.operations { threads.disk.run(operation) }
         store.deliver(effects)
-        threads.takeWork(from: &effects.groups[0])
+        threads.takeWork(from: &effects.group)
         telemetry.note(effects, since: now)
         directory.guardIfDue()
         noteRemoval()

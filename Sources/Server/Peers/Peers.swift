@@ -41,12 +41,12 @@ final class Peers {
     }
 
     func obey(_ effects: borrowing NodeEffects) {
-        for message in effects.groups[0].send { send(message) }
+        for message in effects.group.send { send(message) }
         for order in effects.orders { obey(order) }
         // Peers work on the next batch while the clients of the last one get their answers.
         flusher.flush()
-        for reply in effects.groups[0].snapshotReplies { service.give(reply) }
-        for (call, answer) in effects.groups[0].fetched { service.give(answer, to: call) }
+        for reply in effects.group.snapshotReplies { service.give(reply) }
+        for (call, answer) in effects.group.fetched { service.give(answer, to: call) }
     }
 
     func measureRoundTrips() {
@@ -70,10 +70,8 @@ final class Peers {
 
     func name(of id: MemberID) -> String { engine.name(of: id) }
 
-    func header(to peer: MemberID, group: Int = 0) -> Header {
-        Header(
-            cluster: engine.node.identity.cluster, group: UInt64(group), from: engine.node.identity.member, to: peer,
-            term: engine.node.replica.term)
+    func header(to peer: MemberID) -> Header {
+        Header(cluster: engine.node.identity.cluster, from: engine.node.identity.member, to: peer, term: engine.node.replica.term)
     }
 
     private func send(_ message: Message) {
@@ -96,10 +94,10 @@ final class Peers {
             connections[id] = PeerConnection(to: id, at: address, of: self)
         case .disconnect(let id): connections.removeValue(forKey: id)?.close()
         case .greet(let id, let hello): greet(id, hello)
-        case .forward(let call, let group, let id, let writes): forward(call, of: group, to: id, writes)
+        case .forward(let call, let id, let writes): forward(call, to: id, writes)
         case .cancel(let call): forwards.removeValue(forKey: call)?.handle?.cancel()
         case .answer(let call, let id, let results): service.answer(call, to: id, results)
-        case .sendPiece(let chunk, let group, let id, let address): send(chunk, of: group, to: id, at: address)
+        case .sendPiece(let chunk, let id, let address): send(chunk, to: id, at: address)
         case .endTransfer(let number): transfers.removeValue(forKey: number)?.close()
         case .introduce(let call, let name, let address, let hello): introduce(call, named: name, at: address, hello)
         case .survey(let id, let address, let configuration): survey(id, at: address, configuration)
@@ -152,8 +150,8 @@ final class Peers {
 
     // MARK: Writes on their way to the leader, and back
 
-    private func forward(_ call: CallID, of group: Int, to id: MemberID, _ writes: [Forward]) {
-        let request = codec.encode(writes, header(to: id, group: group), traceparents: requests.traceparents)
+    private func forward(_ call: CallID, to id: MemberID, _ writes: [Forward]) {
+        let request = codec.encode(writes, header(to: id), traceparents: requests.traceparents)
         forwards[call] = OutgoingCall()
         guard let faults else { return post(request, call, to: id) }
         if !faults.send(.propose, to: name(of: id), { [unowned self] in post(request, call, to: id) }) { forwardIsLost(call) }
@@ -182,10 +180,10 @@ final class Peers {
 
     // MARK: Snapshots
 
-    private func send(_ chunk: SnapshotChunk, of group: Int, to id: MemberID, at address: String) {
+    private func send(_ chunk: SnapshotChunk, to id: MemberID, at address: String) {
         let transfer = transfers[chunk.call] ?? TransferConnection(chunk.call, to: id, at: address, of: self)
         transfers[chunk.call] = transfer
-        var header = header(to: id, group: group)
+        var header = header(to: id)
         header.term = chunk.term
         let message = codec.encode(chunk, header)
         if !send(.installSnapshot, to: id, { [weak transfer] in transfer?.send(message) }) {

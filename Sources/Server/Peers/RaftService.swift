@@ -103,7 +103,7 @@ final class RaftService {
             }
             tracer?.follow(traceparents, in: call)
             let id = proposeCalls.add(call)
-            engine.input.heard.append(.forward(id, group: Int(header.group), from: header.from, writes))
+            engine.input.heard.append(.forward(id, from: header.from, writes))
         }
         server.register(stream: .installSnapshot, maxMessageBytes: Peers.maxMessageBytes) { [unowned self] call in
             acceptSnapshot(call)

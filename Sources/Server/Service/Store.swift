@@ -74,8 +74,8 @@ public final class Store {
         cluster.noteLeader()
         spaceAlarm.review()
         if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }
-        for answer in effects.groups[0].answers { requests.give(answer) }
-        watches.deliver(effects.groups[0].news)
+        for answer in effects.group.answers { requests.give(answer) }
+        watches.deliver(effects.group.news)
     }
 
     /// A member that stops, or was removed, says so at once: its clients go on with another.

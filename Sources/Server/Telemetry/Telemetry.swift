@@ -61,9 +61,9 @@ public final class Telemetry {
     /// The effects of the turn that began at `start` are obeyed.
     func note(_ effects: borrowing NodeEffects, since start: Instant) {
         waiting.turn(store.requests.timed, start)
-        if tap.isWatched { effects.groups[0].send.forEach(tap.sent) }
+        if tap.isWatched { effects.group.send.forEach(tap.sent) }
         for note in effects.notes { events.note(note) }
-        for event in effects.groups[0].events {
+        for event in effects.group.events {
             if case .toldOfLoss = event { damages += 1 }
             if tap.isWatched { tap.note(event) }
             events.note(event)

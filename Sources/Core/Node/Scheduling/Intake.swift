@@ -4,7 +4,7 @@ import Consensus
 import Keyspace
 @_spi(Sabotage) import Replica
 
-/// Passes a group's requests through the `Scheduler`. A request may wait at three stages, in this order:
+/// Passes requests through the `Scheduler`. A request may wait at three stages, in this order:
 ///
 /// 1. for the scarce resource that it needs, if any: room in the log, a disk read, a worker;
 /// 2. for a place among the requests in flight;

@@ -75,7 +75,7 @@ public final class Cluster {
         if engine.node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and is waiting to recover them" }
         if engine.node.replica.isLeftBehind { return "this member's disk is full, and it has fallen behind" }
         if engine.node.replica.lagsByHungDisk { return Self.hungDisk }
-        if engine.input.turns[0].uncallable != nil { return "this member receives messages from its leader, but cannot connect to it" }
+        if engine.input.turn.uncallable != nil { return "this member receives messages from its leader, but cannot connect to it" }
         if engine.node.replica.leader == nil { return "no leader is known" }
         if engine.node.replica.isWarmingUp { return "this member has not caught up since it started" }
         if !engine.node.isListed { return "the member list does not show this member's role and URLs yet" }

@@ -223,14 +223,14 @@ extension Installation {
             }
         case .introduce(let call, _, let endpoint, let hello):
             greet(endpoint, hello, from: machine) { self.hear(.introduced(call, $0), machine) }
-        case .sendPiece(var chunk, _, let id, let endpoint):
+        case .sendPiece(var chunk, let id, let endpoint):
             guard let other = listener(at: endpoint, from: machine), other.process?.node.identity.member == id,
                 other.process?.node.identity.cluster == machine.process?.node.identity.cluster
             else { return hear(.pieceAnswered(chunk.call, .failure(Self.unreachable)), machine) }
             chunk.call = other.pieces.add((machine.number, machine.incarnation, chunk.call))
             give(to: other) { other.input.turn.snapshotChunks.append(chunk) }
         // Clients ask only leaders here, and `World` covers the other calls.
-        case .forward(let call, _, _, _): hear(.forwarded(call, .failure(Self.unreachable)), machine)
+        case .forward(let call, _, _): hear(.forwarded(call, .failure(Self.unreachable)), machine)
         case .cancel, .answer, .endTransfer, .enrol, .survey: break
         }
     }

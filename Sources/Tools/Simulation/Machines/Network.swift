@@ -228,7 +228,7 @@ extension World {
                 return report("call-size", "n\(connection.from) passes on \(size) bytes in one call, and \(plan.maxCallBytes) are taken")
             }
             let asked = receiver.asked.add(Asked(connection: posted.connection, epoch: posted.epoch, call: call))
-            receiver.input.heard.append(.forward(asked, group: 0, from: sender, writes))
+            receiver.input.heard.append(.forward(asked, from: sender, writes))
         case .forwarded(let call, let results):
             guard posted.epoch == connection.epoch, connection.forwards.contains(call) else { return }
             connections[posted.connection].forwards.removeAll { $0 == call }

@@ -22,7 +22,7 @@ extension World {
             member.peers.remove(number(id))
             breakConnection(way(member, id))
         case .greet(let id, let hello): post(.hello(hello), on: way(member, id), isForth: true)
-        case .forward(let call, _, let id, let writes):
+        case .forward(let call, let id, let writes):
             let way = way(member, id)
             guard connections[way].isUp else {
                 return hear(.forwarded(call, .failure(CallFailure("not connected", isUndone: true))), member)
@@ -34,7 +34,7 @@ extension World {
         case .answer(let call, _, let results):
             guard let asked = member.asked.take(call) else { return }
             answer(asked, .forwarded(asked.call, results))
-        case .sendPiece(let chunk, _, let id, _): send(chunk, from: member, on: way(member, id))
+        case .sendPiece(let chunk, let id, _): send(chunk, from: member, on: way(member, id))
         case .endTransfer(let number):
             for other in 1...capacity { connections[connection(of: member.number, to: other)].transfers.removeAll { $0 == number } }
         case .introduce(let number, _, let address, _): call(address, .introduction(number), from: member)
