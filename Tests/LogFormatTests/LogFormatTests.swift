@@ -13,10 +13,10 @@ func entries(_ sizes: [Int], from first: UInt64 = 1, term: Term = 3) -> [Entry] 
     }
 }
 
-func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (bytes: Bytes, header: FrameHeader) {
+func frame(_ entries: [Entry], sequence: UInt64 = 9) -> (bytes: Bytes, header: FrameHeader) {
     Frame.encode(
         segment: 4, sequence: sequence, firstIndex: entries.first?.index ?? 5, entries: entries,
-        payloadBytes: entries.reduce(0) { $0 + Frame.size(of: $1) }, member: 7, group: group)
+        payloadBytes: entries.reduce(0) { $0 + Frame.size(of: $1) }, member: 7)
 }
 
 @Suite struct Frames {
@@ -64,34 +64,21 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
         }
     }
 
-    @Test("What several groups wrote at once comes back group by group")
-    func shared() throws {
-        let contents = [entries([3, 700]), [], entries([900], from: 12, term: 8)]
-        let frames = contents.enumerated().map { frame($1, group: UInt64($0)) }
-        let (bytes, header) = Frame.join(frames, member: 7)
-        #expect(bytes.count == header.extent && header.isShared && header.sequence == 9 && header.segment == 4)
-        #expect(try FrameHeader(decoding: bytes, member: 7) == header)
-        #expect(Frame.payloadMatches(header, bytes))
-        let parts = try Frame.parts(header, bytes, member: 7)
-        #expect(parts.map(\.header) == frames.map(\.header))
-        for (part, entries) in zip(parts, contents) { #expect(try Frame.entries(part.header, part.bytes) == entries) }
-        // The frame of one group is its own only part.
-        #expect(try Frame.parts(frames[2].header, frames[2].bytes, member: 7).map(\.header) == [frames[2].header])
-    }
-
-    @Test("Parts that do not belong to their frame are refused")
-    func strangeParts() throws {
-        let own = frame(entries([3]), group: 1)
-        for stranger in [frame(entries([3]), sequence: 8), Frame.join([own, own], member: 7)] {
-            let (bytes, header) = Frame.join([own, stranger], member: 7)
-            #expect(throws: RecordFault.self) { try Frame.parts(header, bytes, member: 7) }
+    @Test("A frame that names another Raft group, or several, is refused", arguments: [2, 1 << 16, 0xFFFF_0001] as [UInt32])
+    func otherGroup(flags: UInt32) {
+        var bytes = frame(entries([3])).bytes.array
+        bytes.withUnsafeMutableBytes {
+            $0.put(flags, 56)
+            FrameHeader.envelope.seal($0, member: 7)
+        }
+        #expect(throws: RecordFault.invalid("the frame belongs to a Raft group other than 0")) {
+            try FrameHeader(decoding: Bytes(bytes), member: 7)
         }
     }
 
-    @Test("No changed byte of a frame goes unnoticed", arguments: [false, true])
-    func flips(isShared: Bool) throws {
-        let own = frame(entries([1, 700, 30]))
-        let (bytes, header) = isShared ? Frame.join([own, frame(entries([3]), group: 1)], member: 7) : own
+    @Test("No changed byte of a frame goes unnoticed")
+    func flips() throws {
+        let (bytes, header) = frame(entries([1, 700, 30]))
         for offset in 0..<Format.frameHeaderBytes + header.payloadBytes {
             for bit in 0..<8 {
                 var changed = bytes.array
@@ -174,7 +161,7 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
     @Test("Names and files belong to each other")
     func names() {
         for file: DiskFile in [
-            .identity, .identityDraft, .state, .stateDraft, .segment(1), .segmentDraft(123_456), .state.of(1), .snapshot(7).of(12),
+            .identity, .identityDraft, .state, .stateDraft, .segment(1), .segmentDraft(123_456), .snapshot(7),
         ] {
             #expect(DiskFile(name: file.name) == file)
             #expect(file.isDraft == file.name.hasSuffix(".new"))
@@ -187,7 +174,7 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
         arguments: [
             "", "lock", "identity.old", "segment-1.log", "segment-0000000000000000.log", "segment-00000000000000-1.log",
             "segment-+000000000000001.log", "segment-0000000000000001.txt", "Segment-0000000000000001.log",
-            "group-0-state", "group-01-state", "group-1-group-2-state", "group-1-identity", "group-1-segment-0000000000000001.log",
+            "group-1-state",
         ])
     func strangers(name: String) {
         #expect(DiskFile(name: name) == nil)
@@ -204,10 +191,8 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
         _ = try? StateSlot(decoding: bytes)
         _ = try? SegmentHeader(decoding: bytes)
         _ = try? Witness(decoding: bytes, member: 7)
-        if let header = try? FrameHeader(decoding: bytes, member: 7), Frame.payloadMatches(header, bytes),
-            let parts = try? Frame.parts(header, bytes, member: 7)
-        {
-            for part in parts { _ = try? Frame.entries(part.header, part.bytes) }
+        if let header = try? FrameHeader(decoding: bytes, member: 7), Frame.payloadMatches(header, bytes) {
+            _ = try? Frame.entries(header, bytes)
         }
     }
 
@@ -215,7 +200,7 @@ func frame(_ entries: [Entry], sequence: UInt64 = 9, group: UInt64 = 0) -> (byte
     func random(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         let seeds = [
-            frame(entries([3, 600])).bytes, Frame.join([frame(entries([3])), frame(entries([9]), group: 1)], member: 7).bytes,
+            frame(entries([3, 600])).bytes,
             Identity(member: 7, name: "n1", configuration: Bytes([9])).encode(),
             StateSlot(number: 1, member: 7, term: 1, votedFor: 2).encode(),
             SegmentHeader(segment: 3, member: 7, size: 1 << 24).encode(),

@@ -14,24 +14,6 @@ public enum DiskFile: Hashable, Sendable {
     /// The state machine as it was when it had applied the entry of this index.
     case snapshot(UInt64)
     case snapshotDraft(UInt64)
-    /// What another Raft group than the first has for itself: its term and vote, its snapshots. Their names begin with its number.
-    indirect case group(UInt64, DiskFile)
-
-    /// The same file of that group.
-    public func of(_ group: UInt64) -> DiskFile { group == 0 ? self : .group(group, self) }
-
-    /// The group that it is for; 0 for what all have in common.
-    public var group: UInt64 { if case .group(let group, _) = self { group } else { 0 } }
-
-    /// The same file of the first group: what it is for.
-    public var kind: DiskFile { if case .group(_, let file) = self { file } else { self } }
-
-    private var isOfOneGroup: Bool {
-        switch self {
-        case .state, .stateDraft, .snapshot, .snapshotDraft: true
-        case .identity, .identityDraft, .identityCopy, .segment, .segmentDraft, .group: false
-        }
-    }
 
     public var name: String {
         switch self {
@@ -44,7 +26,6 @@ public enum DiskFile: Hashable, Sendable {
         case .segmentDraft(let number): "segment-\(Self.digits(number)).new"
         case .snapshot(let index): "snapshot-\(Self.digits(index)).dat"
         case .snapshotDraft(let index): "snapshot-\(Self.digits(index)).new"
-        case .group(let group, let file): "group-\(group)-\(file.name)"
         }
     }
 
@@ -53,7 +34,6 @@ public enum DiskFile: Hashable, Sendable {
         switch self {
         case .identityDraft, .stateDraft, .segmentDraft, .snapshotDraft: true
         case .identity, .identityCopy, .state, .segment, .snapshot: false
-        case .group(_, let file): file.isDraft
         }
     }
 
@@ -66,15 +46,6 @@ public enum DiskFile: Hashable, Sendable {
         case "state": self = .state
         case "state.new": self = .stateDraft
         default:
-            if name.hasPrefix("group-") {
-                let parts = name.split(separator: "-", maxSplits: 2)
-                guard parts.count == 3, let group = UInt64(parts[1]), group > 0, let file = DiskFile(name: String(parts[2])),
-                    file.isOfOneGroup
-                else { return nil }
-                self = .group(group, file)
-                guard self.name == name else { return nil }
-                return
-            }
             let parts = name.split(separator: "-", maxSplits: 1)
             guard parts.count == 2, parts[1].utf8.count >= 20, let number = UInt64(parts[1].dropLast(4)), number > 0
             else { return nil }

@@ -22,11 +22,7 @@ public struct FrameHeader: Sendable, Equatable {
     /// The log holds nothing of what stood before this frame: a snapshot has taken its place, and the frame's first index
     /// stands right behind it.
     public var restarts = false
-    /// The Raft group whose entries these are. Each group has a log of its own in the common frames.
-    public var group: UInt64 = 0
-    /// Several groups wrote at once: the payload is a frame of each, and `count` tells how many.
-    public var isShared = false
-    /// The commit hint: the group's log was known to be committed up to here. At most `lastIndex`; 0 in format 1.
+    /// The commit hint: the log was known to be committed up to here. At most `lastIndex`; 0 in format 1.
     public var committed: Index = 0
     public private(set) var format = Self.envelope.version
 
@@ -62,9 +58,8 @@ public struct FrameHeader: Sendable, Equatable {
         payloadChecksum = bytes.number(52)
         let flags = bytes.number(56, UInt32.self)
         guard flags & 0xFFFC == 0 else { throw .invalid("unknown flag") }
-        restarts = flags & 1 != 0
-        isShared = flags & 2 != 0
-        group = UInt64(flags >> 16)
+        guard flags <= 1 else { throw .invalid("the frame belongs to a Raft group other than 0") }
+        restarts = flags == 1
         guard sequence > 0, firstIndex > 0 else { throw .invalid("frame numbering must start at 1") }
         guard firstIndex.rawValue <= .max - UInt64(count) else { throw .invalid("index overflow") }
         let uncommitted = bytes.number(12, UInt32.self)
@@ -91,7 +86,7 @@ public struct FrameHeader: Sendable, Equatable {
         bytes.put(UInt32(payloadBytes), 44)
         bytes.put(UInt32(blankSectors), 48)
         bytes.put(payloadChecksum, 52)
-        bytes.put((restarts ? 1 : 0) | (isShared ? 2 : 0) | UInt32(UInt16(group)) << 16, 56)
+        bytes.put(UInt32(restarts ? 1 : 0), 56)
         Self.envelope.seal(bytes, member: member)
     }
 }
@@ -112,12 +107,11 @@ public enum Frame {
     /// Precondition: `payloadBytes` is the sum of the entries' sizes, and their indexes follow `firstIndex`.
     public static func encode(
         segment: UInt64, sequence: UInt64, firstIndex: Index, entries: [Entry], payloadBytes: Int,
-        member: MemberID, group: UInt64 = 0, restarts: Bool = false, previousTerm: Term = 0, committed: Index = 0, salt: UInt32 = 0
+        member: MemberID, restarts: Bool = false, previousTerm: Term = 0, committed: Index = 0, salt: UInt32 = 0
     ) -> (bytes: Bytes, header: FrameHeader) {
         var header = FrameHeader(
             segment: segment, sequence: sequence, firstIndex: firstIndex, count: entries.count,
             payloadBytes: payloadBytes)
-        header.group = group
         header.restarts = restarts
         header.committed = min(committed, header.lastIndex)
         let extent = header.extent
@@ -136,46 +130,6 @@ public enum Frame {
             return extent
         }
         return (bytes, header)
-    }
-
-    /// One frame out of those of several groups, so that a crash leaves all of them or none.
-    public static func join(
-        _ frames: [(bytes: Bytes, header: FrameHeader)], member: MemberID
-    ) -> (bytes: Bytes, header: FrameHeader) {
-        var header = FrameHeader(
-            segment: frames[0].header.segment, sequence: frames[0].header.sequence, firstIndex: 1, count: frames.count,
-            payloadBytes: frames.reduce(0) { $0 + $1.bytes.count })
-        header.isShared = true
-        let bytes = Bytes(capacity: header.extent) { buffer in
-            buffer.initializeMemory(as: UInt8.self, repeating: 0)
-            var offset = Format.frameHeaderBytes
-            for (bytes, _) in frames {
-                bytes.withUnsafeBytes { UnsafeMutableRawBufferPointer(rebasing: buffer[offset...]).copyMemory(from: $0) }
-                offset += bytes.count
-            }
-            header.seal(buffer, member: member)
-            return buffer.count
-        }
-        return (bytes, header)
-    }
-
-    /// The frames of single groups in a frame whose payload matches: itself, unless several share it.
-    public static func parts(
-        _ header: FrameHeader, _ frame: Bytes, member: MemberID
-    ) throws(RecordFault) -> [(header: FrameHeader, bytes: Bytes)] {
-        guard header.isShared else { return [(header, frame)] }
-        var parts: [(header: FrameHeader, bytes: Bytes)] = []
-        var rest = frame[Format.frameHeaderBytes..<Format.frameHeaderBytes + header.payloadBytes]
-        while !rest.isEmpty {
-            let part = try FrameHeader(decoding: rest, member: member)
-            guard !part.isShared, part.sequence == header.sequence, part.extent <= rest.count else {
-                throw .invalid("a group's part does not match its frame")
-            }
-            parts.append((part, rest[0..<part.extent]))
-            rest = rest[part.extent..<rest.count]
-        }
-        guard parts.count == header.count else { throw .invalid("the frame's part count does not match its header") }
-        return parts
     }
 
     /// Whether the bytes behind a header are those that it was written with. `frame` begins with the header.

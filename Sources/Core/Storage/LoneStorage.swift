@@ -1,14 +1,12 @@
 import Base
 import LogFormat
 
-/// The disk of a process with one group, for whoever writes to it where there is no node: a restore, a start, an inspection's test.
-/// Never for several groups: the log would let go of segments that the others need.
+/// A `Storage` with its log, for writing to a data directory without a node, as a restore or a start does.
 public struct LoneStorage: ~Copyable {
     public var log: WriteAheadLog
     public var storage: Storage
 
     public init(_ recovered: borrowing Recovered, limits: StorageLimits = StorageLimits(), now: Instant = .zero) {
-        precondition(recovered.groups.count == 1, "the disk belongs to several groups")
         log = WriteAheadLog(recovered, limits: limits, now: now)
         storage = Storage(recovered, on: log, limits: limits)
     }

@@ -28,8 +28,8 @@ enum StateFile {
 
 extension RecoveryReader {
     /// The newer copy of term and vote, and the damage to the other one, if any.
-    func readState(of member: MemberID?, group: UInt64 = 0) throws(RecoveryFailure) -> (slot: StateSlot, damage: Damage?) {
-        let file = DiskFile.state.of(group)
+    func readState(of member: MemberID?) throws(RecoveryFailure) -> (slot: StateSlot, damage: Damage?) {
+        let file = DiskFile.state
         guard size(of: file) != nil else { throw .damaged(file, at: 0, "the file is missing") }
         var slots: [StateSlot] = []
         var damage: Damage?
@@ -80,8 +80,8 @@ extension StateSlot {
     }
 
     /// A term is durable before any entry of it: a slot with an earlier term is an old one.
-    func check(lastTerm: Term, in file: DiskFile) throws(RecoveryFailure) {
+    func check(lastTerm: Term) throws(RecoveryFailure) {
         guard lastTerm > term else { return }
-        throw .damaged(file, at: 0, "it records term \(term), but the log or its snapshot has an entry of term \(lastTerm)")
+        throw .damaged(.state, at: 0, "it records term \(term), but the log or its snapshot has an entry of term \(lastTerm)")
     }
 }

@@ -3,7 +3,7 @@ import Consensus
 import DequeModule
 import LogFormat
 
-/// The log behind a snapshot goes (dissertation 5.1): when no group has anything in a segment, it is written over.
+/// The log behind a snapshot goes (dissertation 5.1): a segment without needed entries is written over.
 extension Storage {
     /// The log begins behind `index` from here on, which a durable snapshot covers. Its segments go when nothing reads
     /// them any more; until then a start may find more than this.
@@ -27,10 +27,10 @@ extension Storage {
         return firstIndex
     }
 
-    /// What the group's frames take that are not only there to be written over.
+    /// What the frames take that are not only there to be written over.
     public var neededLogBytes: Int { logBytes(from: firstIndex) }
 
-    /// What the group's frames take in the segments that hold `index` or later entries. O(segments).
+    /// What the frames take in the segments that hold `index` or later entries. O(segments).
     public func logBytes(from index: Index) -> Int { spans.reduce(0) { $1.last < index ? $0 : $0 + $1.bytes } }
 
     /// Of a new one, by the size of the store.
@@ -52,18 +52,14 @@ extension Storage {
     /// What only waits to be written over goes: nothing has been written for long, or space is wanted.
     var givesSpaceBack: Bool { disk.isIdle || isFull || snapshotLacksSpace }
 
-    mutating func addWishes(to wishes: inout LogWishes) {
+    mutating func makeWishes() -> LogWishes {
         while coveredSpans < spans.count - 1, spans[coveredSpans].last < firstIndex { coveredSpans += 1 }
-        if coveredSpans < spans.count, spans[coveredSpans].last >= firstIndex {
-            wishes.neededFrom = min(wishes.neededFrom, spans[coveredSpans].number)
-        }
-        if let first = spans.first, first.last < firstIndex { wishes.readFrom = min(wishes.readFrom, reads.oldestSegment) }
-        wishes.roomBytes += logRoomBytes
-        wishes.snapshotBytes = max(wishes.snapshotBytes, snapshot?.length ?? 0)
-        wishes.snapshotLacksSpace = wishes.snapshotLacksSpace || snapshotLacksSpace
-        wishes.hasStaleSnapshots = wishes.hasStaleSnapshots || !staleSnapshots.isEmpty
-        wishes.isWaiting = wishes.isWaiting || !backlog.isEmpty
-        wishes.waitingBytes = max(wishes.waitingBytes, bytesFirstWaitingTakes)
+        var wishes = LogWishes(
+            roomBytes: logRoomBytes, snapshotBytes: snapshot?.length ?? 0, snapshotLacksSpace: snapshotLacksSpace,
+            hasStaleSnapshots: !staleSnapshots.isEmpty, isWaiting: !backlog.isEmpty, waitingBytes: bytesFirstWaitingTakes)
+        if coveredSpans < spans.count, spans[coveredSpans].last >= firstIndex { wishes.neededFrom = spans[coveredSpans].number }
+        if let first = spans.first, first.last < firstIndex { wishes.readFrom = reads.oldestSegment }
+        return wishes
     }
 
     /// The log has let segments go.

@@ -58,7 +58,7 @@ extension Storage {
     public mutating func beginSnapshot(index: Index, term: Term) {
         precondition(draft == nil, "one snapshot is written at a time")
         precondition(index >= snapshot?.index ?? 0, "a snapshot that is older than the newest")
-        draft = SnapshotDraft(index: index, term: term, writtenBefore: writtenBytes, file: .snapshotDraft(index.rawValue).of(group))
+        draft = SnapshotDraft(index: index, term: term, writtenBefore: writtenBytes, file: .snapshotDraft(index.rawValue))
     }
 
     /// The next of its content. The caller watches `snapshotBacklogBytes`.
@@ -175,7 +175,7 @@ extension Storage {
         }
     }
 
-    private func file(of snapshot: Index) -> DiskFile { .snapshot(snapshot.rawValue).of(group) }
+    private func file(of snapshot: Index) -> DiskFile { .snapshot(snapshot.rawValue) }
 
     /// Whoever asked may have lost interest; the disk has not.
     private func isBeingRead(_ index: Index) -> Bool {

@@ -3,8 +3,8 @@ import Consensus
 import DequeModule
 import LogFormat
 
-/// What a group has in the batch that the log writes.
-struct GroupWrite {
+/// The batch that the log is writing.
+struct PendingWrite {
     var batch: UInt64
     /// Durable when it is done.
     var token: UInt64?
@@ -79,15 +79,15 @@ extension Storage {
     /// Entries up to `index` are committed.
     public mutating func note(committed index: Index) { committed = max(committed, index) }
 
-    /// Adds what has gathered to the log's next write, as far as that has room, and tells the log what this group wants of it.
+    /// Adds what has gathered to the log's next write, as far as that has room, and tells the log what must stay.
     public mutating func gather(into log: inout WriteAheadLog) {
         guard !failed else { return }
         // Not through `lastWritten`: a truncation may wait, and what it cuts off was never committed.
-        if group == 0 { log.note(committed: committed, written: durableIndex) }
+        log.note(committed: committed, written: durableIndex)
         if gaveSpaceBack { log.spaceMayHaveReturned() }
         gaveSpaceBack = false
         if log.takesWrites, !backlog.isEmpty { write(to: &log) }
-        addWishes(to: &log.wishes)
+        log.wishes = makeWishes()
     }
 
     /// Term and vote go first, with a sync of their own: an entry on disk never has a term that the disk does not know.
@@ -96,16 +96,15 @@ extension Storage {
         if let newIdentity { log.batch.states += Self.steps(replacing: newIdentity) }
         if let newHardState {
             (slot.number, slot.hardState) = (slot.number + 1, newHardState)
-            let file = DiskFile.state.of(group)
-            let copies = StateFile.steps(writing: slot, to: file)
+            let copies = StateFile.steps(writing: slot, to: .state)
             log.batch.states += limits.sabotage == .olderStateSlot ? [copies[Int(slot.number & 1)]] : copies
-            if limits.sabotage != .stateNotSynced { log.batch.states.append(.sync(file)) }
+            if limits.sabotage != .stateNotSynced { log.batch.states.append(.sync(.state)) }
         }
         let frame = takeFrame(&log)
         let token = backlog.takeToken()
         guard newIdentity != nil || newHardState != nil || frame != nil || token != nil else { return }
         log.batch.isWanted = true
-        writing = GroupWrite(batch: log.batch.number, token: token, frame: frame)
+        writing = PendingWrite(batch: log.batch.number, token: token, frame: frame)
     }
 
     /// An identity is replaced whole: a draft, synced, renamed, and the directory synced.
@@ -114,18 +113,18 @@ extension Storage {
         return DiskStep.make(file, from: .identityDraft, size: bytes.count, writing: bytes) + [.syncDirectory]
     }
 
-    /// The group's frame, with as many entries as it and the segment hold.
+    /// The next frame, with as many entries as it and the segment hold.
     private mutating func takeFrame(_ log: inout WriteAheadLog) -> PlacedFrame? {
         guard let first = backlog.first, let plan = planFrame(&log) else { return nil }
         let restarts = backlog.restarts
         let entries = backlog.take(plan.count)
         let (bytes, header) = Frame.encode(
             segment: log.segment.number, sequence: log.sequence + 1, firstIndex: first, entries: entries,
-            payloadBytes: plan.payloadBytes, member: member, group: group, restarts: restarts,
+            payloadBytes: plan.payloadBytes, member: member, restarts: restarts,
             previousTerm: runs.last { $0.first < first }?.term ?? 0, committed: committed, salt: slot.salt)
         precondition(
             restarts || first <= lastWritten.next || limits.sabotage == .gapAfterRestart, "a gap between the frames of the log")
-        log.batch.frames.append((bytes, header))
+        log.batch.frame = (bytes, header)
         let frame = PlacedFrame(header: header, offset: log.segment.offset, supersedes: restarts || first <= lastWritten)
         writtenBytes += header.extent
         lastWritten = header.lastIndex
@@ -133,7 +132,7 @@ extension Storage {
     }
 
     /// How many of the waiting entries the frame takes; goes on to the spare segment when this one has no room
-    /// for the first of them. Nil: nothing can be written before there is another segment, or in this batch.
+    /// for the first of them. Nil: nothing can be written before there is another segment.
     private func planFrame(_ log: inout WriteAheadLog) -> (count: Int, payloadBytes: Int)? {
         repeat {
             let plan = countFitting(log)
@@ -164,7 +163,7 @@ extension Storage {
         backlog.entries.first.map { FrameHeader.extent(payloadBytes: Frame.size(of: $0)) } ?? 0
     }
 
-    mutating func wasWritten(_ written: GroupWrite, into events: inout [StorageEvent]) {
+    mutating func wasWritten(_ written: PendingWrite, into events: inout [StorageEvent]) {
         writing = nil
         if let frame = written.frame {
             positions.note(frame.header, at: frame.offset, supersedes: frame.supersedes)

@@ -3,10 +3,8 @@ import Consensus
 import DequeModule
 import LogFormat
 
-/// What one Raft group keeps on its process's disk, as a machine without threads or clocks: its entries in the common log, its term and
-/// vote, and its snapshots. Requests and completions in, disk operations and events out. docs/internals/disk-format.md tells what it
-/// assumes of
-/// disks and what then holds.
+/// What a member keeps on its disk, as a machine without threads or clocks: its entries, its term and vote, and its snapshots. Requests
+/// and completions in, disk operations and events out. docs/internals/disk-format.md tells what it assumes of disks and what then holds.
 ///
 /// In each turn: `startTurn`, then requests, then `gather`, and `nextOperations` once the log has its own. Writes become durable in the
 /// order of their tokens.
@@ -14,7 +12,6 @@ public struct Storage: ~Copyable {
     private let inPlace = InPlace()
     let limits: StorageLimits
     let member: MemberID
-    let group: UInt64
 
     /// The log's side, as it was when this turn began.
     var disk: SharedDisk
@@ -22,8 +19,8 @@ public struct Storage: ~Copyable {
     // Writing: Storage+Writing.swift
     var backlog = Backlog()
     /// What of it the log writes now.
-    var writing: GroupWrite?
-    /// Bytes of all of the group's frames written since the start.
+    var writing: PendingWrite?
+    /// Bytes of all frames written since the start.
     var writtenBytes = 0
     /// What `writtenBytes` was when the newest snapshot began: negative when that was before the start.
     var writtenBeforeSnapshot = 0
@@ -56,14 +53,13 @@ public struct Storage: ~Copyable {
     var runningSnapshotReads: [(id: UInt64, request: UInt64, index: Index)] = []
     /// The first index of the log.
     public internal(set) var firstIndex: Index
-    /// Where the group's entries are, from the oldest segment to the one with its last frame.
+    /// Where the entries are, from the oldest segment to the one with its last frame.
     var spans: Deque<SegmentSpan>
     /// This many of the oldest spans are known to end before `firstIndex`. A large store has too many to search in every turn.
     var coveredSpans = 0
     /// Something was given back since the last turn: a full disk is worth a try.
     var gaveSpaceBack = false
-    /// How much of the log this group wants to stay on the disk, needed or not: segments that hold nothing any more are written over. The
-    /// log adds up what all groups want.
+    /// How much of the log stays on the disk, needed or not: segments that hold nothing any more are written over.
     public var logRoomBytes: Int
 
     // Reading: Reads.swift
@@ -73,31 +69,27 @@ public struct Storage: ~Copyable {
     var failed = false
 
     /// Takes up where recovery left off. `log` was made from the same `Recovered`.
-    public init(
-        _ recovered: borrowing Recovered, group: UInt64 = 0, on log: borrowing WriteAheadLog, limits: StorageLimits = StorageLimits()
-    ) {
-        let found = recovered.groups[Int(group)]
+    public init(_ recovered: borrowing Recovered, on log: borrowing WriteAheadLog, limits: StorageLimits = StorageLimits()) {
         self.limits = limits
-        self.group = group
         member = recovered.identity.member
         disk = log.shared
-        lastWritten = found.lastIndex
-        nextIndex = found.lastIndex.next
-        runs = [LogShape.Run(first: found.firstIndex.previous, term: found.baseTerm)] + found.runs
-        hardState = found.hardState
-        slot = found.slot
-        committed = found.committed
-        positions = found.positions
-        snapshot = found.snapshot
-        snapshots = found.snapshot.map { [SnapshotFile(index: $0.index, bytes: SnapshotHeader.contentStart + $0.length)] } ?? []
-        staleSnapshots = found.staleSnapshots
-        firstIndex = found.firstIndex
-        spans = found.spans
+        lastWritten = recovered.lastIndex
+        nextIndex = recovered.lastIndex.next
+        runs = [LogShape.Run(first: recovered.firstIndex.previous, term: recovered.baseTerm)] + recovered.runs
+        hardState = recovered.hardState
+        slot = recovered.slot
+        committed = recovered.committed
+        positions = recovered.positions
+        snapshot = recovered.snapshot
+        snapshots = recovered.snapshot.map { [SnapshotFile(index: $0.index, bytes: SnapshotHeader.contentStart + $0.length)] } ?? []
+        staleSnapshots = recovered.staleSnapshots
+        firstIndex = recovered.firstIndex
+        spans = recovered.spans
         logRoomBytes = log.logBytes
-        let covered = found.snapshot?.index ?? 0
+        let covered = recovered.snapshot?.index ?? 0
         writtenBeforeSnapshot = -spans.reduce(0) { $1.last > covered ? $0 + $1.bytes : $0 }
         // The files say otherwise still: the next frame tells them, before anything else comes.
-        if found.restarts, limits.sabotage != .gapAfterRestart { backlog.restart(at: nextIndex) }
+        if recovered.restarts, limits.sabotage != .gapAfterRestart { backlog.restart(at: nextIndex) }
     }
 
     /// Looks at what the log has done since the last turn.
@@ -122,7 +114,7 @@ public struct Storage: ~Copyable {
         startReads(&log, into: &operations)
     }
 
-    /// An operation of this group ended. False: it was none of its own.
+    /// An operation ended. False: it was none of its own.
     public mutating func completed(_ id: UInt64, _ result: DiskResult, into events: inout [StorageEvent]) -> Bool {
         failed || snapshotJobEnded(id, result, into: &events) || readEnded(id, result, into: &events)
     }

@@ -128,7 +128,7 @@ public final class DiskExecutor: Sendable {
     /// 50 ms in which no sync ends, of anything on that disk. Its name goes first, so that nobody finds a part of it.
     private func remove(_ file: DiskFile) throws(DiskError) {
         let number: Int32 =
-            switch file.kind {
+            switch file {
             case .snapshot, .snapshotDraft: open(file, flags: O_WRONLY)
             default: -1
             }
@@ -188,7 +188,7 @@ extension DiskExecutor {
             let code = posix_fallocate(descriptor.number, 0, off_t(size))
             guard code == 0 || code == EOPNOTSUPP || code == EINVAL else { throw DiskError(code, from: "fallocate", file) }
         }
-        if case .segmentDraft = file.kind, segmentWriter.isWritingInBulk, descriptor.markAsZeros(size) { return }
+        if case .segmentDraft = file, segmentWriter.isWritingInBulk, descriptor.markAsZeros(size) { return }
         // Reserved space is not enough: the first write into it would still change metadata, and cost half as much
         // again at each sync (92 to 157 microseconds at 30 KB).
         var offset = 0
@@ -205,7 +205,7 @@ extension DiskExecutor {
     private func writeZeros(_ count: Int, to descriptor: Descriptor, of file: DiskFile, at offset: Int) throws(DiskError) {
         try zeroWriter.withLock { (direct) throws(DiskError) in
             var done = 0
-            if case .segmentDraft = file.kind {
+            if case .segmentDraft = file {
                 direct.turn(to: file) { openDirectly(file, O_WRONLY) }
                 done = try direct.write(0..<count - count % Format.blockBytes, at: offset)
             }
@@ -216,7 +216,7 @@ extension DiskExecutor {
     private func write(_ slices: [Bytes], to file: DiskFile, at offset: Int) throws(DiskError) {
         let descriptor = try open(file)
         let isLarge = slices.count > 1 || slices.first.map { $0.count > Format.blockBytes } ?? false
-        switch file.kind {
+        switch file {
         case .snapshotDraft where isLarge:
             return try directWriter.write(slices, to: file, at: offset, opened: { openDirectly(file, O_WRONLY) }) {
                 (bytes, offset) throws(DiskError) in

@@ -80,7 +80,7 @@ extension DiskOperation {
     fileprivate var isForSnapshots: Bool {
         switch steps.first {
         case .create(let file, _), .write(let file, _, _), .cut(let file, _), .remove(let file), .rename(let file, _):
-            switch file.kind {
+            switch file {
             case .snapshot, .snapshotDraft: true
             default: false
             }

@@ -197,16 +197,13 @@ extension Startup {
 
 extension Recovered {
     /// Whether the member has neither voted nor heard from a leader.
-    fileprivate var hasSeenNoElection: Bool { groups[0].hardState.term == 0 && groups[0].lastIndex == 0 }
+    fileprivate var hasSeenNoElection: Bool { hardState.term == 0 && lastIndex == 0 }
 
     /// Whether the member's cluster has never had another member, nor a client that wrote or opened a session.
     fileprivate var isAloneAndEmpty: Bool {
-        let group = groups[0]
-        guard let bootstrap, group.snapshot == nil, group.firstIndex == 1, group.tail.count == Int(group.lastIndex.rawValue) else {
-            return false
-        }
-        let configurations = [bootstrap] + group.configurations.map(\.configuration)
-        return configurations.allSatisfy { $0.members.map(\.id) == [identity.member] && $0.reservations.isEmpty }
-            && !group.tail.contains { [.command, .openSession, .closeSession, .compaction, .historyLimits, .lease].contains($0.kind) }
+        guard let bootstrap, snapshot == nil, firstIndex == 1, tail.count == Int(lastIndex.rawValue) else { return false }
+        let all = [bootstrap] + configurations.map(\.configuration)
+        return all.allSatisfy { $0.members.map(\.id) == [identity.member] && $0.reservations.isEmpty }
+            && !tail.contains { [.command, .openSession, .closeSession, .compaction, .historyLimits, .lease].contains($0.kind) }
     }
 }

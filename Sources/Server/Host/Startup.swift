@@ -274,7 +274,7 @@ public actor Startup {
     private func makeNode(_ recovered: Recovered, _ directory: RealDirectory, at address: HostPort) async throws(StartFailure) -> Node {
         let restorer = restorer.take() ?? Restorer()
         // First, so that Raft's timeouts count from the end of the loading.
-        _ = try await reading(directory) { try restorer.finish(recovered.groups[0], from: $0) }
+        _ = try await reading(directory) { try restorer.finish(recovered, from: $0) }
         let writeAheadLog = WriteAheadLog(recovered, now: loop.now)
         let replica = try makeReplica(recovered, on: writeAheadLog, directory, restorer)
         compareFlags(of: recovered.identity.member, with: replica.configuration)

@@ -4,7 +4,6 @@ import Base
 public struct RestoredState: Sendable {
     public var identity: MemberID
     public var cluster: ClusterID
-    public var group: UInt64
     /// Fresh at each start. The same seed and the same inputs give the same effects.
     public var seed: UInt64
     public var now: Instant
@@ -27,14 +26,13 @@ public struct RestoredState: Sendable {
     public var snapshot: SnapshotPoint?
 
     public init(
-        identity: MemberID, cluster: ClusterID, group: UInt64 = 0, seed: UInt64, now: Instant,
+        identity: MemberID, cluster: ClusterID, seed: UInt64, now: Instant,
         hardState: HardState = HardState(), log: LogShape = LogShape(), tail: [Entry] = [],
         configurations: [PlacedConfiguration], appliedIndex: Index = 0, commitIndex: Index = 0,
         snapshot: SnapshotPoint? = nil
     ) {
         self.identity = identity
         self.cluster = cluster
-        self.group = group
         self.seed = seed
         self.now = now
         self.hardState = hardState

@@ -4,7 +4,7 @@ import Base
 /// cluster, its group, its sender and its receiver, so that a misdirected one is refused and not obeyed.
 public struct Message: Sendable, Equatable {
     public var cluster: ClusterID
-    /// Which Raft group of the process it is for. A server has one: 0.
+    /// Reserved: a member refuses any group but 0.
     public var group: UInt64
     public var from: MemberID
     public var to: MemberID

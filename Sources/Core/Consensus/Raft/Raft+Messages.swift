@@ -43,7 +43,7 @@ extension Raft {
     /// Why a message is not for this member; nil when it is.
     private func misdirection(of message: Message) -> IgnoreReason? {
         if message.cluster != cluster { return .wrongCluster }
-        if message.group != group { return .wrongGroup }
+        if message.group != 0 { return .wrongGroup }
         if message.to != id { return .notForMe }
         if message.from == id { return .fromMyself }
         return message.term > term && message.term.rawValue - term.rawValue > Self.maxTermLeap ? .malformed : nil
@@ -81,7 +81,7 @@ extension Raft {
     }
 
     func envelope(_ body: Message.Body, to receiver: MemberID, term: Term? = nil) -> Message {
-        Message(cluster: cluster, group: group, from: id, to: receiver, term: term ?? self.term, body: body)
+        Message(cluster: cluster, from: id, to: receiver, term: term ?? self.term, body: body)
     }
 
     /// May leave at once: it promises nothing that the disk does not hold yet.

@@ -15,7 +15,6 @@ public struct Raft: ~Copyable {
     // Who it is. Never changes.
     public let id: MemberID
     public let cluster: ClusterID
-    public let group: UInt64
     public let parameters: Parameters
 
     // Durable before anything that depends on it leaves (figure 3.1, 3.8).
@@ -98,7 +97,6 @@ public struct Raft: ~Copyable {
         precondition(restored.log.isEmpty || !restored.tail.isEmpty, "the log's last entry is missing")
         id = restored.identity
         cluster = restored.cluster
-        group = restored.group
         self.parameters = parameters
         hardState = restored.hardState
         log = restored.log

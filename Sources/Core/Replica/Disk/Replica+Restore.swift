@@ -16,27 +16,24 @@ extension Replica {
     ///   - log: made from `recovered`, too.
     ///   - restorer: the one that `Storage.recover` was given, if any.
     public init(
-        _ recovered: borrowing Recovered, group number: UInt64 = 0, on log: borrowing WriteAheadLog, from directory: some DirectoryImage,
-        first: Configuration, seed: UInt64,
-        parameters: Parameters = Parameters(), storageLimits: StorageLimits = StorageLimits(),
+        _ recovered: borrowing Recovered, on log: borrowing WriteAheadLog, from directory: some DirectoryImage, first: Configuration,
+        seed: UInt64, parameters: Parameters = Parameters(), storageLimits: StorageLimits = StorageLimits(),
         limits: ReplicaLimits = ReplicaLimits(), restorer: Restorer = Restorer(), now: Instant
     ) throws(RecoveryFailure) {
-        let group = recovered.groups[Int(number)]
-        let point = try restorer.finish(group, from: directory, limits: limits)
+        let point = try restorer.finish(recovered, from: directory, limits: limits)
         let covered = point?.index ?? 0
         let restored = RestoredState(
-            identity: recovered.identity.member, cluster: recovered.identity.cluster, group: number, seed: seed, now: now,
-            hardState: group.hardState,
+            identity: recovered.identity.member, cluster: recovered.identity.cluster, seed: seed, now: now, hardState: recovered.hardState,
             log: LogShape(
-                baseIndex: group.firstIndex.previous, baseTerm: group.baseTerm,
-                runs: group.runs, lastIndex: group.lastIndex),
-            tail: group.tail,
+                baseIndex: recovered.firstIndex.previous, baseTerm: recovered.baseTerm,
+                runs: recovered.runs, lastIndex: recovered.lastIndex),
+            tail: recovered.tail,
             configurations: [point?.configuration ?? PlacedConfiguration(index: 0, configuration: first)]
-                + group.configurations.filter { $0.index > covered },
-            appliedIndex: covered, commitIndex: group.committed, snapshot: point)
+                + recovered.configurations.filter { $0.index > covered },
+            appliedIndex: covered, commitIndex: recovered.committed, snapshot: point)
         self.init(
-            raft: Raft(restored, parameters: parameters), firstIndex: group.firstIndex,
-            storage: Storage(recovered, group: number, on: log, limits: storageLimits), limits: limits, now: now)
+            raft: Raft(restored, parameters: parameters), firstIndex: recovered.firstIndex,
+            storage: Storage(recovered, on: log, limits: storageLimits), limits: limits, now: now)
         swap(&snapshotter, &restorer.snapshotter)
         if let mark = restorer.mark.take() {
             core.keyspace = Keyspace(viewing: mark.store)
@@ -46,16 +43,16 @@ extension Replica {
         core.keyspace = exchange(&restorer.keyspace, with: Keyspace())
         core.successionRecord = restorer.succession
         record = restorer.record
-        core.successionRecord.recovered = (group.termStarts, core.raft.commitIndex)
+        core.successionRecord.recovered = (recovered.termStarts, core.raft.commitIndex)
     }
 
     static func load(
-        _ header: SnapshotHeader, of group: UInt64 = 0, from directory: some DirectoryImage, into keyspace: inout Keyspace
+        _ header: SnapshotHeader, from directory: some DirectoryImage, into keyspace: inout Keyspace
     ) throws(RecoveryFailure) -> SnapshotPoint {
-        let file = DiskFile.snapshot(header.index.rawValue).of(group)
+        let file = DiskFile.snapshot(header.index.rawValue)
         var decoder = SnapshotDecoder()
         do {
-            try Storage.content(of: header, group: group, from: directory) { (piece) throws(SnapshotFault) in try decoder.feed(piece) }
+            try Storage.content(of: header, from: directory) { (piece) throws(SnapshotFault) in try decoder.feed(piece) }
         } catch {
             switch error {
             case .disk(let error): throw .disk(error)

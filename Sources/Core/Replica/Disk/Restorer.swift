@@ -30,7 +30,7 @@ public final class Restorer: LogReplayer {
     /// See `Replica.startRecord`.
     package init(recording history: HistoryLimits) { recordedHistory = history }
 
-    public func begin(after snapshot: SnapshotHeader?, in directory: some DirectoryImage) { load(snapshot, of: 0, from: directory) }
+    public func begin(after snapshot: SnapshotHeader?, in directory: some DirectoryImage) { load(snapshot, from: directory) }
 
     public func replay(_ entries: [Entry]) {
         guard case .success = loaded else { return }
@@ -53,25 +53,25 @@ public final class Restorer: LogReplayer {
         if entry.isSnapshotMark { mark = Mark(entry: entry, store: keyspace.frozen(), succession: succession) }
     }
 
-    /// Returns the snapshot under the store. Starts over from the snapshot unless `group` confirms all that was replayed.
+    /// Returns the snapshot under the store. Starts over from the snapshot unless `recovered` confirms all that was replayed.
     @discardableResult
     public func finish(
-        _ group: RecoveredGroup, from directory: some DirectoryImage, limits: ReplicaLimits = ReplicaLimits()
+        _ recovered: Recovered, from directory: some DirectoryImage, limits: ReplicaLimits = ReplicaLimits()
     ) throws(RecoveryFailure) -> SnapshotPoint? {
         let isConfirmed = lastReplayed.map { last in
-            last.index <= group.committed && group.runs.last { $0.first <= last.index }?.term == last.term
+            last.index <= recovered.committed && recovered.runs.last { $0.first <= last.index }?.term == last.term
                 || limits.sabotage == .uncommittedReplayed
         }
-        if loaded == nil || header != group.snapshot || isConfirmed == false { load(group.snapshot, of: group.group, from: directory) }
+        if loaded == nil || header != recovered.snapshot || isConfirmed == false { load(recovered.snapshot, from: directory) }
         return try loaded?.get()
     }
 
-    private func load(_ snapshot: SnapshotHeader?, of group: UInt64, from directory: some DirectoryImage) {
+    private func load(_ snapshot: SnapshotHeader?, from directory: some DirectoryImage) {
         keyspace = Keyspace()
         (header, loaded, succession, mark, lastReplayed) = (snapshot, .success(nil), SuccessionRecord(), nil, nil)
         if let snapshot {
             do {
-                let point = try Replica.load(snapshot, of: group, from: directory, into: &keyspace)
+                let point = try Replica.load(snapshot, from: directory, into: &keyspace)
                 succession.begin(at: point)
                 loaded = .success(point)
             } catch {

@@ -174,7 +174,7 @@ extension Storage {
                 return found.isEmpty ? nextSegment(after: place) : .found(found, place)
             }
             guard header.segment == place.segment else { return damage(at: place, "the frame is misplaced") }
-            guard header.isShared || header.group == group && header.lastIndex >= place.index else {
+            guard header.lastIndex >= place.index else {
                 place.offset += header.extent
                 continue
             }
@@ -201,7 +201,7 @@ extension Storage {
         }
     }
 
-    /// What the frame holds of this group's entries, from the wanted one on.
+    /// The frame's entries, from the wanted one on.
     private func entries(
         of header: FrameHeader, in frame: Bytes, at place: Reads.Place
     ) -> Result<ArraySlice<Entry>, Damage> {
@@ -210,14 +210,10 @@ extension Storage {
             return .failure(Damage(file, at: place.offset, "the checksum of the frame does not match"))
         }
         do {
-            let parts = try Frame.parts(header, frame, member: member)
-            guard let (part, bytes) = parts.first(where: { $0.header.group == group }), part.lastIndex >= place.index else {
-                return .success([])
-            }
-            guard part.firstIndex <= place.index else {
+            guard header.firstIndex <= place.index else {
                 return .failure(Damage(file, at: place.offset, "the frame with entry \(place.index) is missing"))
             }
-            return .success(try Frame.entries(part, bytes)[part.firstIndex.distance(to: place.index)...])
+            return .success(try Frame.entries(header, frame)[header.firstIndex.distance(to: place.index)...])
         } catch {
             return .failure(Damage(file, at: place.offset, error.description))
         }

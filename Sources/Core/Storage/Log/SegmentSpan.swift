@@ -2,7 +2,7 @@ import Base
 import DequeModule
 import LogFormat
 
-/// What the frames of one segment hold of a group: by it is judged whether the segment may go.
+/// What the frames of one segment hold: by it is judged whether the segment may go.
 struct SegmentSpan: Sendable, Equatable {
     var number: UInt64
     /// The first index of its first frame.

@@ -4,7 +4,7 @@ import LogFormat
 /// The last durable frame is written down a second time when the log falls quiet, with what is known to be committed: by the first a
 /// start tells damage from a torn tail, by the second it knows what it may apply though no other member is there.
 extension WriteAheadLog {
-    /// Entries of the first group up to `index` are committed; its log is written up to `written`.
+    /// Entries up to `index` are committed; the log is written up to `written`.
     mutating func note(committed index: Index, written: Index) {
         knownCommitted = min(index, written)
         guard index > committed else { return }

@@ -13,7 +13,7 @@ struct OpenSegment: Sendable, Equatable {
     var room: Int { size - offset }
 }
 
-/// A group's frame on its way to the disk, or there.
+/// A frame on its way to the disk, or there.
 struct PlacedFrame: Sendable {
     var header: FrameHeader
     var offset: Int
@@ -21,7 +21,7 @@ struct PlacedFrame: Sendable {
     var supersedes: Bool
 }
 
-/// What the groups write together: one frame, one sync.
+/// One write: at most one frame, with one sync.
 struct WriteBatch {
     /// Counts the batches.
     var number: UInt64 = 1
@@ -31,7 +31,7 @@ struct WriteBatch {
     var isWanted = false
     /// Terms, votes and the identity, each with its sync: an entry on disk never has a term that the disk does not know.
     var states: [DiskStep] = []
-    var frames: [(bytes: Bytes, header: FrameHeader)] = []
+    var frame: (bytes: Bytes, header: FrameHeader)?
 }
 
 /// What the log lane may be doing.
@@ -42,7 +42,7 @@ enum LogJob {
 }
 
 extension WriteAheadLog {
-    /// Whether groups may add to the next write. While one runs, what they have gathers with them.
+    /// Whether `Storage` may fill the next write. While one runs, entries gather in its backlog.
     var takesWrites: Bool { job == nil && failure == nil }
 
     /// The next batch, or the witness of the last one when nothing waits.
@@ -56,9 +56,8 @@ extension WriteAheadLog {
         var steps = batch.states
         var witness: Witness?
         var written: (place: Witness, header: FrameHeader)?
-        if !batch.frames.isEmpty {
+        if let (bytes, header) = batch.frame.take() {
             witness = takeWitnessAlong(into: &steps)
-            let (bytes, header) = batch.frames.count == 1 ? batch.frames[0] : Frame.join(batch.frames, member: member)
             precondition(header.extent <= segment.room, "a frame must fit into its segment")
             written = (Witness(header, at: segment.offset), header)
             steps.append(.write(.segment(segment.number), offset: segment.offset, slices: [bytes]))
@@ -70,7 +69,6 @@ extension WriteAheadLog {
             sequence = header.sequence
         }
         batch.states.clear()
-        batch.frames.clear()
         batch.isWanted = false
         quietSince = nil
         witnessIsDue = false
@@ -81,20 +79,16 @@ extension WriteAheadLog {
         return DiskOperation(id: id, lane: .log, steps: steps)
     }
 
-    /// Goes on to the spare segment when a frame that takes so many bytes fits there. Only before the batch has a frame.
+    /// Goes on to the spare segment when a frame that takes so many bytes fits there.
     mutating func goOn(for bytes: Int) -> Bool {
-        guard batch.frames.isEmpty, let next = spares.first, next.room >= bytes else { return false }
+        guard let next = spares.first, next.room >= bytes else { return false }
         spares.removeFirst()
         segment = next
         return true
     }
 
-    /// How many bytes of entries a group may add to the frame. Once another one has added some, each of them has a header and padding.
-    var roomInFrame: Int {
-        let room = segment.room - Format.frameHeaderBytes
-        if batch.frames.isEmpty { return room }
-        return room - batch.frames.reduce(0) { $0 + $1.bytes.count } - Format.frameHeaderBytes - 2 * Format.sectorBytes
-    }
+    /// How many bytes of entries fit into the next frame.
+    var roomInFrame: Int { segment.room - Format.frameHeaderBytes }
 
     mutating func jobEnded(_ job: LogJob, _ result: DiskResult) {
         if case .failed(let error) = result, limits.sabotage != .syncErrorIgnored { return fail(.disk(error)) }

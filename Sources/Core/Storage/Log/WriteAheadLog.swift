@@ -3,18 +3,17 @@ import Consensus
 import DequeModule
 import LogFormat
 
-/// The log on a process's disk, which all of its Raft groups write to: what they gathered in one turn is one write and one sync. Each
-/// group's `Storage` knows where its own entries are.
+/// The log's segments: what `Storage` gathered in one turn is one write and one sync. `Storage` knows where the entries are.
 ///
-/// In each turn: `completed` for what the disk has done, and `startTurn`; then each group's `Storage.startTurn`, its requests and
-/// `gather`; then `nextOperations`, and last that of each group. `Node.stepGroups` does it.
+/// In each turn: `completed` for what the disk has done, and `startTurn`; then `Storage.startTurn`, its requests and `gather`; then
+/// `nextOperations`, and last that of `Storage`. `Node.stepReplica` does it.
 public struct WriteAheadLog: ~Copyable {
     private let inPlace = InPlace()
     let limits: StorageLimits
     let member: MemberID
 
     // Writing: WriteAheadLog+Writing.swift
-    /// What the groups add to the next write.
+    /// The next write.
     var batch = WriteBatch()
     /// What the log lane does now. Invariant: one job at a time, so that frame N+1 is written after N's sync.
     var job: (id: UInt64, job: LogJob)?
@@ -30,7 +29,7 @@ public struct WriteAheadLog: ~Copyable {
     var witnessTurn: UInt64
     var quietSince: Instant?
     var witnessIsDue = false
-    /// What is committed in the first group, how much of that its log holds, and how much of it a witness says.
+    /// What is committed, how much of that the log holds, and how much of it a witness says.
     var committed: Index
     var knownCommitted: Index
     var witnessedCommitted: Index
@@ -51,7 +50,7 @@ public struct WriteAheadLog: ~Copyable {
     var removal: UInt64?
     /// The segment of the log that is to become the spare that is being prepared.
     var recycled: UsedSegment?
-    /// What the groups want, in this turn.
+    /// What `Storage` wants in this turn.
     var wishes = LogWishes()
     /// Since when nothing was written, and whether that is so long that what waits to be written over is given back.
     var idleSince: Instant?
@@ -89,7 +88,7 @@ public struct WriteAheadLog: ~Copyable {
     /// The sequence of the last durable frame.
     public var durableSequence: UInt64 { lastFrame?.sequence ?? 0 }
 
-    /// What the groups must know of the disk that they share.
+    /// What `Storage` must know of the log.
     public var shared: SharedDisk {
         SharedDisk(
             writtenBatch: batch.written, full: full, freeBytes: freeBytes, logBytes: logBytes, oldestSegment: segments.first?.number ?? 0,
@@ -120,7 +119,7 @@ public struct WriteAheadLog: ~Copyable {
     /// kernel may drop what it could not write, and the next sync then succeeds over nothing).
     mutating func fail(_ failure: StorageFailure) { self.failure = failure }
 
-    /// Lets time pass; then each group adds what it has gathered.
+    /// Lets time pass; then `Storage` adds what it has gathered.
     public mutating func startTurn(now: Instant) {
         self.now = max(self.now, now)
         wishes = LogWishes()
@@ -135,7 +134,7 @@ public struct WriteAheadLog: ~Copyable {
         }
     }
 
-    /// What may start now, once every group has gathered: appended to `operations`.
+    /// What may start now, once `Storage` has gathered: appended to `operations`.
     public mutating func nextOperations(into operations: inout [DiskOperation]) {
         guard failure == nil else { return }
         if let operation = startWrite() { operations.append(operation) }
@@ -160,14 +159,14 @@ public struct WriteAheadLog: ~Copyable {
     }
 }
 
-/// What a group must know of the disk that it shares with others.
+/// The part of the log's state that it shares with `Storage`.
 public struct SharedDisk: Sendable {
     /// The last batch that is on the disk.
     var writtenBatch: UInt64
     /// Why there is no room for another segment; nil when there is.
     var full: DiskError?
     var freeBytes: Int?
-    /// What the frames of all groups take.
+    /// What the frames take.
     var logBytes: Int
     var oldestSegment: UInt64
     /// The one that frames go to.
@@ -176,14 +175,14 @@ public struct SharedDisk: Sendable {
     var isIdle: Bool
 }
 
-/// What a group wants of the log.
+/// What `Storage` wants of the log.
 struct LogWishes {
     /// Segments before the first one may go; those before the second are not being read either.
     var neededFrom = UInt64.max
     var readFrom = UInt64.max
     /// As many bytes of the log stay on the disk, needed or not: segments that hold nothing any more are written over.
     var roomBytes = 0
-    /// Of the largest snapshot.
+    /// Of the newest snapshot.
     var snapshotBytes = 0
     var snapshotLacksSpace = false
     var hasStaleSnapshots = false

@@ -234,14 +234,10 @@ private struct Inspector<Image: DirectoryImage> {
         }
         sequence = frame.header.sequence
         segment.frames += 1
-        let header: FrameHeader
+        let header = frame.header
         let entries: [Entry]
         do {
-            // Of several groups the first one is told of.
-            let parts = try Frame.parts(frame.header, frame.bytes, member: part.member)
-            guard let own = parts.first(where: { $0.header.group == 0 }) else { return }
-            header = own.header
-            entries = try Frame.entries(header, own.bytes)
+            entries = try Frame.entries(header, frame.bytes)
         } catch {
             return note(RecoveryFailure(error, "a frame", in: file, at: offset))
         }
@@ -264,7 +260,7 @@ private struct Inspector<Image: DirectoryImage> {
 
     mutating func surveySnapshots() {
         guard let member = inspection.member else { return }
-        for found in reader.snapshots(of: 0) {
+        for found in reader.snapshots {
             do {
                 inspection.snapshots.append(try reader.snapshotHeader(found.index, size: found.bytes, of: member))
             } catch {

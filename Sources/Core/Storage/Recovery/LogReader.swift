@@ -12,13 +12,10 @@ struct LogReader<Image: DirectoryImage> {
     /// All that were found, and how many of the first are not read.
     private let found: [FoundSegment]
     private let superfluous: Int
-    /// One for each group, in order.
-    private(set) var scans: [LogScan]
+    private(set) var scan: LogScan
     /// The number of the last whole frame, and its place.
     private(set) var sequence: UInt64 = 0
     private(set) var lastFrame: Witness?
-    /// One that has entries in the log, and no scan.
-    private(set) var unknownGroup: UInt64?
     /// The torn tail that was found.
     private(set) var cut: Damage?
     private(set) var healing: Healing
@@ -40,12 +37,12 @@ struct LogReader<Image: DirectoryImage> {
     private var littered: [SegmentReading<Image>] = []
 
     init(
-        _ directory: Image, member: MemberID, segments: [FoundSegment], superfluous: Int, scans: [LogScan], healing: Healing
+        _ directory: Image, member: MemberID, segments: [FoundSegment], superfluous: Int, scan: LogScan, healing: Healing
     ) {
         self.directory = directory
         self.member = member
         self.superfluous = superfluous
-        self.scans = scans
+        self.scan = scan
         self.healing = healing
         found = segments
         current = (segments.dropFirst(superfluous).first { $0.damage == nil } ?? segments[superfluous]).segment
@@ -116,10 +113,9 @@ struct LogReader<Image: DirectoryImage> {
     }
 
     /// Nil when the log may begin with any frame.
-    private var expectedSequence: UInt64? { sequence == 0 && scans.contains { $0.covered > 0 } ? nil : sequence + 1 }
+    private var expectedSequence: UInt64? { sequence == 0 && covered > 0 ? nil : sequence + 1 }
 
-    /// By the snapshot of a group that is alone here it is known that nothing is missing. Among several, nobody can say whose frame it was.
-    private var covered: Index { scans.count == 1 ? scans[0].covered : 0 }
+    private var covered: Index { scan.covered }
 
     private mutating func take(_ frame: FoundFrame, in part: inout SegmentReading<Image>) throws(RecoveryFailure) {
         let (header, offset) = (frame.header, part.segment.offset)
@@ -128,19 +124,10 @@ struct LogReader<Image: DirectoryImage> {
         if gap != nil || !isFirst && header.sequence != expectedSequence ?? header.sequence {
             try closeGap(before: header, at: offset, in: part.file)
         }
-        do throws(RecordFault) {
-            for part in try Frame.parts(header, frame.bytes, member: member) {
-                let group = Int(part.header.group)
-                // Only a member that leaves an empty cluster of one takes back what was committed.
-                if group == 0, header.sequence > committedAt {
-                    committed = max(min(committed, part.header.firstIndex.previous), part.header.committed)
-                }
-                if group < scans.count {
-                    try scans[group].add(part.header, part.bytes, at: offset)
-                } else {
-                    unknownGroup = part.header.group
-                }
-            }
+        // Only a member that leaves an empty cluster of one takes back what was committed.
+        if header.sequence > committedAt { committed = max(min(committed, header.firstIndex.previous), header.committed) }
+        do {
+            try scan.add(header, frame.bytes, at: offset)
         } catch {
             throw RecoveryFailure(error, "a frame", in: part.file, at: offset)
         }
@@ -196,7 +183,7 @@ extension LogReader {
 
     /// Nothing that was read so far counts.
     private mutating func beginAnew(in segment: UInt64) {
-        scans[0].beginAnew()
+        scan.beginAnew()
         segments = Self.unread(found.prefix { $0.segment.number < segment })
         firstRead = nil
     }

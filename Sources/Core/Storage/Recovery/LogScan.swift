@@ -3,9 +3,8 @@ import Consensus
 import DequeModule
 import LogFormat
 
-/// A group's log as recovery has read it so far: what every whole frame, in order, makes of it.
+/// The log as recovery has read it so far: what every whole frame, in order, makes of it.
 struct LogScan {
-    let group: UInt64
     /// The last entry that the newest snapshot covers; 0 without one.
     let covered: Index
     private let tailBytes: Int
@@ -23,9 +22,8 @@ struct LogScan {
     /// Gets the entries that leave the tail.
     private var replay: ReplayQueue
 
-    init(group: UInt64, covered: Index, limits: StorageLimits, replayer: (any LogReplayer)? = nil) {
+    init(covered: Index, limits: StorageLimits, replayer: (any LogReplayer)? = nil) {
         replay = ReplayQueue(for: replayer, limits: limits)
-        self.group = group
         self.covered = covered
         tailBytes = limits.tailBytes
         positions = Positions(limit: limits.maxPositions, spacing: limits.positionSpacing)
@@ -46,7 +44,7 @@ struct LogScan {
         }
     }
 
-    /// Takes in the group's next frame, whose checksums match. What it throws is damage, or a mistake of the writer.
+    /// Takes in the next frame, whose checksums match. What it throws is damage, or a mistake of the writer.
     mutating func add(_ header: FrameHeader, _ frame: Bytes, at offset: Int) throws(RecordFault) {
         if !hasBegun, covered > 0 { begin(at: header.firstIndex) }
         hasBegun = true

@@ -60,10 +60,10 @@ struct LogStart {
 extension Storage {
     /// Reads a snapshot's content from a directory at start, in pieces of at most `pieceBytes`. Blocking.
     public static func content<E: Error>(
-        of snapshot: SnapshotHeader, group: UInt64 = 0, from directory: some DirectoryImage, pieceBytes: Int = 1 << 20,
+        of snapshot: SnapshotHeader, from directory: some DirectoryImage, pieceBytes: Int = 1 << 20,
         _ take: (Bytes) throws(E) -> Void
     ) throws(SnapshotReadFailure<E>) {
-        let file = DiskFile.snapshot(snapshot.index.rawValue).of(group)
+        let file = DiskFile.snapshot(snapshot.index.rawValue)
         directory.willRead([(file, SnapshotHeader.contentStart + snapshot.length)])
         var offset = 0
         while offset < snapshot.length {
@@ -91,20 +91,16 @@ public enum SnapshotReadFailure<E: Error>: Error {
 extension RecoveryReader {
     /// The newest snapshot, and those that it makes superfluous. A snapshot gets its name only when all of it is on the
     /// disk: one that cannot be read is damaged, and the log that it covers may be gone.
-    func readSnapshotHeaders(
-        of member: MemberID, group: UInt64
-    ) throws(RecoveryFailure) -> (newest: SnapshotHeader?, older: [SnapshotFile]) {
-        let found = snapshots(of: group)
+    func readSnapshotHeaders(of member: MemberID) throws(RecoveryFailure) -> (newest: SnapshotHeader?, older: [SnapshotFile]) {
+        let found = snapshots
         guard let newest = found.last else { return (nil, []) }
-        let header = try snapshotHeader(newest.index, size: newest.bytes, of: member, group: group)
+        let header = try snapshotHeader(newest.index, size: newest.bytes, of: member)
         return (header, found.dropLast())
     }
 
     /// The head of one snapshot, whose file has that size.
-    func snapshotHeader(
-        _ index: Index, size: Int, of member: MemberID, group: UInt64 = 0
-    ) throws(RecoveryFailure) -> SnapshotHeader {
-        let file = DiskFile.snapshot(index.rawValue).of(group)
+    func snapshotHeader(_ index: Index, size: Int, of member: MemberID) throws(RecoveryFailure) -> SnapshotHeader {
+        let file = DiskFile.snapshot(index.rawValue)
         let bytes = try bytes(file, 0, Format.sectorBytes)
         let header: SnapshotHeader
         do {

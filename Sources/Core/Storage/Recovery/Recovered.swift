@@ -10,14 +10,11 @@ public enum Recovery: Sendable {
     case member(Recovered)
 }
 
-/// A member as its disk remembers it. All of it is durable. What is asked of it and not of a group is the first group's.
-@dynamicMemberLookup
+/// A member as its disk remembers it. All of it is durable.
 public struct Recovered: Sendable {
     public internal(set) var identity: Identity
     /// `identity.configuration`, decoded.
     public internal(set) var bootstrap: Configuration?
-    /// In order of their numbers. Never empty.
-    public internal(set) var groups: [RecoveredGroup]
     /// What was found at the end of the log that had never been acknowledged, and was taken away: worth a line in
     /// the member's own log.
     public internal(set) var cut: Damage?
@@ -33,12 +30,6 @@ public struct Recovered: Sendable {
     var witnessed: UInt64
     var witnessTurn: UInt64
 
-    public subscript<Value>(dynamicMember path: KeyPath<RecoveredGroup, Value>) -> Value { groups[0][keyPath: path] }
-}
-
-/// A Raft group as its member's disk remembers it.
-public struct RecoveredGroup: Sendable {
-    public internal(set) var group: UInt64
     public internal(set) var hardState: HardState
     /// The shape of the log. Invariant: firsts and terms ascend.
     public internal(set) var runs: [LogShape.Run]

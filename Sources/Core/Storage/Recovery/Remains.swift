@@ -20,10 +20,10 @@ public struct Remains {
     private var state: StateSlot
 
     /// Throws when the directory has lost what no other member can give: identity, term or vote. Nil for a directory without a
-    /// member, and for one of several groups.
+    /// member.
     public init?(_ directory: some DirectoryImage, limits: StorageLimits = StorageLimits()) throws(RecoveryFailure) {
         let reader = try RecoveryReader(directory, limits)
-        guard let identity = try reader.readIdentity(), reader.files.allSatisfy({ $0.file.group == 0 }) else { return nil }
+        guard let identity = try reader.readIdentity() else { return nil }
         self.identity = identity
         self.directory = directory
         self.limits = limits
@@ -32,8 +32,8 @@ public struct Remains {
         log = try LogRemains(reader, member: identity.member, salt: state.salt)
         segments = reader.segments.map(\.number)
         nextSegment = (segments.last ?? 0) + 1
-        snapshots = reader.snapshots(of: 0).map { ($0.index, try? reader.snapshotHeader($0.index, size: $0.bytes, of: identity.member)) }
-        try state.check(lastTerm: max(log.stretches.last?.term ?? 0, snapshots.last?.header?.term ?? 0), in: .state)
+        snapshots = reader.snapshots.map { ($0.index, try? reader.snapshotHeader($0.index, size: $0.bytes, of: identity.member)) }
+        try state.check(lastTerm: max(log.stretches.last?.term ?? 0, snapshots.last?.header?.term ?? 0))
     }
 
     public var term: Term { state.term }

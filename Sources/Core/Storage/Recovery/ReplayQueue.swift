@@ -2,7 +2,7 @@
 import DequeModule
 import LogFormat
 
-/// Builds the first group's state while recovery checks the log, so that a start reads the log once. It has no say in recovery's
+/// Builds the store while recovery checks the log, so that a start reads the log once. It has no say in recovery's
 /// decisions, and its work is void if recovery fails.
 public protocol LogReplayer: AnyObject {
     /// Called before any entry.

@@ -17,13 +17,13 @@ extension Storage {
             let segments = try reader.findSegments(of: member, mayBeginLater: snapshot != nil, &healing)
             var log = LogReader(
                 directory, member: member, segments: segments, superfluous: 0,
-                scans: [LogScan(group: 0, covered: covered, limits: limits)], healing: healing)
+                scan: LogScan(covered: covered, limits: limits), healing: healing)
             // What stands before the first damage that matters is good.
             do throws(RecoveryFailure) {
                 try log.read()
                 try reader.checkEnd(of: log, member)
             } catch { failure = error }
-            (scan, sequence) = (log.scans[0], log.sequence)
+            (scan, sequence) = (log.scan, log.sequence)
             guard try !LogStart(scan, snapshot, sabotage: nil).restarts else { return failure }
         } catch {
             return failure ?? error

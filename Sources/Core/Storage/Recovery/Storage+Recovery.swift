@@ -24,20 +24,10 @@ extension Storage {
 
     /// What makes a blank directory a member's: run it, then `recover`. The identity comes last: without one there
     /// is no member yet, and whatever a crash left behind is made anew.
-    ///
-    /// - Parameters:
-    ///   - groups: how many Raft groups the process belongs to; they are numbered from 0.
-    public static func format(
-        _ identity: Identity, groups: Int = 1, limits: StorageLimits = StorageLimits()
-    ) -> DiskOperation {
-        precondition(1...Int(UInt16.max) ~= groups, "a process has a group, and a frame has 16 bits for its number")
+    public static func format(_ identity: Identity, limits: StorageLimits = StorageLimits()) -> DiskOperation {
         let slot = StateSlot(number: 1, member: identity.member, term: 0, votedFor: nil)
-        var steps: [DiskStep] = []
-        for group in 0..<UInt64(groups) {
-            let draft = DiskFile.stateDraft.of(group)
-            steps += [.create(draft, size: Format.stateBytes)] + StateFile.steps(writing: slot, to: draft)
-            steps += [.sync(draft), .rename(draft, to: .state.of(group))]
-        }
+        var steps = [.create(.stateDraft, size: Format.stateBytes)] + StateFile.steps(writing: slot, to: .stateDraft)
+        steps += [.sync(.stateDraft), .rename(.stateDraft, to: .state)]
         steps += WriteAheadLog.steps(preparing: 1, size: min(limits.leastSegmentBytes, limits.segmentBytes), member: identity.member)
         steps += Self.steps(replacing: identity)
         return DiskOperation(id: 0, lane: .log, steps: steps)
@@ -90,10 +80,10 @@ struct RecoveryReader<Image: DirectoryImage> {
         }.sorted { $0.number < $1.number }
     }
 
-    /// A group's snapshots that are there, ascending.
-    func snapshots(of group: UInt64) -> [SnapshotFile] {
+    /// The snapshots that are there, ascending.
+    var snapshots: [SnapshotFile] {
         files.compactMap { file, size in
-            if file.group == group, case .snapshot(let index) = file.kind { SnapshotFile(index: Index(index), bytes: size) } else { nil }
+            if case .snapshot(let index) = file { SnapshotFile(index: Index(index), bytes: size) } else { nil }
         }.sorted { $0.index < $1.index }
     }
 
@@ -106,34 +96,34 @@ struct RecoveryReader<Image: DirectoryImage> {
     /// The member and what is to be done before it may start; nil when there is none.
     func read(_ replayer: (any LogReplayer)? = nil) throws(RecoveryFailure) -> (Recovered, Healing)? {
         guard let identity = try readIdentity() else { return nil }
-        // One that is missing between others is missed, and so is the first.
-        let last = files.lazy.filter { $0.file.kind == .state }.map(\.file.group).max() ?? 0
-        let found = try (0...last).map { (group) throws(RecoveryFailure) in try readGroup(group, of: identity.member) }
-        var healing = Healing(harmless: found.compactMap(\.stateDamage))
+        var (state, stateDamage) = try readState(of: identity.member)
+        if state.salt == 0 { state.salt = freshSalt }
+        let (snapshot, olderSnapshots) = try readSnapshotHeaders(of: identity.member)
+        var healing = Healing(harmless: stateDamage.map { [$0] } ?? [])
         checkCopies(of: identity, &healing)
-        let segments = try findSegments(of: identity.member, mayBeginLater: found.contains { $0.snapshot != nil }, &healing)
-        let covered = found.map { $0.snapshot?.index ?? 0 }
+        let segments = try findSegments(of: identity.member, mayBeginLater: snapshot != nil, &healing)
+        let covered = snapshot?.index ?? 0
         var log = LogReader(
             directory, member: identity.member, segments: segments,
-            superfluous: found.count == 1 ? try superfluous(of: segments, member: identity.member, behind: covered[0]) : 0,
-            scans: found.indices.map {
-                LogScan(group: found[$0].group, covered: covered[$0], limits: limits, replayer: $0 == 0 ? replayer : nil)
-            }, healing: healing)
-        replayer?.begin(after: found[0].snapshot, in: directory)
+            superfluous: try superfluous(of: segments, member: identity.member, behind: covered),
+            scan: LogScan(covered: covered, limits: limits, replayer: replayer), healing: healing)
+        replayer?.begin(after: snapshot, in: directory)
         try log.read()
         try checkEnd(of: log, identity.member)
-        if let group = log.unknownGroup {
-            throw .damaged(.state.of(group), at: 0, "the file is missing, and the log has entries of that group")
-        }
+        let (scan, bootstrap) = (log.scan, try bootstrap(identity))
+        let start = try LogStart(scan, snapshot, sabotage: limits.sabotage)
+        try state.check(lastTerm: max(scan.lastTerm, snapshot?.term ?? 0))
         let recovered = Recovered(
-            identity: identity, bootstrap: try bootstrap(identity),
-            groups: try found.indices.map { (place) throws(RecoveryFailure) in
-                try recover(found[place], log.scans[place], committed: found[place].group == 0 ? log.committed : 0)
-            },
-            cut: log.cut, harmless: log.healing.harmless, segments: log.segments, segment: log.current, spares: log.spares,
-            sequence: log.sequence, lastFrame: log.lastFrame, witnessed: log.witnessed, witnessTurn: log.witnessTurn)
+            identity: identity, bootstrap: bootstrap, cut: log.cut, harmless: log.healing.harmless, segments: log.segments,
+            segment: log.current, spares: log.spares, sequence: log.sequence, lastFrame: log.lastFrame, witnessed: log.witnessed,
+            witnessTurn: log.witnessTurn, hardState: state.hardState, runs: start.runs, firstIndex: start.firstIndex,
+            baseTerm: start.baseTerm, snapshot: snapshot, staleSnapshots: olderSnapshots, restarts: start.restarts, spans: scan.spans,
+            lastIndex: start.lastIndex, committed: start.restarts ? covered : min(max(covered, log.committed), start.lastIndex),
+            configurations: start.restarts ? [] : scan.configurations.filter { $0.index >= start.firstIndex },
+            termStarts: start.restarts ? [] : scan.termStarts,
+            tail: start.restarts ? [] : scan.ownTail.filter { $0.index >= start.firstIndex }, slot: state, positions: scan.positions)
         healing = log.healing
-        healing.repairs += repairs(after: log, found)
+        healing.repairs += repairs(after: log, state)
         return (recovered, healing)
     }
 
@@ -146,50 +136,15 @@ struct RecoveryReader<Image: DirectoryImage> {
         }
     }
 
-    /// What a group has in files of its own.
-    private struct GroupFiles {
-        var group: UInt64
-        var state: StateSlot
-        var stateDamage: Damage?
-        var snapshot: SnapshotHeader?
-        var olderSnapshots: [SnapshotFile]
-    }
-
-    private func readGroup(_ group: UInt64, of member: MemberID) throws(RecoveryFailure) -> GroupFiles {
-        let (found, damage) = try readState(of: member, group: group)
-        var state = found
-        if state.salt == 0 { state.salt = freshSalt }
-        let (snapshot, older) = try readSnapshotHeaders(of: member, group: group)
-        return GroupFiles(group: group, state: state, stateDamage: damage, snapshot: snapshot, olderSnapshots: older)
-    }
-
-    /// A group by its files and by what the log holds of it.
-    private func recover(_ files: GroupFiles, _ scan: LogScan, committed: Index) throws(RecoveryFailure) -> RecoveredGroup {
-        let start = try LogStart(scan, files.snapshot, sabotage: limits.sabotage)
-        let covered = files.snapshot?.index ?? 0
-        try files.state.check(lastTerm: max(scan.lastTerm, files.snapshot?.term ?? 0), in: .state.of(files.group))
-        return RecoveredGroup(
-            group: files.group, hardState: files.state.hardState, runs: start.runs, firstIndex: start.firstIndex, baseTerm: start.baseTerm,
-            snapshot: files.snapshot, staleSnapshots: files.olderSnapshots, restarts: start.restarts, spans: scan.spans,
-            lastIndex: start.lastIndex, committed: start.restarts ? covered : min(max(covered, committed), start.lastIndex),
-            configurations: start.restarts ? [] : scan.configurations.filter { $0.index >= start.firstIndex },
-            termStarts: start.restarts ? [] : scan.termStarts,
-            tail: start.restarts ? [] : scan.ownTail.filter { $0.index >= start.firstIndex }, slot: files.state,
-            positions: scan.positions)
-    }
-
     /// Everything that was found is made durable, and what was on its way is removed.
-    private func repairs(after log: LogReader<Image>, _ groups: [GroupFiles]) -> [DiskStep] {
+    private func repairs(after log: LogReader<Image>, _ state: StateSlot) -> [DiskStep] {
         var steps = [DiskStep.sync(.segment(log.current.number))]
         if let last = log.lastFrame, last.segment != log.current.number { steps.append(.sync(.segment(last.segment))) }
         var witness = log.lastFrame
         witness.update { $0.committed = log.committed }
-        for found in groups {
-            let (file, draft) = (DiskFile.state.of(found.group), DiskFile.stateDraft.of(found.group))
-            let isWhole = size(of: file) == Format.stateBytes
-            let renewal = StateFile.steps(renewing: isWhole ? file : draft, found.state, found.group == 0 ? witness : nil)
-            steps += isWhole ? renewal : [.create(draft, size: Format.stateBytes)] + renewal + [.rename(draft, to: file)]
-        }
+        let isWhole = size(of: .state) == Format.stateBytes
+        let renewal = StateFile.steps(renewing: isWhole ? .state : .stateDraft, state, witness)
+        steps += isWhole ? renewal : [.create(.stateDraft, size: Format.stateBytes)] + renewal + [.rename(.stateDraft, to: .state)]
         for (file, _) in files where file.isDraft { steps.append(.remove(file)) }
         steps.append(.syncDirectory)
         return steps
@@ -234,10 +189,10 @@ struct RecoveryReader<Image: DirectoryImage> {
     /// Without an identity there may be what a crash left of `Storage.format`: no vote, no term, no entry.
     private func holdsNoMember() throws(RecoveryFailure) -> Bool {
         for (file, size) in files {
-            if case .snapshot = file.kind { return false }
-            if file.kind == .state {
+            if case .snapshot = file { return false }
+            if file == .state {
                 guard size == Format.stateBytes else { return false }
-                let slot = try readState(of: nil, group: file.group).slot
+                let slot = try readState(of: nil).slot
                 guard slot.hardState == HardState(), slot.number == 1 else { return false }
             }
             guard case .segment(let number) = file else { continue }
@@ -255,5 +210,4 @@ struct RecoveryReader<Image: DirectoryImage> {
             throw .damaged(.identity, at: 0, "its first configuration cannot be decoded")
         }
     }
-
 }
