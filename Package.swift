@@ -196,7 +196,8 @@ let package = Package(
                 + ["Logging", "Metrics", "Tracing", "ServiceLifecycle", "Configuration"].map { .define($0) }),
 
         // Shared by tests. As test targets, they are left out of a plain `swift build`.
-        tests("FakeMember", ["Base", "Consensus", "Keyspace", "EventLoop", "GRPC", "Wire"]),
+        tests("FakeMember", ["TestSupport", "Client", "Base", "Consensus", "Keyspace", "EventLoop", "GRPC", "Wire"]),
+        tests("TestSupport", []),
         tests("VirtualDisk", ["Storage", "LogFormat", "Base"]),
 
         tests("BaseTests", ["Base"]),
@@ -214,10 +215,10 @@ let package = Package(
             name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],
             swiftSettings: settings + [unoptimized]),
         tests("SimulationTests", ["Simulation", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
-        tests("EventLoopTests", ["EventLoop", "Admission", "CUV", "Base"]),
+        tests("EventLoopTests", ["TestSupport", "EventLoop", "Admission", "CUV", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
-        tests("GRPCTests", ["GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),
-        tests("WireTests", ["Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
+        tests("GRPCTests", ["TestSupport", "GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),
+        tests("WireTests", ["TestSupport", "Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
         tests("EtcdFilesTests", ["EtcdFiles", "Wire", "Keyspace", "Base"]),
         tests(
             "ServerTests",
@@ -225,7 +226,7 @@ let package = Package(
                 "Server", "VirtualDisk", "GRPC", "Wire", "Node", "Watch", "Admission", "LogFormat", "EventLoop", "Storage", "Replica",
                 "Keyspace", "Consensus", "Base", logging,
             ]),
-        tests("ClientTests", ["Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),
+        tests("ClientTests", ["TestSupport", "Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),
         // Without package access, these tests see only what another package would.
         .testTarget(
             name: "ClientCompatTests", dependencies: ["Client", "FakeMember"], packageAccess: false,
@@ -233,14 +234,13 @@ let package = Package(
         tests(
             "ToolsTests",
             [
-                "Tools", "Client", "FakeMember", "Disk", "Server", "Storage", "LogFormat", "Replica", "Consensus", "Simulation",
-                "EventLoop",
-                "GRPC", "Wire", "Keyspace", "Base",
+                "TestSupport", "Tools", "Client", "FakeMember", "Disk", "Server", "Storage", "LogFormat", "Replica", "Consensus",
+                "Simulation", "EventLoop", "GRPC", "Wire", "Keyspace", "Base",
             ]),
         tests("HTTPTests", ["HTTP", "GRPC", "EventLoop", "Admission", "Base"]),
         tests("GatewayTests", ["Gateway", "Server", "Wire", "Keyspace", "Replica", "Admission", "Base"]),
-        tests("ClusterTests", ["Consensus", "Simulation", "Client", "EventLoop", "GRPC", "Wire", "Keyspace", "Base"]),
-        tests("HouseTests", []),
+        tests("ClusterTests", ["TestSupport", "Consensus", "Simulation", "Client", "EventLoop", "GRPC", "Wire", "Keyspace", "Base"]),
+        tests("HouseTests", ["TestSupport"]),
     ],
     swiftLanguageModes: [.v6]
 )

@@ -40,7 +40,7 @@ func runOldProgram(address: String) async throws -> [String] {
     let endpoint = try Endpoint(address)
     check("list", try Endpoint.list("\(address), \(address)") == [Endpoint(host: endpoint.host, port: endpoint.port)])
     check("port 0", (try? Endpoint("host:0")) == nil)
-    let client = Client(endpoints: try [address].map(Endpoint.init), options: ClientOptions(timeout: .seconds(20)))
+    let client = Client(endpoints: try [address].map(Endpoint.init), options: ClientOptions(timeout: .seconds(60)))
     try await client.ping()
 
     let revision = try await client.set("old", .data("one"))

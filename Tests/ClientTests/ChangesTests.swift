@@ -4,6 +4,7 @@ import EventLoop
 import FakeMember
 import GRPC
 import Keyspace
+import TestSupport
 import Testing
 import Wire
 
@@ -15,12 +16,6 @@ struct ChangesTests {
 
     private static func told(_ revision: UInt64, _ changes: (Bytes, UInt64)...) -> FakeWatches.Step {
         .tell(Wire.WatchMessage(revision: revision, changes: changes.map { change($0.0, $0.1) }))
-    }
-
-    private static func client(of members: [FakeMember]) -> Client {
-        var options = ClientOptions(timeout: .milliseconds(500))
-        options.watchSilence = .milliseconds(300)
-        return Client(endpoints: members.map { Endpoint(host: "127.0.0.1", port: $0.port) }, options: options)
     }
 
     /// The keys of the next `count` changes.
@@ -44,7 +39,7 @@ struct ChangesTests {
             members[0].watches.next(first[0], first[1], first[2])
         }
         members[1].watches.next(Self.told(5), Self.told(5, ("c", 6)), Self.told(6, ("d", 6)), Self.told(9, ("e", 8)))
-        let client = Self.client(of: members)
+        let client = Client.of(members) { if ending == nil { $0.watchSilence = .seconds(2) } }
         var changes = client.changes(of: .prefix(""), from: 4).makeAsyncIterator()
         #expect(try await keys(5, &changes) == ["a", "b", "c", "d", "e"])
         #expect(members[0].watches.requests.map(\.from) == [4])
@@ -58,7 +53,7 @@ struct ChangesTests {
         defer { member.stop() }
         member.watches.next(
             Self.told(5, ("a", 5)), .tell(Wire.WatchMessage(revision: 5, compacted: 90)), .end(Status(.outOfRange, "compacted")))
-        let client = Self.client(of: [member])
+        let client = Client.of([member])
         var changes = client.changes(of: .key("a"), from: 5).makeAsyncIterator()
         #expect(try await keys(1, &changes) == ["a"])
         do {
@@ -74,7 +69,7 @@ struct ChangesTests {
     func wrong() async throws {
         let member = try await FakeMember()
         defer { member.stop() }
-        let client = Self.client(of: [member])
+        let client = Client.of([member])
         var changes = client.changes(of: .key("")).makeAsyncIterator()
         await #expect(throws: ClientError.self) { _ = try await changes.next() }
         await client.close()
@@ -85,12 +80,12 @@ struct ChangesTests {
         let member = try await FakeMember()
         defer { member.stop() }
         if isReachable { member.watches.next(Self.told(1)) } else { member.stop() }
-        let client = Self.client(of: [member])
+        let client = Client.of([member])
         let watching = Task {
             var changes = client.changes(of: .prefix("")).makeAsyncIterator()
             return try await changes.next()
         }
-        while isReachable, member.watches.requests.isEmpty { await Task.yield() }
+        try await eventually("the watch has begun") { !isReachable || !member.watches.requests.isEmpty }
         watching.cancel()
         #expect(try await watching.value == nil)
         await client.close()
@@ -100,12 +95,12 @@ struct ChangesTests {
     func closed() async throws {
         let member = try await FakeMember()
         defer { member.stop() }
-        let client = Self.client(of: [member])
+        let client = Client.of([member])
         let watching = Task {
             var changes = client.changes(of: .prefix("")).makeAsyncIterator()
             return try await changes.next()
         }
-        while member.watches.requests.isEmpty { await Task.yield() }
+        try await eventually("the watch has begun") { !member.watches.requests.isEmpty }
         await client.close()
         #expect(try await watching.value == nil)
     }
@@ -115,12 +110,12 @@ struct ChangesTests {
         let member = try await FakeMember()
         defer { member.stop() }
         member.watches.next(Self.told(5, ("a", 5)))
-        let client = Self.client(of: [member])
+        let client = Client.of([member])
         for try await change in client.changes(of: .prefix("")) {
             #expect(change.key == "a")
             break
         }
-        while member.watches.cancelled == 0 { try await Task.sleep(nanoseconds: 1_000_000) }
+        try await eventually("the call has ended") { member.watches.cancelled > 0 }
         await client.close()
     }
 }

@@ -4,6 +4,7 @@ import EventLoop
 import FakeMember
 import GRPC
 import Keyspace
+import TestSupport
 import Testing
 import Wire
 
@@ -15,12 +16,9 @@ struct RetryTests {
     /// Runs `body` with a client of these members.
     @discardableResult
     private func withClient<T>(
-        _ members: [FakeMember], timeout: Interval = .seconds(10), _ body: (Client) async throws -> T
+        _ members: [FakeMember], _ change: (inout ClientOptions) -> Void = { _ in }, body: (Client) async throws -> T
     ) async throws -> T {
-        var options = ClientOptions(timeout: timeout)
-        options.readAttempt = .milliseconds(150)
-        options.statusTimeout = .milliseconds(500)
-        let client = Client(endpoints: members.map { Endpoint(host: "127.0.0.1", port: $0.port) }, options: options)
+        let client = Client.of(members, change)
         do {
             let result = try await body(client)
             await client.close()
@@ -83,20 +81,21 @@ struct RetryTests {
     func silentWrite() async throws {
         let members = [try await FakeMember(name: "n1"), try await FakeMember(name: "n2")]
         defer { members.forEach { $0.stop() } }
+        let client = try await Client.hasty(members)
         members[0].from(nowOn: .silence)
-        let error = try await withClient(members, timeout: .milliseconds(400)) { client in
-            try await failure { _ = try await client.set("k", .data("v")) }
-        }
+        let error = try await failure { _ = try await client.set("k", .data("v")) }
         #expect(error.outcomeIsUnknown)
-        #expect(members.map(\.calls.count) == [1, 0])
-        #expect(error.elapsed >= .milliseconds(400))
+        try await eventually("the write has arrived") { members[0].calls.contains("Set") }
+        #expect(members.map { $0.calls.count { $0 == "Set" } } == [1, 0])
+        #expect(error.elapsed >= client.options.timeout)
+        await client.close()
     }
 
     @Test(
         "A read is tried again whatever became of it",
         arguments: [
             FakeMember.Reply.failure(Self.unavailable), .failure(Status(.unknown, "x")), .failure(Status(.aborted, "x")),
-            .failure(Status(.deadlineExceeded, "x")), .failure(Status(.cancelled, "x")), .silence, .hangUp,
+            .failure(Status(.deadlineExceeded, "x")), .failure(Status(.cancelled, "x")), .hangUp,
         ])
     func reads(reply: FakeMember.Reply) async throws {
         let store = FakeStore()
@@ -111,6 +110,15 @@ struct RetryTests {
             _ = try await client.strlen("k")
         }
         #expect(members.map(\.calls.count) == [1, 2])
+    }
+
+    @Test("A read that gets no answer is tried again at the next member")
+    func silentRead() async throws {
+        let members = [try await FakeMember(name: "n1"), try await FakeMember(name: "n2")]
+        defer { members.forEach { $0.stop() } }
+        members[0].from(nowOn: .silence)
+        let revision = try await withClient(members, { $0.readAttempt = .milliseconds(150) }, body: { try await $0.get("k").revision })
+        #expect(revision == 0 && members[1].calls.contains("Get"))
     }
 
     @Test(
@@ -168,10 +176,9 @@ struct RetryTests {
         let first = try await FakeMember()
         let port = first.port
         first.stop()
-        let endpoint = Endpoint(host: "127.0.0.1", port: port)
-        let client = Client(endpoints: [endpoint], options: ClientOptions(timeout: .seconds(60)))
+        let client = Client.of([first])
         async let revision = client.set("k", .data("v"))
-        try await Task.sleep(nanoseconds: 150_000_000)
+        #expect(await client.statusOfAll().map(\.hasAnswered) == [false])
         let second = try await FakeMember(port: port)
         #expect(try await revision == 1)
         await client.close()
@@ -185,9 +192,12 @@ struct RetryTests {
         defer { leaderless.stop() }
         down.stop()
         leaderless.from(nowOn: .failure(Self.unavailable, notApplied: true))
-        let error = try await withClient([down, leaderless], timeout: .seconds(3)) { client in
-            try await failure { _ = try await client.set("k", .data("v")) }
+        // One round, then a pause until the deadline: an attempt that the deadline cuts short would leave a doubt.
+        let client = Client.of([down, leaderless]) {
+            ($0.timeout, $0.usesSession, $0.initialBackoff, $0.maxBackoff) = (.seconds(3), false, .seconds(60), .seconds(60))
         }
+        let error = try await failure { _ = try await client.set("k", .data("v")) }
+        await client.close()
         #expect(error.kind == .noAnswer)
         #expect(!error.outcomeIsUnknown)
         #expect(error.attempts.map(\.reason) == ["connection refused", "no leader"])
@@ -204,26 +214,21 @@ struct RetryTests {
         member.from(nowOn: .silence)
         try await withClient([member]) { client in
             let task = Task { try await failure { _ = try await client.set("k", .data("v")) } }
-            while member.calls.isEmpty { try await Task.sleep(nanoseconds: 1_000_000) }
+            try await eventually("the write has arrived") { member.calls == ["Set"] }
             task.cancel()
             let error = try await task.value
             #expect(error.kind == .cancelled(isCertain: false))
         }
-        member.from(nowOn: .failure(Self.unavailable, notApplied: true))
-        // While a "not applied" is still on its way the client cannot know; sooner or later the cancel comes behind one.
-        var isCertain = false
-        for _ in 0..<200 where !isCertain {
-            try await withClient([member]) { client in
-                let before = member.calls.count
-                let task = Task { try await failure { _ = try await client.set("k", .data("v")) } }
-                while member.calls.count == before { try await Task.sleep(nanoseconds: 1_000_000) }
-                task.cancel()
-                let kind = try await task.value.kind
-                isCertain = kind == .cancelled(isCertain: true)
-                #expect(isCertain || kind == .cancelled(isCertain: false))
-            }
-        }
-        #expect(isCertain)
+        member.from(nowOn: .proper)
+        member.next(.failure(Self.unavailable, notApplied: true))
+        let client = Client.of([member]) { ($0.initialBackoff, $0.maxBackoff) = ($0.timeout, $0.timeout) }
+        let task = Task { try await failure { _ = try await client.set("k", .data("v")) } }
+        try await eventually("the write has arrived") { member.calls == ["Set", "Set"] }
+        // The refusal precedes this response on their connection.
+        try await client.ping()
+        task.cancel()
+        #expect(try await task.value.kind == .cancelled(isCertain: true))
+        await client.close()
     }
 
     @Test("An answer that is no message is no success")

@@ -3,6 +3,7 @@ import EventLoop
 import FakeMember
 import GRPC
 import Keyspace
+import TestSupport
 import Testing
 import Wire
 
@@ -12,12 +13,9 @@ import Wire
 @Suite("What a client does with a session", .timeLimit(.minutes(1)))
 struct SessionTests {
     /// Runs `body` with a client of members that share a store and know sessions.
-    private func withClient(_ members: [FakeMember], _ body: (Client) async throws -> Void) async throws {
+    private func withClient(_ members: [FakeMember], writeAttempt: Interval? = nil, _ body: (Client) async throws -> Void) async throws {
         for member in members { await member.openSessions() }
-        var options = ClientOptions(timeout: .seconds(5))
-        options.writeAttempt = .milliseconds(150)
-        options.readAttempt = .milliseconds(150)
-        let client = Client(endpoints: members.map { Endpoint(host: "127.0.0.1", port: $0.port) }, options: options)
+        let client = Client.of(members) { $0.writeAttempt = writeAttempt ?? $0.writeAttempt }
         do { try await body(client) } catch {
             await client.close()
             throw error
@@ -35,7 +33,7 @@ struct SessionTests {
         let store = FakeStore()
         let members = [try await FakeMember(store: store), try await FakeMember(name: "n2", store: store)]
         defer { for member in members { member.stop() } }
-        try await withClient(members) { client in
+        try await withClient(members, writeAttempt: .milliseconds(150)) { client in
             let first = try await client.append("k", "v")
             #expect(first == 1)
             members[0].next(reply)
@@ -56,8 +54,7 @@ struct SessionTests {
             }
         }
         #expect(member.calls.count { $0 == "OpenSession" } == 1)
-        // Some may be asked again, where the machine is slow: within a session that is safe.
-        #expect(member.calls.count { $0 == "Set" } >= 500)
+        #expect(member.calls.count { $0 == "Set" } == 500)
     }
 
     @Test("A session that is over is replaced, and the write is made in the new one")
@@ -107,11 +104,13 @@ struct SessionTests {
         let member = try await FakeMember(store: store)
         defer { member.stop() }
         await member.openSessions()
-        let client = Client(
-            endpoints: [Endpoint(host: "127.0.0.1", port: member.port)], options: ClientOptions(timeout: .seconds(2)))
+        let client = Client.of([member])
         try await client.set("k", .data("old"))
         member.next(.silence)
-        await #expect(throws: ClientError.self) { try await client.set("k", .data("given up")) }
+        let write = Task { try await client.set("k", .data("given up")) }
+        try await eventually("the write has arrived") { member.calls == ["OpenSession", "Set", "Set"] }
+        write.cancel()
+        await #expect(throws: ClientError.self) { try await write.value }
         try await client.set("k", .data("new"))
         let late = store.arrives(.single(.set(key: "k", value: .data("given up"))), session: 1, sequence: 2)
         let forgotten = OperationFailure(operation: 0, reason: .sequenceForgotten(sequence: 2))

@@ -3,6 +3,7 @@ import Client
 import EventLoop
 import FakeMember
 import GRPC
+import TestSupport
 import Testing
 
 @Suite("Members that are silent", .timeLimit(.minutes(1)))
@@ -11,10 +12,11 @@ struct SilentMemberTests {
     private final class Frozen: Sendable {
         private let thread = LoopThread(name: "frozen")
         let endpoint: Endpoint
+        let accepted = Locked(0)
 
         init() async throws {
             thread.start()
-            let loop = thread.loop
+            let (loop, accepted) = (thread.loop, accepted)
             let port: UInt16 = try await withCheckedThrowingContinuation { continuation in
                 loop.perform {
                     continuation.resume(
@@ -23,6 +25,7 @@ struct SilentMemberTests {
                             // Whoever is let in holds the listener open.
                             listener.onAccept = { [listener] in
                                 _ = listener
+                                accepted.withLock { $0 += 1 }
                                 $0.resumeReading()
                             }
                             return listener.port
@@ -37,8 +40,8 @@ struct SilentMemberTests {
 
     /// A client for which waiting for a silent member would be longer than a test may take.
     private func client(_ silent: [Frozen], _ member: FakeMember, timeout: Interval = .seconds(3600)) -> Client {
-        var options = ClientOptions(timeout: timeout)
-        options.connectTimeout = .seconds(3600)
+        var options = ClientOptions.patient
+        (options.timeout, options.connectStagger) = (timeout, ClientOptions().connectStagger)
         let endpoints = silent.map(\.endpoint) + [Endpoint(host: "127.0.0.1", port: member.port)]
         return Client(endpoints: endpoints, options: options)
     }
@@ -95,9 +98,11 @@ struct SilentMemberTests {
             #expect(!error.attempts.isEmpty)
         }
         await hasty.close()
-        let patient = client(silent, member)
+        let last = try await Frozen()
+        defer { last.stop() }
+        let patient = client(silent + [last], member)
         let task = Task { try await patient.get("k") }
-        try await Task.sleep(for: .milliseconds(50))
+        try await eventually("it waits for all of them") { last.accepted.now > 0 }
         task.cancel()
         await #expect(throws: ClientError.self) { try await task.value }
         await patient.close()

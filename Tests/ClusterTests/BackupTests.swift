@@ -3,12 +3,13 @@ import Client
 import Consensus
 import Foundation
 import Keyspace
+import TestSupport
 import Testing
 import Wire
 
-extension ClusterTests {
+extension WithIOThreads {
     /// Backups of a cluster that is written to, and clusters made of them.
-    @Suite(.serialized) struct BackupTests {
+    @Suite struct BackupTests {
         /// What `waitForLeader` sets, at any time.
         private static let probe: Bytes = "leader"
 
@@ -30,15 +31,10 @@ extension ClusterTests {
         private func keys(of cluster: TestCluster) async throws -> [Bytes: Value] {
             let keys = Locked<[Bytes: Value]>([:])
             try await cluster.withClient { client in
-                let names = Locked<[Bytes]>([])
-                try await client.eachKey { names in
-                    for name in names { keys.withLock { $0[name] = .data("") } }
-                    return true
-                }
-                names.withLock { $0 = Array(keys.now.keys) }
-                for name in names.now {
-                    guard let value = try await client.get(name).value else { continue }
-                    keys.withLock { $0[name] = value }
+                let names = try await client.keys()
+                try await withThrowingTaskGroup { group in
+                    for name in names { group.addTask { (name, try await client.get(name).value) } }
+                    for try await (name, value) in group { keys.withLock { $0[name] = value } }
                 }
             }
             return keys.now.filter { $0.key != Self.probe }
@@ -53,9 +49,7 @@ extension ClusterTests {
                 let leader = try await cluster.waitForLeader()
                 let asked = cluster.names.first { $0 != leader }!
                 let acknowledged = load.acknowledged
-                let commands = CommandLineTests()
-                let said = try await commands.swiftwater(
-                    cluster, ["--endpoints", cluster.endpoint(of: asked), "--output", "json", "backup", file])
+                let said = try await cluster.swiftwater(["--endpoints", cluster.endpoint(of: asked), "--output", "json", "backup", file])
                 #expect(said.status == 0, "\(said.text)")
                 let summary = try #require(try JSONSerialization.jsonObject(with: Data(said.text.utf8)) as? [String: Any])
                 try await load.waitForMore(500)
@@ -68,11 +62,11 @@ extension ClusterTests {
                 let fresh = try TestCluster(members: 1, newcomers: 1)
                 try await fresh.withCleanUp {
                     let restore = ["restore", file, "--data-dir", fresh.data(of: "n1").path, "--advertise", fresh.endpoint(of: "n1")]
-                    #expect(try await commands.swiftwater(fresh, restore).status == 0)
-                    #expect(try await commands.swiftwater(fresh, restore).status == 64, "the directory is there now")
+                    #expect(try await fresh.swiftwater(restore).status == 0)
+                    #expect(try await fresh.swiftwater(restore).status == 64, "the directory is there now")
                     try fresh.start("n1")
                     try await eventually("n1 serves what was restored") {
-                        (try? await fresh.client("n1").status().revision) ?? 0 >= backedUp + 1_000_000_000
+                        try await fresh.client("n1").status().revision >= backedUp + 1_000_000_000
                     }
                     try await fresh.waitForLeader()
                     try fresh.start("n2", join: "n1")
@@ -101,8 +95,7 @@ extension ClusterTests {
                 try await load.waitForMore(1_000)
                 _ = await load.stop()
                 let file = cluster.directory.appendingPathComponent("backup")
-                let commands = CommandLineTests()
-                #expect(try await commands.swiftwater(cluster, ["--endpoints", cluster.endpoints[0], "backup", file.path]).status == 0)
+                #expect(try await cluster.swiftwater(["--endpoints", cluster.endpoints[0], "backup", file.path]).status == 0)
                 let whole = try Data(contentsOf: file)
                 let target = cluster.directory.appendingPathComponent("restored").path
                 for (place, isCut) in [
@@ -111,10 +104,10 @@ extension ClusterTests {
                     var bytes = whole
                     if isCut { bytes = bytes.prefix(place) } else { bytes[place] ^= 1 }
                     try bytes.write(to: file)
-                    let said = try await commands.swiftwater(cluster, ["restore", file.path, "--data-dir", target])
+                    let said = try await cluster.swiftwater(["restore", file.path, "--data-dir", target])
                     #expect(said.status == 65 && said.text.contains("\(file.path): ") && said.text.contains("at byte "), "\(said.text)")
                     #expect(!FileManager.default.fileExists(atPath: target))
-                    #expect(try await commands.swiftwater(cluster, ["inspect", file.path]).status == 65)
+                    #expect(try await cluster.swiftwater(["inspect", file.path]).status == 65)
                 }
             }
         }

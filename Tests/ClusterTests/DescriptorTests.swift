@@ -2,9 +2,9 @@ import Foundation
 import Glibc
 import Testing
 
-extension ClusterTests {
+extension WithIOThreads {
     /// A process may have only so many files and connections open.
-    @Suite(.serialized) struct DescriptorTests {
+    @Suite struct DescriptorTests {
         @Test("Idle connections never take the descriptors that the log needs", .timeLimit(.minutes(2)))
         func idleConnections() async throws {
             let cluster = try TestCluster(members: 1)
@@ -15,8 +15,9 @@ extension ClusterTests {
                 let idle = (0..<600).compactMap { _ in connectTo(port) }
                 defer { for socket in idle { close(socket) } }
                 #expect(idle.count > 500)
+                // A new connection is accepted after all of those, so none of them evicts it.
+                let client = TestClient(cluster.endpoints[0])
                 // Several segments of two megabytes.
-                let client = cluster.client("n1")
                 let value = String(repeating: "v", count: 500_000)
                 for number in 0..<30 { try await client.set("k\(number % 3)", value) }
                 #expect(cluster.isRunning("n1"))

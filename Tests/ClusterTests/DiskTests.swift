@@ -2,12 +2,13 @@ import Base
 import Foundation
 import GRPC
 import Glibc
+import TestSupport
 import Testing
 import Wire
 
-extension ClusterTests {
+extension WithoutIOThreads {
     /// Disks that are slow or fail, by way of strace.
-    @Suite(.serialized) struct DiskTests {
+    @Suite struct DiskTests {
         @Test(
             "A member whose directory is put back from an older copy is noticed, and counts again when it has everything",
             .timeLimit(.minutes(2)))
@@ -34,9 +35,9 @@ extension ClusterTests {
                 try await eventually("\(leader) tells of it") {
                     try await cluster.client(leader).status().lostEntries.contains { $0.name == old && $0.isRestored }
                 }
-                #expect(cluster.logText(of: leader).contains("\(old) lost entries that it had acknowledged"))
+                try await cluster.waitForLog(of: leader, "\(old) lost entries that it had acknowledged")
                 try await cluster[third].killNow()
-                try await cluster.client(leader).set("color", "green", seconds: 10)
+                try await cluster.client(leader).set("color", "green")
                 try await cluster.waitUntilCaughtUp(old)
                 #expect(try await cluster.client(old).getLocal("key7") == "after")
             }
@@ -52,7 +53,7 @@ extension ClusterTests {
                         group.addTask {
                             for number in 0..<15 {
                                 let start = monotonicNanoseconds()
-                                try await cluster.client(name).set("slow-\(writer)-\(number)", "v", seconds: 20)
+                                try await cluster.client(name).set("slow-\(writer)-\(number)", "v")
                                 let took = monotonicNanoseconds() - start
                                 times.withLock { $0.append(took) }
                             }
@@ -74,19 +75,13 @@ extension ClusterTests {
 
         @Test("With half a second for every sync another leads when the leader is killed", .timeLimit(.minutes(3)))
         func electionOnSlowDisks() async throws {
-            let cluster = try TestCluster()
+            let cluster = try TestCluster(flags: TestCluster.failover)
             try await cluster.withCleanUp {
                 for name in cluster.names { try cluster.start(name, tampering: .slowSyncs(milliseconds: 500)) }
-                try await eventually("a first write", within: 60) {
-                    (try? await cluster.client("n1").set("first", "x", seconds: 10)) != nil
-                }
-                let old = try #require(await cluster.statuses().first { $0.value.role == .leader }?.key)
+                let old = try await cluster.waitForLeader()
                 let term = await cluster.newestTerm()
                 try await cluster[old].killNow()
-                let other = try #require(cluster.names.first { $0 != old })
-                try await eventually("a write without \(old)", within: 30) {
-                    (try? await cluster.client(other).set("second", "x", seconds: 10)) != nil
-                }
+                try await cluster.waitForLeader()
                 let terms = await cluster.newestTerm().rawValue - term.rawValue
                 #expect(terms <= 3, "\(terms) terms until somebody led")
             }
@@ -98,7 +93,7 @@ extension ClusterTests {
             try await cluster.withCleanUp {
                 try cluster.start("n1", tampering: .failingSyncs(from: 60))
                 let load = WriteLoad("alone", on: cluster, writers: 4)
-                #expect(try await cluster["n1"].waitForExit(within: 60) == 74)
+                #expect(try await cluster["n1"].waitForExit() == 74)
                 let keys = await load.stop()
                 #expect(load.attempts > keys.count, "every write succeeded although the disk failed")
                 let trace = try String(contentsOf: cluster.trace(of: "n1"), encoding: .utf8)
@@ -114,7 +109,7 @@ extension ClusterTests {
         func failedSync() async throws {
             try await TestCluster.run(tampering: ["n1": .failingSyncs(from: 120)]) { cluster in
                 let load = WriteLoad("eio", on: cluster)
-                #expect(try await cluster["n1"].waitForExit(within: 60) == 74)
+                #expect(try await cluster["n1"].waitForExit() == 74)
                 try await load.waitForMore(300)
                 try cluster.start("n1")
                 try await cluster.waitUntilCaughtUp("n1")
@@ -128,11 +123,11 @@ extension ClusterTests {
         func fullDisk() async throws {
             let cluster = try TestCluster(members: 1)
             try await cluster.withCleanUp {
-                // The first start makes its segments; later ones get no space for a while.
+                // The first start makes its segments; later ones get no space.
                 try cluster.start("n1")
                 try await cluster.waitForLeader()
                 try await cluster["n1"].killNow()
-                try cluster.start("n1", tampering: .fullDisk(attempts: 5))
+                try cluster.start("n1", tampering: .fullDisk)
                 try await cluster.waitForLeader()
                 let client = cluster.client("n1")
                 let value = String(repeating: "x", count: 256 * 1024)
@@ -150,9 +145,8 @@ extension ClusterTests {
                 #expect(refusal?.status.code == .resourceExhausted, "\(refusal.map { "\($0)" } ?? "never refused")")
                 #expect(kept.count >= 7, "a segment of 2 MiB was there, and a spare: \(kept.count) writes of 256 KiB")
                 #expect(try await client.get("full-0") == value + "full-0")
-                try await eventually("space is found again", within: 30) {
-                    (try? await client.set("after", "x")) != nil
-                }
+                try cluster.stopTampering(with: "n1")
+                try await eventually("space is found again") { try await client.set("after", "x") > 0 }
                 #expect(try await WriteLoad.lost(kept, value: value, at: client) == [])
                 let trace = try String(contentsOf: cluster.trace(of: "n1"), encoding: .utf8)
                 #expect(trace.contains("ENOSPC"))

@@ -2,15 +2,16 @@ import Base
 import Client
 import Foundation
 import Keyspace
+import TestSupport
 import Testing
 import Wire
 
-extension ClusterTests {
+extension WithIOThreads {
     /// Clients that send a write again when its answer is lost.
-    @Suite(.serialized) struct ExactlyOnceTests {
+    @Suite struct ExactlyOnceTests {
         @Test("Appends whose leaders are killed under them are applied once each, in order", .timeLimit(.minutes(5)))
         func kills() async throws {
-            try await TestCluster.run { cluster in
+            try await TestCluster.run(flags: TestCluster.failover) { cluster in
                 let isStopped = Locked(false)
                 let appended = Locked<[Int]>(Array(repeating: 0, count: 8))
                 let failures = Locked<[String]>([])
@@ -46,7 +47,7 @@ extension ClusterTests {
                 try await cluster.waitUntilCaughtUp("n1")
                 for writer in 0..<8 {
                     let wanted = (1...appended.now[writer]).map { "\($0)," }.joined()
-                    #expect(try await cluster.client("n1").get("log-\(writer)", seconds: 20) == wanted)
+                    #expect(try await cluster.client("n1").get("log-\(writer)") == wanted)
                 }
                 print("\(appended.now.reduce(0, +)) appends through 6 kills of the leader, each of them once")
             }
@@ -55,11 +56,10 @@ extension ClusterTests {
         /// How many appends at least: a few here, as many as `SWIFTWATER_APPENDS` says in `scripts/exactly-once`.
         private static let appends = ProcessInfo.processInfo.environment["SWIFTWATER_APPENDS"].flatMap { Int($0) } ?? 3_000
         private static let (kills, losses) = (5, UInt64(20))
-        private static let faulty = ["--enable-faults"]
 
         @Test("Appends are applied once each while answers between members are lost and members are killed", .timeLimit(.minutes(60)))
         func lostAnswers() async throws {
-            try await TestCluster.run(more: Self.faulty) { cluster in
+            try await TestCluster.run(flags: TestCluster.failover + TestCluster.faults) { cluster in
                 let writers = Writers(count: 16, on: cluster)
                 let work = Task { await writers.run() }
                 // What was lost at members that have been killed since: they forget their count.
@@ -86,7 +86,7 @@ extension ClusterTests {
                     let victim = kills % 2 == 0 ? leader : cluster.names.first { $0 != leader }!
                     forgotten += (try? await cluster.client(victim).faults().dropped) ?? 0
                     try await cluster[victim].killNow()
-                    try cluster.start(victim, more: Self.faulty)
+                    try cluster.start(victim)
                     kills += 1
                 }
                 writers.stop()
@@ -161,10 +161,10 @@ extension ClusterTests {
             func wrong() async throws -> [String] {
                 var wrong: [String] = []
                 for name in cluster.names {
-                    try await cluster.waitUntilCaughtUp(name, within: 60)
+                    try await cluster.waitUntilCaughtUp(name)
                     for writer in 0..<count {
                         let wanted = (0..<appended.now[writer]).map { "\($0 + 1)," }.joined()
-                        let held = try await cluster.client(name).get("once-\(writer)", seconds: 20)
+                        let held = try await cluster.client(name).get("once-\(writer)")
                         if held != wanted { wrong.append("once-\(writer) at \(name)") }
                     }
                 }

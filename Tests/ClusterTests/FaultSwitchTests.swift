@@ -2,16 +2,14 @@ import Base
 import Foundation
 import GRPC
 import Glibc
+import TestSupport
 import Testing
 import Wire
 
-extension ClusterTests {
+extension WithoutIOThreads {
     /// The fault switch (proto/swiftwater/v1/fault.proto), over real sockets between real processes.
-    @Suite(.serialized) struct FaultSwitchTests {
-        /// Patient enough that nobody campaigns because the machine is busy.
-        static let enabled = ["--enable-faults", "--election-timeout", "1s"]
-
-        @Test("A member that was not started for it knows no Fault service", .timeLimit(.minutes(1)))
+    @Suite struct FaultSwitchTests {
+        @Test("A member that was not started for it knows no Fault service", .timeLimit(.minutes(2)))
         func off() async throws {
             try await TestCluster.run(members: 1) { cluster in
                 let client = cluster.client("n1")
@@ -23,18 +21,18 @@ extension ClusterTests {
                 let knowsCluster = try await client.reflected("Cluster")
                 #expect(!knowsFault && knowsCluster)
             }
-            try await TestCluster.run(members: 1, more: Self.enabled) { cluster in
+            try await TestCluster.run(members: 1, flags: TestCluster.faults) { cluster in
                 let client = cluster.client("n1")
                 let state = try await client.faults()
                 #expect(state == Wire.FaultState())
                 #expect(try await client.reflected("Fault"))
-                #expect(try String(contentsOf: cluster.log(of: "n1"), encoding: .utf8).contains("FAULTS ARE ENABLED"))
+                try await cluster.waitForLog(of: "n1", "FAULTS ARE ENABLED")
             }
         }
 
         @Test("A leader that is cut off can write nothing and steps down; the others elect; healed, all agree", .timeLimit(.minutes(2)))
         func partition() async throws {
-            try await TestCluster.run(members: 3, more: Self.enabled) { cluster in
+            try await TestCluster.run(flags: TestCluster.faults) { cluster in
                 let old = try await cluster.waitForLeader()
                 try await cluster.client(old).set("color", "green")
                 let term = await cluster.newestTerm()
@@ -52,9 +50,7 @@ extension ClusterTests {
                 #expect(try await cluster.client(old).status().term == term)
                 #expect(try await cluster.client(old).faults().dropped > 0)
                 // As long as a keepalive takes, and longer: the connection breaks, and is not made again.
-                try await eventually("the connection is found dead") {
-                    try String(contentsOf: cluster.log(of: old), encoding: .utf8).contains("failed the peer handshake: no answer")
-                }
+                try await cluster.waitForLog(of: old, "failed the peer handshake: no answer")
                 let healed = await cluster.newestTerm()
                 try await cluster.client(old).heal()
                 try await eventually("the healed member has the newest value") {
@@ -65,9 +61,9 @@ extension ClusterTests {
             }
         }
 
-        @Test("The health service says NOT_SERVING of a follower that is cut off, until it is healed", .timeLimit(.minutes(1)))
+        @Test("The health service says NOT_SERVING of a follower that is cut off, until it is healed", .timeLimit(.minutes(2)))
         func health() async throws {
-            try await TestCluster.run(members: 3, more: Self.enabled) { cluster in
+            try await TestCluster.run(flags: TestCluster.faults) { cluster in
                 let leader = try await cluster.waitForLeader()
                 let follower = cluster.names.first { $0 != leader }!
                 try await eventually("the follower serves") { try await cluster.client(follower).health() == .serving }
@@ -81,7 +77,7 @@ extension ClusterTests {
 
         @Test("A cut in one direction drops that direction alone", .timeLimit(.minutes(2)))
         func oneWay() async throws {
-            try await TestCluster.run(members: 3, more: Self.enabled) { cluster in
+            try await TestCluster.run(flags: TestCluster.faults) { cluster in
                 let leader = try await cluster.waitForLeader()
                 let follower = cluster.names.first { $0 != leader }!
                 try await cluster.client(leader).set("color", "green")
@@ -91,8 +87,8 @@ extension ClusterTests {
                 // It hears the leader, and its answers are lost: so it stays a follower, for longer than any election timeout.
                 let term = await cluster.newestTerm()
                 try await cluster.client(follower).setLinks([Wire.Link(peer: leader, dropsTo: true)])
-                try await eventually("the answers to sixty heartbeats, three seconds of them, are lost") {
-                    try await cluster.client(follower).faults().dropped >= 60
+                try await eventually("the answers to 130 heartbeats, over six seconds of them, are lost") {
+                    try await cluster.client(follower).faults().dropped >= 130
                 }
                 let status = try await cluster.client(follower).status()
                 #expect(status.role == .follower && status.leader == leader && status.term == term)
@@ -117,14 +113,14 @@ extension ClusterTests {
             "A write that is lost on its way to the leader, or its answer on the way back, ends as unknown, and not never",
             .timeLimit(.minutes(2)))
         func lostForwards() async throws {
-            try await TestCluster.run(members: 3, more: Self.enabled) { cluster in
+            try await TestCluster.run(flags: TestCluster.faults) { cluster in
                 let leader = try await cluster.waitForLeader()
                 let follower = cluster.names.first { $0 != leader }!
                 let term = await cluster.newestTerm()
                 func isUnknown(_ key: String) async throws {
                     // The client would wait for longer than the connection takes to be found dead.
                     let failure = await #expect(throws: CallFailure.self) {
-                        try await cluster.client(follower).set(key, "x", seconds: 30)
+                        try await cluster.client(follower).set(key, "x")
                     }
                     #expect(failure?.status.code == .unknown && failure?.notApplied == false, "\(key)")
                 }
@@ -145,13 +141,12 @@ extension ClusterTests {
 
         @Test("A leader that hands over still answers what was passed on to it", .timeLimit(.minutes(2)))
         func answersOfALeaderThatWas() async throws {
-            // So long it may be silent, and owe answers: much longer than these are on their way.
-            try await TestCluster.run(members: 3, more: ["--enable-faults", "--election-timeout", "2s"]) { cluster in
+            try await TestCluster.run(flags: TestCluster.faults) { cluster in
                 let leader = try await cluster.waitForLeader()
                 let (follower, next) = (cluster.names.first { $0 != leader }!, cluster.names.last { $0 != leader }!)
                 let before = try await cluster.client(leader).status()
                 try await cluster.client(leader).setLinks([Wire.Link(peer: follower, delayMs: 800)])
-                async let write = cluster.client(follower).set("color", "green", seconds: 20)
+                async let write = cluster.client(follower).set("color", "green")
                 try await eventually("the write is committed") {
                     try await cluster.client(leader).status().commitIndex > before.commitIndex
                 }
@@ -167,7 +162,7 @@ extension ClusterTests {
 
         @Test("Delays delay, in order; dropped messages are sent again", .timeLimit(.minutes(2)))
         func delaysAndDrops() async throws {
-            try await TestCluster.run(members: 3, more: Self.enabled) { cluster in
+            try await TestCluster.run(flags: TestCluster.faults) { cluster in
                 let leader = try await cluster.waitForLeader()
                 let others = cluster.names.filter { $0 != leader }
                 try await cluster.client(leader).setLinks(others.map { Wire.Link(peer: $0, delayMs: 150) })
@@ -192,49 +187,32 @@ extension ClusterTests {
             }
         }
 
-        @Test("An election timer runs out when it is told to", .timeLimit(.minutes(1)))
+        @Test("An election timer runs out when it is told to", .timeLimit(.minutes(2)))
         func timer() async throws {
-            try await TestCluster.run(members: 1, more: Self.enabled) { cluster in
+            try await TestCluster.run(members: 1, flags: TestCluster.faults) { cluster in
                 let failure = await #expect(throws: CallFailure.self) { try await cluster.client("n1").expireElectionTimer() }
                 #expect(failure?.status.code == .failedPrecondition)
             }
-            try await TestCluster.run(members: 3, more: ["--enable-faults", "--election-timeout", "4s"]) { cluster in
+            let cluster = try TestCluster(flags: TestCluster.faults)
+            try await cluster.withCleanUp {
+                // n3 never campaigns by itself.
+                for name in cluster.names { try cluster.start(name, more: name == "n3" ? ["--election-timeout", "1h"] : []) }
+                try await cluster.waitUntilAllCaughtUp()
                 let leader = try await cluster.waitForLeader()
-                let follower = cluster.names.first { $0 != leader }!
-                let term = await cluster.newestTerm()
+                try await cluster.waitUntilCaughtUp("n3")
                 // A killed leader would close its connections, and the followers would campaign without an order.
-                cluster[leader].signal(SIGSTOP)
-                defer { cluster[leader].signal(SIGKILL) }
-                let start = monotonicNanoseconds()
-                try await cluster.client(follower).expireElectionTimer()
-                let log = cluster.log(of: follower)
-                func orderAgain() async throws {
-                    do {
-                        try await cluster.client(follower).expireElectionTimer()
-                    } catch let failure as CallFailure where failure.status.code == .failedPrecondition {
-                        // It has been elected meanwhile.
-                    }
-                }
-                try await eventually("the follower asks for votes") {
-                    if try String(contentsOf: log, encoding: .utf8).contains("asking whether an election could be won") { return true }
-                    // An order is lost while the follower writes its vote for the other survivor.
-                    try await orderAgain()
-                    return false
-                }
-                // By itself it would not have asked yet.
-                #expect(monotonicNanoseconds() - start < 4_000_000_000)
-                // Both have promised the leader that they heard their silence, and keep it (6.4.1): then an order is enough.
-                try await eventually("somebody is elected") {
-                    if try await cluster.client(follower).status().term > term { return true }
-                    try await orderAgain()
-                    return false
-                }
+                cluster[leader].freeze()
+                let asking = "asking whether an election could be won"
+                #expect(!cluster.logText(of: "n3").contains(asking))
+                try await cluster.client("n3").expireElectionTimer()
+                try await cluster.waitForLog(of: "n3", asking)
+                try await cluster.waitForLeader()
             }
         }
 
-        @Test("What makes no sense is refused, and changes nothing", .timeLimit(.minutes(1)))
+        @Test("What makes no sense is refused, and changes nothing", .timeLimit(.minutes(2)))
         func refused() async throws {
-            try await TestCluster.run(members: 3, more: Self.enabled) { cluster in
+            try await TestCluster.run(flags: TestCluster.faults) { cluster in
                 let client = cluster.client("n1")
                 for links in [
                     [], [Wire.Link(peer: "n9", dropsTo: true)], [Wire.Link(peer: "n1", dropsTo: true)],
@@ -262,7 +240,7 @@ extension ClusterTests {
 
 extension TestClient {
     func setLinks(_ links: [Wire.Link]) async throws {
-        _ = try await call(Wire.Path.faultSetLinks, 5, { $0.encodeSetLinks(links) }) { try $0.decodeFaultState($1) }
+        _ = try await call(Wire.Path.faultSetLinks, { $0.encodeSetLinks(links) }) { try $0.decodeFaultState($1) }
     }
 
     func cut(_ peers: [String]) async throws {
@@ -270,25 +248,25 @@ extension TestClient {
     }
 
     func dropNext(_ drop: Wire.Drop) async throws {
-        _ = try await call(Wire.Path.faultDropNext, 5, { $0.encodeDropNext(drop) }) { try $0.decodeFaultState($1) }
+        _ = try await call(Wire.Path.faultDropNext, { $0.encodeDropNext(drop) }) { try $0.decodeFaultState($1) }
     }
 
     func handOver(to name: String) async throws {
         let order = Wire.ChangeRequest(name: name, address: "")
-        let answer = try await call(Wire.Path.clusterTransferLeadership, 5, { $0.encode(order) }) { try $0.decodeChangeResponse($1) }
-        guard answer.status == .ok else { throw ProcessFailure(description: "no handing over to \(name): \(answer)") }
+        let answer = try await call(Wire.Path.clusterTransferLeadership, { $0.encode(order) }) { try $0.decodeChangeResponse($1) }
+        guard answer.status == .ok else { throw TestFailure("no handing over to \(name): \(answer)") }
     }
 
     func heal(_ peers: [String] = []) async throws {
-        _ = try await call(Wire.Path.faultHeal, 5, { $0.encodeHeal(peers) }) { try $0.decodeFaultState($1) }
+        _ = try await call(Wire.Path.faultHeal, { $0.encodeHeal(peers) }) { try $0.decodeFaultState($1) }
     }
 
     func faults() async throws -> Wire.FaultState {
-        try await call(Wire.Path.faultListFaults, 5, { $0.encodeListFaults() }) { try $0.decodeFaultState($1) }
+        try await call(Wire.Path.faultListFaults, { $0.encodeListFaults() }) { try $0.decodeFaultState($1) }
     }
 
     func callEmpty(_ path: String) async throws {
-        try await call(path, 5, { $0.encodeListFaults() }) { codec, answer in _ = (codec, answer.byteCount) }
+        try await call(path, { $0.encodeListFaults() }) { codec, answer in _ = (codec, answer.byteCount) }
     }
 
     /// What grpc.health.v1 says of every service; nil while they differ.
@@ -297,7 +275,7 @@ extension TestClient {
         for service in ["", "swiftwater.v1.KV", "swiftwater.v1.Cluster"] {
             let name = Array(service.utf8)
             // HealthCheckRequest: the name is field 1.
-            let answer = try await call("/grpc.health.v1.Health/Check", 5, { _ in Bytes([0x0a, UInt8(name.count)] + name) }) {
+            let answer = try await call("/grpc.health.v1.Health/Check", { _ in Bytes([0x0a, UInt8(name.count)] + name) }) {
                 Bytes(copying: $1)
             }
             answers.insert(answer)
@@ -313,18 +291,18 @@ extension TestClient {
         let name = Array("swiftwater.v1.\(service)".utf8)
         // ServerReflectionRequest: list_services, then file_containing_symbol; the answer to the first holds all names, that
         // to the second an error_response (field 7) or a file_descriptor_response (field 4).
-        let list = try await call(path, 5, { _ in Bytes([0x3a, 0]) }) { Bytes(copying: $1) }
-        let file = try await call(path, 5, { _ in Bytes([0x22, UInt8(name.count)] + name) }) { Bytes(copying: $1) }
+        let list = try await call(path, { _ in Bytes([0x3a, 0]) }) { Bytes(copying: $1) }
+        let file = try await call(path, { _ in Bytes([0x22, UInt8(name.count)] + name) }) { Bytes(copying: $1) }
         let isListed = list.array.firstRange(of: name) != nil
         let hasFile =
             file.array.firstRange(of: Array("fault.proto".utf8) + [0x12]) != nil
             || file.array.firstRange(of: Array("cluster.proto".utf8) + [0x12]) != nil
-        guard isListed == hasFile else { throw ProcessFailure(description: "\(service): listed \(isListed), has a file \(hasFile)") }
+        guard isListed == hasFile else { throw TestFailure("\(service): listed \(isListed), has a file \(hasFile)") }
         return isListed
     }
 
     func expireElectionTimer() async throws {
-        try await call(Wire.Path.faultExpireElectionTimer, 5, { $0.encodeExpireElectionTimer() }) {
+        try await call(Wire.Path.faultExpireElectionTimer, { $0.encodeExpireElectionTimer() }) {
             try $0.decodeExpireElectionTimerResponse($1)
         }
     }

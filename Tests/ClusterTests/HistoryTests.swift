@@ -1,18 +1,18 @@
 import Base
-import Glibc
 import Keyspace
+import TestSupport
 import Testing
 
 import enum Keyspace.Operation
 
-extension ClusterTests {
+extension WithIOThreads {
     /// A mixed load whose history must be linearizable, whatever happens to the members meanwhile.
-    @Suite(.serialized) struct HistoryTests {
+    @Suite struct HistoryTests {
         @Test("A mixed load on all members is linearizable", .timeLimit(.minutes(2)))
         func calm() async throws {
             try await TestCluster.run { cluster in
                 let workload = MixedLoad(cluster, clients: 8, keys: 6)
-                try await eventually("2,000 answers", within: 60) { workload.history.answered >= 2_000 }
+                try await eventually("2,000 answers") { workload.history.answered >= 2_000 }
                 await workload.stop()
                 #expect(workload.history.violations() == [])
                 print("calm: \(workload.history.answered) answers, linearizable")
@@ -21,24 +21,24 @@ extension ClusterTests {
 
         @Test("A mixed load stays linearizable while members are killed and frozen", .timeLimit(.minutes(5)))
         func storm() async throws {
-            try await TestCluster.run { cluster in
+            try await TestCluster.run(flags: TestCluster.failover) { cluster in
                 let workload = MixedLoad(cluster, clients: 8, keys: 12)
                 for round in 0..<4 {
                     let wanted = workload.history.answered + 300
-                    try await eventually("300 more answers", within: 60) { workload.history.answered >= wanted }
+                    try await eventually("300 more answers") { workload.history.answered >= wanted }
                     let leader = try await cluster.waitForLeader()
                     if round % 2 == 0 {
                         try await cluster[leader].killNow()
                         try await cluster.waitForLeader(except: [leader])
                         try cluster.start(leader)
                     } else {
-                        cluster[leader].signal(SIGSTOP)
+                        cluster[leader].freeze()
                         try await cluster.waitForLeader(except: [leader])
-                        cluster[leader].signal(SIGCONT)
+                        cluster[leader].thaw()
                     }
                 }
                 let wanted = workload.history.answered + 300
-                try await eventually("300 more answers", within: 60) { workload.history.answered >= wanted }
+                try await eventually("300 more answers") { workload.history.answered >= wanted }
                 await workload.stop()
                 #expect(workload.history.violations() == [])
                 print("storm: \(workload.history.answered) answers, linearizable")

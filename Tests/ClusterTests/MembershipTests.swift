@@ -3,12 +3,13 @@ import Client
 import Consensus
 import Foundation
 import GRPC
+import TestSupport
 import Testing
 import Wire
 
-extension ClusterTests {
+extension WithoutIOThreads {
     /// Members that come and go.
-    @Suite(.serialized) struct MembershipTests {
+    @Suite struct MembershipTests {
         @Test("3 to 5 to 3 under load: every original member goes, the leader included, and nothing is lost", .timeLimit(.minutes(5)))
         func growAndShrink() async throws {
             try await TestCluster.run(newcomers: 3) { cluster in
@@ -31,7 +32,7 @@ extension ClusterTests {
                 }
                 for name in [leader, second] {
                     try await eventually("\(name) knows that it was removed") { try await cluster.client(name).status().isRemoved }
-                    #expect(cluster.logText(of: name).contains("this member was removed from its cluster"))
+                    try await cluster.waitForLog(of: name, "this member was removed from its cluster")
                 }
                 // It campaigns no more: nobody's term moves because of it.
                 let term = await cluster.newestTerm()
@@ -57,21 +58,21 @@ extension ClusterTests {
 
         @Test("A new member catches up from a snapshot while writes go on", .timeLimit(.minutes(5)))
         func newMemberFromSnapshot() async throws {
-            try await TestCluster.run(newcomers: 1, more: SnapshotTests.often) { cluster in
+            try await TestCluster.run(newcomers: 1, flags: TestCluster.frequentSnapshots) { cluster in
                 let load = OverwriteLoad(on: cluster, keysEach: 40, valueBytes: 16 << 10)
                 let leader = try await cluster.waitForLeader()
                 try await eventually("the log begins behind a snapshot", within: 120) {
                     try await cluster.client(leader).status().firstLogIndex > 1
                 }
-                try cluster.start("n4", join: leader, more: SnapshotTests.often)
+                try cluster.start("n4", join: leader)
                 try await cluster.waitForVoters(["n1", "n2", "n3", "n4"])
                 await load.stop()
                 try await cluster.waitUntilCaughtUp("n4")
-                #expect(cluster.logText(of: "n4").contains("installed a snapshot from the leader"))
+                try await cluster.waitForLog(of: "n4", "installed a snapshot from the leader")
                 #expect(try await load.wrong(at: cluster.client("n4"), isLocal: true) == [])
                 // What it has is on its disk.
                 try await cluster["n4"].killNow()
-                try cluster.start("n4", join: leader, more: SnapshotTests.often)
+                try cluster.start("n4", join: leader)
                 try await cluster.waitUntilCaughtUp("n4")
                 #expect(try await load.wrong(at: cluster.client("n4"), isLocal: true) == [])
             }
@@ -115,7 +116,7 @@ extension ClusterTests {
                     try await cluster.client(leader).status().members.contains { $0.name == moving && $0.address == address }
                 }
                 try await cluster[third].killNow()
-                try await cluster.client(leader).set("color", "green", seconds: 10)
+                try await cluster.client(leader).set("color", "green")
             }
         }
 
@@ -133,7 +134,7 @@ extension ClusterTests {
                 for join in [leader, nil] {
                     try cluster.start(gone, join: join)
                     try await eventually("\(gone) knows that it was removed") { try await cluster.client(gone).status().isRemoved }
-                    #expect(cluster.logText(of: gone).contains("start it with an empty data directory"))
+                    try await cluster.waitForLog(of: gone, "start it with an empty data directory")
                     try await cluster[gone].killNow()
                 }
                 #expect(try await cluster.client(leader).status().members.map(\.name).contains(gone) == false)
@@ -170,33 +171,8 @@ extension ClusterTests {
                 try FileManager.default.removeItem(at: cluster.data(of: follower))
                 try cluster.start(follower, join: ["n1", "n2", "n3"].first { $0 != follower }!)
                 #expect(try await cluster[follower].waitForExit() == 65)
-                #expect(cluster.logText(of: follower).contains("replace-server \(follower)"))
+                try await cluster.waitForLog(of: follower, "replace-server \(follower)")
             }
-        }
-    }
-}
-
-extension TestCluster {
-    /// A client that knows all members, for as long as `body` runs.
-    func withClient(of names: [String]? = nil, _ body: (Client) async throws -> Void) async throws {
-        let client = Client(
-            endpoints: try (names ?? self.names).map { try Endpoint(parsing: endpoint(of: $0)) },
-            options: ClientOptions(timeout: .seconds(20)))
-        do { try await body(client) } catch {
-            await client.close()
-            throw error
-        }
-        await client.close()
-    }
-
-    /// Waits until a leader has committed a configuration with these voters, and no other members.
-    func waitForVoters(_ wanted: [String] = [], containing some: [String] = [], within seconds: Double = 60) async throws {
-        try await eventually("the voters are \(wanted)\(some)", within: seconds) {
-            let leaders = await self.statuses().values.filter { $0.role == .leader }
-            guard let newest = leaders.max(by: { $0.term < $1.term }) else { return false }
-            let voters = newest.members.filter(\.isVoter).map(\.name)
-            return wanted.isEmpty
-                ? some.allSatisfy(voters.contains) : newest.members.map(\.name).sorted() == wanted && voters.count == wanted.count
         }
     }
 }

@@ -1,4 +1,5 @@
 import Synchronization
+import TestSupport
 
 /// Writers that overwrite the same few keys again and again, at any member that answers. Each key has one writer, and its
 /// values count up: what is read must be the last value that was acknowledged, or a later one that was sent.
@@ -37,7 +38,7 @@ final class OverwriteLoad: Sendable {
             let key = "over-\(writer)-\(number % keys)"
             state.withLock { $0.sent[key] = number }
             do {
-                try await clients[member % clients.count].set(key, "\(number)" + filling, seconds: 2)
+                try await clients[member % clients.count].set(key, "\(number)" + filling)
                 state.withLock {
                     $0.acknowledged[key] = number
                     $0.count += 1
@@ -51,9 +52,9 @@ final class OverwriteLoad: Sendable {
 
     var count: Int { state.withLock { $0.count } }
 
-    func waitForMore(_ more: Int, within seconds: Double = 60) async throws {
+    func waitForMore(_ more: Int) async throws {
         let wanted = count + more
-        try await eventually("\(more) more overwrites", within: seconds) { self.count >= wanted }
+        try await eventually("\(more) more overwrites", within: 120) { self.count >= wanted }
     }
 
     func stop() async {
@@ -66,7 +67,7 @@ final class OverwriteLoad: Sendable {
         let (acknowledged, sent) = state.withLock { ($0.acknowledged, $0.sent) }
         var wrong: [String] = []
         for (key, least) in acknowledged.sorted(by: { $0.key < $1.key }) {
-            let value = isLocal ? try await client.getLocal(key) : try await client.get(key, seconds: 20)
+            let value = isLocal ? try await client.getLocal(key) : try await client.get(key)
             let number = value.flatMap { $0.hasSuffix(filling) ? Int($0.dropLast(filling.count)) : nil }
             guard let number, number >= least, number <= sent[key]! else {
                 wrong.append("\(key): \(value?.prefix(12) ?? "nothing"), not \(least)...\(sent[key]!)")

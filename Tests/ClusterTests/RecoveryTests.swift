@@ -1,13 +1,12 @@
 import Base
 import Foundation
+import TestSupport
 import Testing
 import Wire
 
-extension ClusterTests {
+extension WithoutIOThreads {
     /// What docs/operate/recovery.md tells people to do.
-    @Suite(.serialized) struct RecoveryTests {
-        private let commands = CommandLineTests()
-
+    @Suite struct RecoveryTests {
         @Test(
             "Two of three members are lost: the third's directory makes a new cluster with every acknowledged write",
             .timeLimit(.minutes(4)))
@@ -16,7 +15,7 @@ extension ClusterTests {
                 let load = WriteLoad("w", on: cluster)
                 try await load.waitForMore(500)
                 let keys = await load.stop()
-                for name in cluster.names { try await cluster.waitUntilCaughtUp(name) }
+                try await cluster.waitUntilAllCaughtUp()
                 let committed = try await cluster.client("n2").status().commitIndex.rawValue
                 try await eventually("n2 has written down what is committed") {
                     try witnessedCommit(in: cluster.data(of: "n2")) >= committed
@@ -26,19 +25,19 @@ extension ClusterTests {
                 try cluster.start("n2")
                 let alone = ["--endpoints", cluster.endpoint(of: "n2"), "--timeout", "5s"]
                 try await eventually("n2 alone serves local reads") {
-                    try await commands.swiftwater(cluster, alone + ["get", keys[keys.count - 1], "--consistency", "local"]).status == 0
+                    try await cluster.swiftwater(alone + ["get", keys[keys.count - 1], "--consistency", "local"]).status == 0
                 }
                 let file = cluster.directory.appendingPathComponent("backup").path
                 for _ in 0..<2 {
-                    let refused = try await commands.swiftwater(cluster, alone + ["backup", file])
+                    let refused = try await cluster.swiftwater(alone + ["backup", file])
                     #expect(refused.status != 0 && refused.text.contains("--from DATA-DIR"), "\(refused.text)")
                     #expect(!refused.text.contains("backups under way"), "\(refused.text)")
                 }
-                let running = try await commands.swiftwater(cluster, ["backup", file, "--from", cluster.data(of: "n2").path])
+                let running = try await cluster.swiftwater(["backup", file, "--from", cluster.data(of: "n2").path])
                 #expect(running.status == 69, "\(running.text)")
                 try await cluster["n2"].killNow()
 
-                let backup = try await commands.swiftwater(cluster, ["backup", file, "--from", cluster.data(of: "n2").path])
+                let backup = try await cluster.swiftwater(["backup", file, "--from", cluster.data(of: "n2").path])
                 #expect(backup.status == 0 && backup.text.contains("the last that n2 held"), "\(backup.text)")
                 for source in [cluster.data(of: "n2").path, file] { try await expectRestored(source, keys) }
             }
@@ -59,8 +58,9 @@ extension ClusterTests {
         private func expectRestored(_ source: String, _ keys: [String]) async throws {
             let fresh = try TestCluster(members: 1)
             try await fresh.withCleanUp {
-                let said = try await commands.swiftwater(
-                    fresh, ["restore", source, "--data-dir", fresh.data(of: "n1").path, "--advertise", fresh.endpoint(of: "n1")])
+                let said = try await fresh.swiftwater([
+                    "restore", source, "--data-dir", fresh.data(of: "n1").path, "--advertise", fresh.endpoint(of: "n1"),
+                ])
                 #expect(said.status == 0, "\(said.text)")
                 if !source.hasSuffix("backup") { #expect(said.text.contains("the last that n2 held"), "\(said.text)") }
                 try fresh.start("n1")
@@ -87,13 +87,12 @@ extension ClusterTests {
                 try bytes.write(to: segment)
                 try cluster.start("n1")
                 #expect(try await cluster["n1"].waitForExit() == 65)
-                let log = try String(contentsOf: cluster.log(of: "n1"), encoding: .utf8)
+                let log = cluster.logText(of: "n1")
                 #expect(log.contains("this is the only member") && log.contains("Keep this directory"))
 
                 let fresh = try TestCluster(members: 1)
                 try await fresh.withCleanUp {
-                    let said = try await commands.swiftwater(
-                        fresh,
+                    let said = try await fresh.swiftwater(
                         [
                             "restore", cluster.data(of: "n1").path, "--data-dir", fresh.data(of: "n1").path, "--advertise",
                             fresh.endpoint(of: "n1"),

@@ -1,16 +1,15 @@
 import Base
 import Foundation
+import TestSupport
 import Testing
 import Wire
 
-extension ClusterTests {
+extension WithIOThreads {
     /// Logs that are cut behind snapshots, and members that need one.
-    @Suite(.serialized) struct SnapshotTests {
-        static let often = ["--snapshot-after", "4MiB"]
-
+    @Suite struct SnapshotTests {
         @Test("Logs do not grow for ever, and kill -9 around snapshots loses nothing", .timeLimit(.minutes(5)))
         func compaction() async throws {
-            try await TestCluster.run(more: Self.often) { cluster in
+            try await TestCluster.run(flags: TestCluster.frequentSnapshots) { cluster in
                 // No past: that of the last second stays however large it is, and a fast machine writes 50 MiB in a second.
                 try await eventually("all members know that there is a past") {
                     try await cluster.client("n1").setHistory(bytes: 0)
@@ -23,13 +22,13 @@ extension ClusterTests {
                     try await load.waitForMore(3_000)
                     let victim = cluster.names[round % 3]
                     try await cluster[victim].killNow()
-                    try cluster.start(victim, more: Self.often)
-                    try await cluster.waitUntilCaughtUp(victim, within: 60)
+                    try cluster.start(victim)
+                    try await cluster.waitUntilCaughtUp(victim)
                     starts.insert(try await cluster.client(victim).status().firstLogIndex)
                 }
                 try await cluster.killAll()
                 await load.stop()
-                for name in cluster.names { try cluster.start(name, more: Self.often) }
+                for name in cluster.names { try cluster.start(name) }
                 try await cluster.waitUntilAllCaughtUp()
                 #expect(starts.count > 2, "\(starts)")
                 for name in cluster.names {
@@ -47,7 +46,7 @@ extension ClusterTests {
             "A member that was away for too long gets a snapshot while writes go on, also when it is killed meanwhile",
             .timeLimit(.minutes(5)))
         func installation() async throws {
-            try await TestCluster.run(more: Self.often) { cluster in
+            try await TestCluster.run(flags: TestCluster.frequentSnapshots) { cluster in
                 let leader = try await cluster.waitForLeader()
                 let away = cluster.names.first { $0 != leader }!
                 let load = OverwriteLoad(on: cluster, keysEach: 40, valueBytes: 16 << 10)
@@ -58,23 +57,23 @@ extension ClusterTests {
                     try await cluster.client(leader).status().firstLogIndex > last.next
                 }
                 for _ in 0..<3 {
-                    try cluster.start(away, more: Self.often)
+                    try cluster.start(away)
                     try await eventually("\(away) is being sent a snapshot") {
                         try cluster.files(of: away).contains { $0.hasPrefix("snapshot-") && $0.hasSuffix(".new") }
                             || cluster.logText(of: away).contains("installed a snapshot from the leader")
                     }
                     try await cluster[away].killNow()
                 }
-                try cluster.start(away, more: Self.often)
-                try await cluster.waitUntilCaughtUp(away, within: 60)
+                try cluster.start(away)
+                try await cluster.waitUntilCaughtUp(away)
                 await load.stop()
                 try await cluster.waitUntilCaughtUp(away)
-                #expect(cluster.logText(of: away).contains("installed a snapshot from the leader"))
+                try await cluster.waitForLog(of: away, "installed a snapshot from the leader")
                 #expect(try await load.wrong(at: cluster.client(away), isLocal: true) == [])
                 // It counts for the majority again.
                 let third = cluster.names.first { $0 != leader && $0 != away }!
                 try await cluster[third].killNow()
-                try await cluster.client(leader).set("after", "x", seconds: 10)
+                try await cluster.client(leader).set("after", "x")
             }
         }
     }
@@ -92,6 +91,4 @@ extension TestCluster {
             return sum + ((attributes[.size] as? Int) ?? 0)
         }
     }
-
-    func logText(of name: String) -> String { (try? String(contentsOf: log(of: name), encoding: .utf8)) ?? "" }
 }

@@ -1,11 +1,11 @@
 import Synchronization
+import TestSupport
 
 /// Writers that set one new key after the other, at any member that answers, until they are stopped. What was
-/// acknowledged is remembered, with the moment.
+/// acknowledged is remembered.
 final class WriteLoad: Sendable {
     private struct State {
         var acknowledged: [String] = []
-        var lastAcknowledgement: UInt64 = 0
         var attempts = 0
         var isStopped = false
     }
@@ -37,12 +37,8 @@ final class WriteLoad: Sendable {
             number += 1
             state.withLock { $0.attempts += 1 }
             do {
-                try await clients[member % clients.count].set(key, value + key, seconds: 1)
-                let now = monotonicNanoseconds()
-                state.withLock {
-                    $0.acknowledged.append(key)
-                    $0.lastAcknowledgement = now
-                }
+                try await clients[member % clients.count].set(key, value + key)
+                state.withLock { $0.acknowledged.append(key) }
             } catch {
                 // Whoever it was may be gone. A moment's rest, so that a refusal does not become a storm.
                 member += 1
@@ -55,21 +51,9 @@ final class WriteLoad: Sendable {
     var attempts: Int { state.withLock { $0.attempts } }
 
     /// Waits until `count` more writes have been acknowledged.
-    func waitForMore(_ count: Int, within seconds: Double = 20) async throws {
+    func waitForMore(_ count: Int) async throws {
         let wanted = acknowledged + count
-        try await eventually("\(count) more acknowledged writes", within: seconds) { self.acknowledged >= wanted }
-    }
-
-    /// Milliseconds from `moment` to the first acknowledgement after it.
-    func millisecondsToNextAcknowledgement(after moment: UInt64, within seconds: Double = 20) async throws -> Double {
-        let before = acknowledged
-        let found = Locked<UInt64>(0)
-        try await eventually("a write acknowledged after the fault", within: seconds) {
-            let (count, last) = self.state.withLock { ($0.acknowledged.count, $0.lastAcknowledgement) }
-            if count > before && last > moment { found.withLock { $0 = last } }
-            return count > before && last > moment
-        }
-        return Double(found.now - moment) / 1e6
+        try await eventually("\(count) more acknowledged writes") { self.acknowledged >= wanted }
     }
 
     /// Ends the writers and gives back every acknowledged key.
@@ -87,7 +71,7 @@ final class WriteLoad: Sendable {
                     var lost: [String] = []
                     for index in stride(from: reader, to: keys.count, by: readers) {
                         let key = keys[index]
-                        if try await client.get(key, seconds: 20) != value + key { lost.append(key) }
+                        if try await client.get(key) != value + key { lost.append(key) }
                     }
                     return lost
                 }

@@ -69,7 +69,7 @@ private actor EchoServer {
 
     func ask(port: UInt16) async -> String {
         await withCheckedContinuation { continuation in
-            TCPConnection.connect(to: "127.0.0.1", port: port, on: loop, timeout: .seconds(5)) { [self] in
+            TCPConnection.connect(to: "127.0.0.1", port: port, on: loop, timeout: .seconds(60)) { [self] in
                 guard case .success(let connection) = $0 else { return continuation.resume(returning: "\($0)") }
                 connections[ObjectIdentifier(connection)] = connection
                 connection.onRead = { [self, unowned connection] in

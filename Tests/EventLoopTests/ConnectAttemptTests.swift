@@ -10,13 +10,6 @@ struct ConnectAttemptTests {
         let silent = try SilentListener()
         defer { silent.close() }
         try await withTestLoop { test in
-            // The backlog holds a connection or two; from then on the kernel ignores who knocks.
-            while try await test.until({ loop, done in
-                TCPConnection.connect(to: "127.0.0.1", port: silent.port, on: loop, timeout: .milliseconds(50)) { result in
-                    if case .success(let connection) = result { connection.close() }
-                    if case .success = result { done(true) } else { done(false) }
-                }
-            }) {}
             let reached: UInt16? = try await test.until { loop, done in
                 let port = try serve(loop) { $0.resumeReading() }
                 let attempt = ConnectAttempt(host: "two", port: port, loop: loop) { result in

@@ -19,7 +19,7 @@ struct LocalSocketTests {
         try withDirectory { directory in
             let listener = try LocalListener(in: directory) { "you said \($0)" }
             for question in ["one", "", String(repeating: "x", count: LocalSocket.maxQuestion)] {
-                #expect(try LocalSocket.ask(question, in: directory, within: .seconds(10)) == "you said \(question)")
+                #expect(try LocalSocket.ask(question, in: directory, within: .seconds(60)) == "you said \(question)")
             }
             let attributes = try FileManager.default.attributesOfItem(atPath: directory + "/control")
             #expect((attributes[.posixPermissions] as? Int).map { $0 & 0o077 } == 0)
@@ -35,7 +35,7 @@ struct LocalSocketTests {
             #expect(throws: LocalSocket.Failure.self) { try LocalSocket.ask("x", in: directory + "nowhere", within: .seconds(1)) }
             let first = try LocalListener(in: directory) { _ in "first" }
             let second = try LocalListener(in: directory) { _ in "second" }
-            #expect(try LocalSocket.ask("x", in: directory, within: .seconds(10)) == "second")
+            #expect(try LocalSocket.ask("x", in: directory, within: .seconds(60)) == "second")
             first.close()
             second.close()
         }
@@ -44,15 +44,17 @@ struct LocalSocketTests {
     @Test("Too long a question is refused, and too slow an answer given up")
     func bounds() throws {
         try withDirectory { directory in
+            let givenUp = DispatchSemaphore(value: 0)
             let listener = try LocalListener(in: directory) { question in
-                if question == "slow" { Thread.sleep(forTimeInterval: 0.5) }
+                if question == "slow" { givenUp.wait() }
                 return "late"
             }
             #expect(throws: LocalSocket.Failure.self) {
                 try LocalSocket.ask(String(repeating: "x", count: LocalSocket.maxQuestion + 1), in: directory, within: .seconds(1))
             }
             #expect(throws: LocalSocket.Failure.self) { try LocalSocket.ask("slow", in: directory, within: .milliseconds(50)) }
-            #expect(try LocalSocket.ask("x", in: directory, within: .seconds(10)) == "late")
+            givenUp.signal()
+            #expect(try LocalSocket.ask("x", in: directory, within: .seconds(60)) == "late")
             listener.close()
         }
     }

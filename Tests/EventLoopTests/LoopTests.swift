@@ -69,26 +69,19 @@ struct LoopTests {
         try await withTestLoop { test in
             let start = Loop.now
             let before = try await test.on { $0.turnTimes }
-            // Waits for a timer, then is busy.
-            let _: Bool = try await test.until { loop, done in
-                let timer = Timer(loop) {
-                    let start = Loop.now
-                    while Loop.now - start < .milliseconds(60) {}
-                    done(true)
-                }
-                timer.start(after: .milliseconds(300))
+            try await test.on { _ in spin(.milliseconds(60)) }
+            // Waits for timers until the idle time shows. If waiting counted as work, only the last wait could be missing.
+            var (after, busy) = (before, Interval.zero)
+            for _ in 0..<300 where busy < .milliseconds(60) || Loop.now - start < busy + .milliseconds(200) {
+                let _: Bool = try await test.until { loop, done in Timer(loop) { done(true) }.start(after: .milliseconds(50)) }
+                after = try await test.on { $0.turnTimes }
+                busy = Interval(nanoseconds: UInt64((after.seconds - before.seconds) * 1e9))
             }
-            // A turn is counted when it is over, and it may be the one that answers first.
-            for _ in 0..<2 {
-                let _: Bool = try await test.until { loop, done in Timer(loop) { done(true) }.start(after: .milliseconds(1)) }
-            }
-            let after = try await test.on { $0.turnTimes }
             let long = Durations.bounds.firstIndex(of: .milliseconds(50))! + 1
             let more = zip(after.counts, before.counts).map { $0 - $1 }
             #expect(more[long...].reduce(0, +) >= 1)
             #expect(more.reduce(0, +) >= 2)
-            let busy = Interval(nanoseconds: UInt64((after.seconds - before.seconds) * 1e9))
-            #expect(busy >= .milliseconds(60) && busy + .milliseconds(290) <= Loop.now - start)
+            #expect(busy >= .milliseconds(60) && busy + .milliseconds(200) <= Loop.now - start)
         }
     }
 
@@ -206,7 +199,7 @@ struct LoopTests {
                 connection.onClose = { if case .loopStopped = $0 { told.add(1) } }
                 done(true)
             }
-            TCPConnection.connect(to: "127.0.0.1", port: listener.port, on: loop, timeout: .seconds(5)) { _ in }
+            TCPConnection.connect(to: "127.0.0.1", port: listener.port, on: loop, timeout: .seconds(60)) { _ in }
         }
         test.stop()
         #expect(told.alive == 1)
@@ -219,7 +212,7 @@ struct LoopTests {
         try await test.on { loop in
             @Sendable func connect() {
                 attempts.add(1)
-                TCPConnection.connect(to: "127.0.0.1", port: 1, on: loop, timeout: .seconds(5)) { _ in connect() }
+                TCPConnection.connect(to: "127.0.0.1", port: 1, on: loop, timeout: .seconds(60)) { _ in connect() }
             }
             connect()
         }

@@ -7,7 +7,7 @@ import Testing
 @Suite("Connecting and listening", .serialized)
 struct TCPOpeningTests {
     private func failure(
-        _ test: TestLoop, host: String, port: UInt16, timeout: Interval = .seconds(5)
+        _ test: TestLoop, host: String, port: UInt16, timeout: Interval = .seconds(60)
     ) async throws -> NetworkError? {
         try await test.until { loop, done in
             TCPConnection.connect(to: host, port: port, on: loop, timeout: timeout) { result in
@@ -42,17 +42,10 @@ struct TCPOpeningTests {
         let silent = try SilentListener()
         defer { silent.close() }
         try await withTestLoop { test in
-            var kinds: [NetworkError.Kind?] = []
-            var waits: [Interval] = []
-            // The backlog holds a connection or two; from then on the kernel ignores who knocks.
-            for _ in 0..<6 {
-                let start = Loop.now
-                kinds.append(try await failure(test, host: "127.0.0.1", port: silent.port, timeout: .milliseconds(100))?.kind)
-                if kinds.last == .timedOut { waits.append(Loop.now - start) }
-            }
-            #expect(kinds.contains(.timedOut))
-            #expect(kinds.allSatisfy { $0 == nil || $0 == .timedOut })
-            #expect(waits.allSatisfy { $0 >= .milliseconds(99) && $0 < .seconds(3) })
+            let start = Loop.now
+            let failure = try await failure(test, host: "127.0.0.1", port: silent.port, timeout: .milliseconds(100))
+            #expect(failure?.kind == .timedOut)
+            #expect(Loop.now - start >= .milliseconds(99))
         }
     }
 
@@ -63,12 +56,12 @@ struct TCPOpeningTests {
                 var calls = 0
                 let port = try serve(loop) { $0.resumeReading() }
                 for host in ["127.0.0.1", "localhost", "::1"] {
-                    let attempt = TCPConnection.connect(to: host, port: port, on: loop, timeout: .seconds(5)) { _ in
+                    let attempt = TCPConnection.connect(to: host, port: port, on: loop, timeout: .seconds(60)) { _ in
                         calls += 1
                     }
                     attempt.cancel()
                     attempt.cancel()
-                    let late = TCPConnection.connect(to: host, port: port, on: loop, timeout: .seconds(5)) { _ in
+                    let late = TCPConnection.connect(to: host, port: port, on: loop, timeout: .seconds(60)) { _ in
                         calls += 1
                     }
                     // One turn later it is under way.
@@ -168,7 +161,11 @@ struct TCPOpeningTests {
                 let (errors, turns, served): (Int, Int, Bool) = try await test.until { loop, done in
                     var (errors, turns) = (0, 0)
                     let listener = try TCPListener(loop, host: "127.0.0.1", port: 0)
-                    listener.onError = { if $0.kind == .tooManyOpenFiles { errors += 1 } }
+                    let release = Timer(loop) { takenDescriptors.forEach { close($0) } }
+                    listener.onError = {
+                        if $0.kind == .tooManyOpenFiles { errors += 1 }
+                        if errors == 1 { release.start(after: .milliseconds(250)) }
+                    }
                     listener.onAccept = { $0.write("welcome" as Bytes) }
                     loop.onTurnEnd { [listener] in
                         _ = listener
@@ -178,13 +175,8 @@ struct TCPOpeningTests {
                         connection.onRead = { _ in done((errors, turns, true)) }
                         connection.resumeReading()
                     }
-                    let timer = Timer(loop) { takenDescriptors.forEach { close($0) } }
-                    nonisolated(unsafe) let release = timer
                     // By then the connection above has its descriptor; the one to accept it finds none.
-                    loop.perform {
-                        takeAllDescriptors()
-                        release.start(after: .milliseconds(250))
-                    }
+                    loop.perform { takeAllDescriptors() }
                 }
                 precondition(served)
                 precondition((1...4).contains(errors), "\(errors) errors")
@@ -206,10 +198,11 @@ private func takeAllDescriptors() {
 /// Only ever used in a process of its own, by one thread.
 nonisolated(unsafe) private var takenDescriptors: [Int32] = []
 
-/// A socket that listens and never accepts, with hardly any room for those who wait.
+/// A socket that never accepts. Its backlog is full, so the kernel ignores attempts to connect.
 struct SilentListener {
     let descriptor: Int32
     let port: UInt16
+    private let waiting = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
 
     init() throws {
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
@@ -217,16 +210,17 @@ struct SilentListener {
         address.sin_family = sa_family_t(AF_INET)
         address.sin_addr.s_addr = in_addr_t(0x7f00_0001).bigEndian
         var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let descriptor = descriptor
+        let (descriptor, waiting) = (descriptor, waiting)
         let isListening = withUnsafeMutablePointer(to: &address) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
                 bind(descriptor, $0, length) == 0 && listen(descriptor, 0) == 0
-                    && getsockname(descriptor, $0, &length) == 0
+                    && getsockname(descriptor, $0, &length) == 0 && connect(waiting, $0, length) == 0
             }
         }
-        try #require(isListening)
+        var backlog = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        try #require(isListening && poll(&backlog, 1, 60_000) == 1)
         port = UInt16(bigEndian: address.sin_port)
     }
 
-    func close() { _ = Glibc.close(descriptor) }
+    func close() { for socket in [waiting, descriptor] { _ = Glibc.close(socket) } }
 }

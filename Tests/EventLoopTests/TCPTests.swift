@@ -99,7 +99,7 @@ struct TCPTests {
                             if !write(bytes, to: connection, as: random.next() % 4) { queued += 1 }
                             if queued == 8 { return }
                         }
-                        connection.finish(within: .seconds(10))
+                        connection.finish(within: .seconds(60))
                     }
                     connection.onDrain = {
                         drains += 1
@@ -189,7 +189,7 @@ struct TCPTests {
                 }
                 dial(loop, port) { connection in
                     connection.write(pattern(from: 0, count: total))
-                    connection.finish(within: .seconds(10))
+                    connection.finish(within: .seconds(60))
                 }
             }
             #expect(whilePaused == 0)
@@ -232,20 +232,18 @@ struct TCPTests {
     @Test("knows when the peer was last heard")
     func lastRead() async throws {
         try await withTestLoop { test in
-            let (quiet, heard, bytes): (Interval, Interval, UInt64) = try await test.until { loop, done in
-                let port = try serve(loop) { connection in
-                    Timer(loop) { connection.write("x" as Bytes) }.start(after: .milliseconds(30))
-                }
-                dial(loop, port) { connection in
+            let (isFresh, heard, bytes): (Bool, Interval, UInt64) = try await test.until { loop, done in
+                let before = loop.turnTime
+                dial(loop, try serve(loop, echo)) { connection in
                     let start = connection.lastRead
-                    let quietUntil = loop.now
                     connection.onRead = { [unowned connection] _ in
-                        done((quietUntil - start, connection.lastRead - start, connection.bytesRead))
+                        done((start >= before, connection.lastRead - start, connection.bytesRead))
                     }
                     connection.resumeReading()
+                    Timer(loop) { connection.write("x" as Bytes) }.start(after: .milliseconds(30))
                 }
             }
-            #expect(quiet < .seconds(1))
+            #expect(isFresh)
             #expect(heard >= .milliseconds(25))
             #expect(bytes == 1)
         }

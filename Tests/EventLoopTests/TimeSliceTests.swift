@@ -112,17 +112,23 @@ struct TimeSliceTests {
                     reads += 1
                     total += bytes
                 }
+                var steps = 0
+                // Nobody reads until every connection is accepted and written to.
+                let step = {
+                    steps += 1
+                    if steps == 2 * connections { for connection in accepted { connection.resumeReading() } }
+                }
                 let port = try serve(loop) { connection in
                     accepted.append(connection)
                     connection.onRead = { work($0.byteCount) }
                     if ofEnds { connection.onEnd = { work(size) } }
-                    guard accepted.count == connections else { return }
-                    // All of it is there before anybody reads.
-                    let timer = Timer(loop) { for connection in accepted { connection.resumeReading() } }
-                    timer.start(after: .milliseconds(50))
+                    step()
                 }
                 for _ in 0..<connections {
-                    dial(loop, port) { if ofEnds { $0.close() } else { $0.write(pattern(from: 0, count: size)) } }
+                    dial(loop, port) {
+                        if ofEnds { $0.close() } else { $0.write(pattern(from: 0, count: size)) }
+                        step()
+                    }
                 }
             }
             #expect(total == connections * size)

@@ -1,5 +1,6 @@
 import Base
 import EventLoop
+import TestSupport
 import Testing
 
 @Suite("A timer")
@@ -42,11 +43,12 @@ struct TimerTests {
         try await withTestLoop { test in
             let order: [Int] = try await test.until { loop, done in
                 var order: [Int] = []
+                let start = loop.now
                 for delay in [8, 2, 6, 4] {
                     Timer(loop) {
                         order.append(delay)
                         if order.count == 4 { done(order) }
-                    }.start(after: .milliseconds(UInt64(delay)))
+                    }.start(at: start + .milliseconds(UInt64(delay)))
                 }
             }
             #expect(order == [2, 4, 6, 8])
@@ -150,10 +152,12 @@ struct WakeupTests {
                     wakeup.signal()
                 }
             }
-            let (seen, count) = try await test.on { _ in (calls.last, calls.count) }
-            #expect(seen == total)
+            try await eventually("the last signal has arrived") { try await test.on { _ in calls.last } == total }
+            let count = try await test.on { _ in
+                wakeup.close()
+                return calls.count
+            }
             #expect(count >= 1 && count <= total)
-            try await test.on { _ in wakeup.close() }
             wakeup.signal()
             #expect(try await test.on { _ in calls.count } == count)
         }

@@ -94,7 +94,7 @@ struct CallTests {
     @Test("An answer over the limit is RESOURCE_EXHAUSTED")
     func oversizeAnswer() async throws {
         let harness = try await Harness()
-        var options = ChannelOptions()
+        var options = ChannelOptions.patient
         options.maxMessageBytes = 1000
         let channel = await harness.channel(options)
         let result = await harness.unary(channel, "/t.T/Echo", Bytes(repeating: 1, count: 1001))
@@ -177,12 +177,14 @@ struct CallTests {
         let harness = try await Harness(options)
         let channel = await harness.channel()
         #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK)
-        async let first = harness.unary(channel, "/t.T/Never", "x", timeout: .seconds(5))
+        let result = Mutexed<UnaryResult?>(nil)
+        let first = await harness.onClient { channel.unary("/t.T/Never", message: "x") { result.set($0) } }
         #expect(await harness.eventually { await harness.onServer { harness.server.openCallCount } == 1 })
         let second = await harness.unary(channel, "/t.T/Echo", "x", timeout: .milliseconds(50))
         #expect(second.status.code == .deadlineExceeded)
         #expect(second.neverSent)
-        #expect(await !first.neverSent)
+        await harness.onClient { first.cancel() }
+        #expect(await harness.eventually { result.value?.neverSent == false })
         #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK)
         await harness.stop()
     }

@@ -1,6 +1,7 @@
 import Base
 import EventLoop
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import GRPC
@@ -10,10 +11,11 @@ struct FailureTests {
     @Test("Without a server calls fail at once: UNAVAILABLE, never sent, with the reason")
     func refused() async throws {
         let harness = try await Harness()
-        let channel = await harness.channel(port: 6599)
+        let port = try freePorts(1)[0]
+        let channel = await harness.channel(port: port)
         let result = await harness.unary(channel, "/t.T/Echo", "x")
         #expect(result.status.code == .unavailable)
-        #expect(result.status.message.contains("127.0.0.1:6599"))
+        #expect(result.status.message.contains("127.0.0.1:\(port)"))
         #expect(result.neverSent)
         await harness.stop()
     }
@@ -21,11 +23,11 @@ struct FailureTests {
     @Test("A channel that is closed and let go of when its call cannot be sent is gone, and nothing comes after it")
     func closedWhenRefused() async throws {
         let harness = try await Harness()
-        let ended = Mutexed(false)
+        let (ended, port) = (Mutexed(false), try freePorts(1)[0])
         await harness.onClient {
-            var options = ChannelOptions()
+            var options = ChannelOptions.patient
             options.initialBackoff = .milliseconds(10)
-            let channel = Channel(loop: harness.clientThread.loop, host: "127.0.0.1", port: 6595, options: options)
+            let channel = Channel(loop: harness.clientThread.loop, host: "127.0.0.1", port: port, options: options)
             channel.unary("/t.T/Echo", message: "x") { _ in
                 channel.close()
                 ended.update { $0 = true }
@@ -76,7 +78,7 @@ struct FailureTests {
     @Test("A silent connection is reset when a call on it is given up, so that the kernel does not deliver the call later")
     func givenUp() async throws {
         let harness = try await Harness()
-        var options = ChannelOptions()
+        var options = ChannelOptions.patient
         options.resetsSilentConnections = true
         let (channel, carrier) = (await harness.channel(options), SilentCarrier())
         #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK)
@@ -97,14 +99,15 @@ struct FailureTests {
     @Test("A channel that waits for its server answers once it is there")
     func waitForReady() async throws {
         let harness = try await Harness()
-        var options = ChannelOptions()
+        var options = ChannelOptions.patient
         options.waitForReady = true
         let states = Mutexed<[Channel.State]>([])
-        let channel = await harness.channel(options, port: 6598)
+        let port = try freePorts(1)[0]
+        let channel = await harness.channel(options, port: port)
         await harness.onClient { channel.onStateChange = { state in states.update { $0.append(state) } } }
         async let result = harness.unary(channel, "/t.T/Echo", "x")
         #expect(await harness.eventually { states.value.contains(.transientFailure) })
-        try await harness.onServer { _ = try harness.server.listen(host: "127.0.0.1", port: 6598) }
+        try await harness.onServer { _ = try harness.server.listen(host: "127.0.0.1", port: port) }
         #expect(await result.isOK)
         #expect(states.value.last == .ready)
         await harness.stop()
@@ -113,9 +116,9 @@ struct FailureTests {
     @Test("A call that waits for a connection meets its deadline there, and was never sent")
     func queuedDeadline() async throws {
         let harness = try await Harness()
-        var options = ChannelOptions()
+        var options = ChannelOptions.patient
         options.waitForReady = true
-        let channel = await harness.channel(options, port: 6597)
+        let channel = await harness.channel(options, port: try freePorts(1)[0])
         let result = await harness.unary(channel, "/t.T/Echo", "x", timeout: .milliseconds(60))
         #expect(result.status.code == .deadlineExceeded)
         #expect(result.neverSent)
@@ -125,10 +128,10 @@ struct FailureTests {
     @Test("The queue of calls that wait for a connection has an end")
     func queueLimit() async throws {
         let harness = try await Harness()
-        var options = ChannelOptions()
+        var options = ChannelOptions.patient
         options.waitForReady = true
         options.maxQueuedCalls = 10
-        let channel = await harness.channel(options, port: 6596)
+        let channel = await harness.channel(options, port: try freePorts(1)[0])
         let results = Mutexed<[UnaryResult]>([])
         let endedAtOnce = await harness.onClient {
             for _ in 0..<12 {
@@ -245,7 +248,7 @@ struct FailureTests {
             listener.set(silent.port)
             kept.value = silent
         }
-        var options = ChannelOptions()
+        var options = ChannelOptions.patient
         options.connectTimeout = .milliseconds(200)
         let channel = await harness.channel(options, port: listener.value)
         let result = await harness.unary(channel, "/t.T/Echo", "x")
@@ -256,17 +259,34 @@ struct FailureTests {
         await harness.stop()
     }
 
+    @Test("A slow call is left alone while its server answers pings")
+    func slowCall() async throws {
+        let harness = try await Harness()
+        let channel = await harness.channel()
+        let ended = Mutexed(false)
+        await harness.onClient { _ = channel.unary("/t.T/Never", message: "x") { _ in ended.set(true) } }
+        #expect(await harness.eventually { await harness.onServer { harness.server.openCallCount } == 1 })
+        for _ in 0..<3 {
+            // The first expiry notes what has arrived, and the second sends a ping.
+            let received = await harness.onClient {
+                for _ in 0..<2 { (channel.current?.session as? ClientSession)?.timeoutExpired(at: Loop.now) }
+                return channel.current?.session.bytesReceived
+            }
+            #expect(await harness.eventually { await harness.onClient { channel.current?.session.bytesReceived } != received })
+        }
+        #expect(!ended.value)
+        await harness.stop()
+    }
+
     @Test("A server that goes silent in the middle is found out by pings")
     func silentLater() async throws {
         let harness = try await Harness(ioThreads: 0)
-        var options = ChannelOptions()
+        var options = ChannelOptions.patient
         options.keepaliveInterval = .milliseconds(200)
         options.keepaliveTimeout = .milliseconds(200)
         let channel = await harness.channel(options)
-        #expect(await harness.unary(channel, "/t.T/Echo", "x").isOK)
-        // While it answers pings, a slow call is left alone.
-        let slow = await harness.unary(channel, "/t.T/Never", "x", timeout: .milliseconds(1500))
-        #expect(slow.status.code == .deadlineExceeded)
+        await harness.onClient { channel.connect() }
+        #expect(await harness.eventually { await harness.onClient { channel.state } == .ready })
         await harness.onServer { harness.server.ignoreConnections() }
         let result = await harness.unary(channel, "/t.T/Never", "x")
         #expect(result.status.code == .unavailable)

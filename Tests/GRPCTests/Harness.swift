@@ -2,6 +2,7 @@ import Base
 import EventLoop
 import Glibc
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import GRPC
@@ -22,6 +23,7 @@ final class Harness: @unchecked Sendable {
         serverThread.start()
         clientThread.start()
         var options = options
+        if options.handshakeTimeout == ServerOptions().handshakeTimeout { options.handshakeTimeout = .seconds(50) }
         options.onEvent = { [log] event in log.add(event) }
         options.ioThreads = ioThreads ?? getenv("SWIFTWATER_IO_THREADS").flatMap { Int(String(cString: $0)) } ?? 0
         let fixed = options
@@ -86,7 +88,7 @@ final class Harness: @unchecked Sendable {
     }
 
     /// A channel to the server, closed with the harness.
-    func channel(_ options: ChannelOptions = ChannelOptions(), port: UInt16? = nil) async -> Channel {
+    func channel(_ options: ChannelOptions = .patient, port: UInt16? = nil) async -> Channel {
         await onClient { [self] in
             let channel = Channel(loop: clientThread.loop, host: "127.0.0.1", port: port ?? self.port, options: options)
             channels.append(channel)
@@ -95,7 +97,7 @@ final class Harness: @unchecked Sendable {
     }
 
     func unary(
-        _ channel: Channel, _ path: MethodPath, _ message: Bytes, timeout: Interval? = .seconds(20),
+        _ channel: Channel, _ path: MethodPath, _ message: Bytes, timeout: Interval? = .seconds(50),
         metadata: Metadata = Metadata()
     ) async -> UnaryResult {
         await withCheckedContinuation { continuation in
@@ -109,7 +111,7 @@ final class Harness: @unchecked Sendable {
 
     /// Runs a stream and gives all that came back.
     func stream(
-        _ channel: Channel, _ path: MethodPath, timeout: Interval? = .seconds(20), metadata: Metadata = Metadata(),
+        _ channel: Channel, _ path: MethodPath, timeout: Interval? = .seconds(50), metadata: Metadata = Metadata(),
         _ body: @escaping @Sendable (ClientStream) -> Void
     ) async -> (messages: [Bytes], status: Status, trailers: Metadata) {
         await withCheckedContinuation { continuation in
@@ -125,13 +127,18 @@ final class Harness: @unchecked Sendable {
 
     private final class Collected { var all: [Bytes] = [] }
 
-    /// Waits until `condition` holds; false after ten seconds.
+    /// Waits until `condition` holds; false if it never does.
     func eventually(_ condition: @Sendable () async -> Bool) async -> Bool {
-        for _ in 0..<2000 {
-            if await condition() { return true }
-            try? await Task.sleep(nanoseconds: 5_000_000)
-        }
-        return false
+        (try? await TestSupport.eventually("a condition", within: 50, condition)) != nil
+    }
+}
+
+extension ChannelOptions {
+    /// No timeout expires during a test.
+    static var patient: ChannelOptions {
+        var options = ChannelOptions()
+        (options.connectTimeout, options.keepaliveTimeout) = (.seconds(50), .seconds(50))
+        return options
     }
 }
 

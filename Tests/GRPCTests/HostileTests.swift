@@ -17,7 +17,7 @@ struct HostileTests {
             await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
                 harness.clientThread.loop.perform { [self] in
                     TCPConnection.connect(
-                        to: "127.0.0.1", port: harness.port, on: harness.clientThread.loop, timeout: .seconds(5)
+                        to: "127.0.0.1", port: harness.port, on: harness.clientThread.loop, timeout: .seconds(50)
                     ) { [self] result in
                         if case .success(let tcp) = result {
                             self.tcp = tcp
@@ -67,9 +67,9 @@ struct HostileTests {
     func neverReads(limit: Int, reason: String, ioThreads: Int) async throws {
         var options = ServerOptions()
         options.ledger = Ledger(limits: [.outbound: limit])
-        options.handshakeTimeout = .seconds(2)
-        options.keepaliveInterval = .seconds(1)
-        options.keepaliveTimeout = .seconds(2)
+        if reason == "keepalive ping" {
+            (options.handshakeTimeout, options.keepaliveInterval, options.keepaliveTimeout) = (.seconds(2), .seconds(1), .seconds(2))
+        }
         let harness = try await Harness(options, ioThreads: ioThreads)
         let channel = await harness.channel()
         let bare = Bare()

@@ -72,7 +72,7 @@ private final class PingingClients: @unchecked Sendable {
     var all: [TCPConnection] = []
 
     func connect(to port: UInt16, on loop: Loop) {
-        _ = TCPConnection.connect(to: "127.0.0.1", port: port, on: loop, timeout: .seconds(20)) { [self] result in
+        _ = TCPConnection.connect(to: "127.0.0.1", port: port, on: loop, timeout: .seconds(50)) { [self] result in
             guard case .success(let connection) = result else { return }
             all.append(connection)
             connection.onRead = { [answered] bytes in

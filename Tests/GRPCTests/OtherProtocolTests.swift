@@ -27,7 +27,7 @@ struct OtherProtocolTests {
         }
         let answer = Mutexed("")
         await harness.onClient {
-            _ = TCPConnection.connect(to: "127.0.0.1", port: harness.port, on: harness.clientThread.loop, timeout: .seconds(5)) { result in
+            _ = TCPConnection.connect(to: "127.0.0.1", port: harness.port, on: harness.clientThread.loop, timeout: .seconds(50)) { result in
                 guard case .success(let connection) = result else { return }
                 connection.onRead = { [unowned connection] bytes in
                     answer.set(answer.value + String(decoding: bytes.withUnsafeBytes { Array($0) }, as: UTF8.self))

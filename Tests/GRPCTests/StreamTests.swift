@@ -83,7 +83,7 @@ struct StreamTests {
         let headers = Mutexed<Metadata?>(nil)
         let result = await withCheckedContinuation { (continuation: CheckedContinuation<(Int, Status), Never>) in
             channel.loop.perform {
-                let stream = channel.stream("/t.T/Chat", timeout: .seconds(20))
+                let stream = channel.stream("/t.T/Chat", timeout: .seconds(50))
                 let count = Counter()
                 stream.onHeaders = { headers.set($0) }
                 stream.onMessage = { [unowned stream] message in

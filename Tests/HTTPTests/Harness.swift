@@ -38,9 +38,9 @@ final class Harness: @unchecked Sendable {
         return result!
     }
 
-    /// Waits up to ten seconds for `condition`.
+    /// Waits up to a minute for `condition`.
     func eventually(_ condition: @escaping @Sendable (HTTPServer) -> Bool) -> Bool {
-        (0..<2_000).contains { _ in
+        (0..<12_000).contains { _ in
             usleep(5_000)
             return onLoop { condition(self.server) }
         }
@@ -67,7 +67,7 @@ final class Socket {
     private let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
 
     init(port: UInt16) {
-        var timeout = timeval(tv_sec: 10, tv_usec: 0)
+        var timeout = timeval(tv_sec: 60, tv_usec: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
         var address = sockaddr_in()
         (address.sin_family, address.sin_port, address.sin_addr.s_addr) = (sa_family_t(AF_INET), port.bigEndian, inet_addr("127.0.0.1"))

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// The laws of the house that a program can check. Every check is also shown something that breaks its
@@ -76,13 +77,17 @@ import Testing
     }
 
     @Test("The generated code is what a fresh generation makes")
-    func generatedCode() throws {
-        let (status, output) = try Tree.run(["scripts/generate-proto", "--check"])
-        #expect(status == 0, "\(output)")
+    func generatedCode() async throws {
+        let said = try await checkGeneratedCode(in: Tree.root)
+        #expect(said.status == 0, "\(said.text)")
+    }
+
+    private func checkGeneratedCode(in root: URL) async throws -> TestProcess.Said {
+        try await TestProcess.run([root.appendingPathComponent("scripts/generate-proto").path, "--check"], within: 1800)
     }
 
     @Test("A change by hand to generated code is noticed")
-    func generatedCodeCheckCanFail() throws {
+    func generatedCodeCheckCanFail() async throws {
         let copy = FileManager.default.temporaryDirectory.appendingPathComponent("house-\(UUID().uuidString)")
         defer { try? FileManager.default.removeItem(at: copy) }
         for layer in ["Sources/C", "Sources/IO"] {
@@ -91,21 +96,21 @@ import Testing
         for part in ["scripts", "proto", "Sources/C/CProto", "Sources/IO/Wire"] {
             try FileManager.default.copyItem(at: Tree.root.appendingPathComponent(part), to: copy.appendingPathComponent(part))
         }
-        #expect(try Tree.run(["scripts/generate-proto", "--check"], in: copy).status == 0)
+        #expect(try await checkGeneratedCode(in: copy).status == 0)
         let headers = try FileManager.default.subpathsOfDirectory(atPath: copy.appendingPathComponent("Sources/C/CProto").path)
         let header = try #require(headers.sorted().first(where: { $0.hasSuffix(".pb-c.h") }))
         let file = copy.appendingPathComponent("Sources/C/CProto").appendingPathComponent(header)
         try (String(contentsOf: file, encoding: .utf8) + "\n").write(to: file, atomically: true, encoding: .utf8)
-        #expect(try Tree.run(["scripts/generate-proto", "--check"], in: copy).status != 0)
+        #expect(try await checkGeneratedCode(in: copy).status != 0)
     }
 
     @Test("What the build resolves is not committed")
-    func packageResolved() throws {
+    func packageResolved() async throws {
         let ignored = try String(contentsOf: Tree.root.appendingPathComponent(".gitignore"), encoding: .utf8)
         #expect(ignored.split(separator: "\n").contains("Package.resolved"))
         // A tree unpacked from an archive has no git to ask.
         if FileManager.default.fileExists(atPath: Tree.root.appendingPathComponent(".git").path) {
-            #expect(try Tree.run(["git", "ls-files", "Package.resolved"]).output == "")
+            #expect(try await TestProcess.run(["git", "-C", Tree.root.path, "ls-files", "Package.resolved"], within: 1800).text == "")
         }
     }
 

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 
 /// Something in the tree that a law forbids.
 struct Finding: Equatable, CustomStringConvertible {
@@ -45,8 +46,7 @@ struct SourceFile {
 
 /// The package as it lies on disk.
 enum Tree {
-    static let root: URL = URL(fileURLWithPath: #filePath)
-        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+    static let root = Repository.root
 
     /// Every Swift file under Sources and Tests, in a fixed order.
     static func swiftFiles() throws -> [SourceFile] {
@@ -67,21 +67,5 @@ enum Tree {
                 return isThere && !isDirectory.boolValue
             }
             .sorted()
-    }
-
-    /// Runs a program and gives back its exit status and everything it said.
-    static func run(_ arguments: [String], in directory: URL = root) throws -> (status: Int32, output: String) {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = arguments
-        process.currentDirectoryURL = directory
-        let pipe = Pipe()
-        process.standardOutput = pipe
-        process.standardError = pipe
-        process.standardInput = FileHandle.nullDevice
-        try process.run()
-        let output = pipe.fileHandleForReading.readDataToEndOfFile()
-        process.waitUntilExit()
-        return (process.terminationStatus, String(decoding: output, as: UTF8.self))
     }
 }

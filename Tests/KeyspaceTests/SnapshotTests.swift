@@ -213,15 +213,10 @@ struct Restored {
             try space.run(
                 .single(.set(key: key, value: .data(Bytes([UInt8](repeating: UInt8(number % 251), count: 100))))), wantsResult: false)
         }
-        let clock = ContinuousClock()
-        var chunks: [Bytes] = []
-        let writing = clock.measure { chunks = FrozenKeyspace(contents: space.contents).chunks(chunkBytes: 256 << 10) }
         var decoder = SnapshotDecoder()
-        let size = chunks.reduce(0) { $0 + $1.count }
-        let reading = try clock.measure { for chunk in chunks { try decoder.feed(chunk) } }
+        for chunk in FrozenKeyspace(contents: space.contents).chunks(chunkBytes: 256 << 10) { try decoder.feed(chunk) }
         let contents = try decoder.finish().contents
         expectSame(space.contents, contents)
-        print("a snapshot of 100,000 keys: \(size) bytes, written in \(writing), read in \(reading)")
     }
 }
 

@@ -1,8 +1,10 @@
 import Base
 import Client
+import EventLoop
 import FakeMember
 import GRPC
 import Keyspace
+import TestSupport
 import Testing
 
 @testable import Tools
@@ -136,7 +138,9 @@ struct BenchTests {
         defer { members.forEach { $0.stop() } }
         var settings = BenchSettings(endpoints: members.map { Endpoint(host: "127.0.0.1", port: $0.port) })
         settings.clients = 4
-        settings.inflight = 3
+        // The first requests count however late they are answered, and include both kinds on each connection.
+        settings.inflight = 16
+        settings.timeout = .seconds(60)
         settings.keys = 10
         settings.seconds = 0.3
         settings.threads = 2
@@ -159,10 +163,21 @@ struct BenchTests {
         var settings = BenchSettings(endpoints: [Endpoint(host: "127.0.0.1", port: member.port)])
         settings.clients = 1
         settings.inflight = 1
-        settings.seconds = 0.2
-        let report = await Bench(settings: settings).run { _ in }
-        #expect(report.statistics.errors == ["UNAVAILABLE: no leader": 2])
-        #expect(report.statistics.succeeded > 0)
+        settings.timeout = .seconds(60)
+        let thread = LoopThread(name: "load")
+        thread.start()
+        defer { thread.stop() }
+        let load = BenchLoad(loop: thread.loop, settings: settings, number: 0)
+        let statistics = Locked<BenchStatistics?>(nil)
+        thread.loop.perform {
+            load.connect([0]) { _ in load.run(for: .seconds(3600)) { statistics.withLock { $0 = load.statistics } } }
+        }
+        try await eventually("a request after the errors") { member.calls.count > 2 }
+        thread.loop.perform { load.stop() }
+        try await eventually("the load has ended") { statistics.now != nil }
+        thread.loop.perform { load.close() }
+        #expect(statistics.now?.errors == ["UNAVAILABLE: no leader": 2])
+        #expect(statistics.now?.succeeded ?? 0 > 0)
         member.stop()
         let none = await Bench(settings: settings).run { _ in }
         #expect(none.connected == 0)

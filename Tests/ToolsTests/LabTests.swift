@@ -92,7 +92,7 @@ struct LabTests {
     func instructions() async throws {
         let member = try await FakeMember()
         defer { member.stop() }
-        let client = Client(endpoints: [Endpoint(host: "127.0.0.1", port: member.port)], options: ClientOptions(timeout: .seconds(1)))
+        let client = Client.of([member])
         let lab = Lab(client: client, style: .plain)
         let stop = await lab.carryOut(.process(.stop, "n1", directory: "/nonexistent/directory"))
         #expect(stop.code == .clusterError)

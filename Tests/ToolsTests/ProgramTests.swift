@@ -4,6 +4,7 @@ import FakeMember
 import GRPC
 import Keyspace
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Tools
@@ -96,8 +97,7 @@ extension Program {
 struct PromptTests {
     /// Answers to lines, as they stand on the terminal.
     private func conversation(_ lines: [String], with member: FakeMember, _ style: Style = .prompt) async throws -> [String] {
-        let client = Client(
-            endpoints: [Endpoint(host: "127.0.0.1", port: member.port)], options: ClientOptions(timeout: .milliseconds(500)))
+        let client = Client.of([member])
         let streamed = Mutex<[UInt8]>([])
         var answers: [String] = []
         let prompt = Prompt(client: client, style: style) { bytes in
@@ -157,8 +157,7 @@ struct PromptTests {
     func codes() async throws {
         let member = try await FakeMember()
         defer { member.stop() }
-        let client = Client(
-            endpoints: [Endpoint(host: "127.0.0.1", port: member.port)], options: ClientOptions(timeout: .seconds(1)))
+        let client = Client.of([member])
         let runner = Runner(client: client, style: .json) { _ in true }
         member.next(.failure(Status(.failedPrecondition, "no, because")))
         let refused = await runner.run(.operation(.get(key: "k")))
@@ -166,8 +165,11 @@ struct PromptTests {
             refused
                 == Printed(
                     errors: #"{"error":"no, because","outcome_unknown":false,"code":"FAILED_PRECONDITION"}"# + "\n", code: .clusterError))
+        let hasty = try await Client.hasty([member])
         member.next(.silence)
-        let unknown = await runner.run(.operation(.set(key: "k", value: .data("v"))))
+        let unknown = await Runner(client: hasty, style: .json) { _ in true }.run(.operation(.set(key: "k", value: .data("v"))))
+        try await eventually("the write has arrived") { member.calls.contains("Set") }
+        await hasty.close()
         #expect(unknown.code == .noAnswer)
         #expect(unknown.errors.contains(#""outcome_unknown":true,"code":"DEADLINE_EXCEEDED""#))
         member.next(.appliedThen(Status(.unknown, "leadership was lost")))

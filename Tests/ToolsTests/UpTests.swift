@@ -1,8 +1,10 @@
 import Base
 import Client
 import FakeMember
+import Foundation
 import Glibc
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Tools
@@ -82,30 +84,20 @@ struct UpTests {
         let server = directory + "/server"
         try writeSmallFile(server, "#!/bin/sh\n" + script)
         chmod(server, 0o755)
-        do {
-            try await body(directory + "/data/cluster", server)
-        } catch {
-            try await remove(directory)
-            throw error
-        }
-        try await remove(directory)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        try await body(directory + "/data/cluster", server)
     }
 
-    private func remove(_ directory: String) async throws {
-        let (endings, feed) = AsyncStream.makeStream(of: ChildProcess.Ending.self)
-        _ = try ChildProcess(program: "/bin/rm", arguments: ["-rf", directory], log: "/dev/null") { feed.yield($0) }
-        for await _ in endings { return }
-    }
-
-    private func plan(_ directory: String, nodes: Int) throws -> UpPlan {
-        try UpPlan(directory: directory, nodes: nodes, basePort: 7990, stored: nil)
+    private func plan(_ directory: String) throws -> UpPlan {
+        let ports = try freePorts(2)
+        return try UpPlan(directory: directory, nodes: 1, basePort: ports[0], httpBasePort: ports[1], stored: nil)
     }
 
     @Test("A member that ends at once is reported with its last words, and a new cluster is given up")
     func endsAtOnce() async throws {
         try await withDirectory("echo some words; echo \"$2 cannot bind\" >&2; exit 69\n") { directory, server in
             let said = Said()
-            let code = await Up(plan: try plan(directory, nodes: 1), server: server, print: said.say).run()
+            let code = await Up(plan: try plan(directory), server: server, print: said.say).run()
             #expect(code == .clusterError)
             #expect(said.text.contains("Starting 1 member in \(directory)"))
             #expect(said.text.contains("n1 exited with 69. The last lines of \(directory)/n1.log:\n  | some words\n  | n1 cannot bind"))
@@ -122,7 +114,7 @@ struct UpTests {
             let log = directory + "/log"
             let (endings, feed) = AsyncStream.makeStream(of: ChildProcess.Ending.self)
             let child = try ChildProcess(program: server, arguments: [], log: log) { feed.yield($0) }
-            while try readSmallFile(log) != Array("ready\n".utf8) { try await Task.sleep(nanoseconds: 5_000_000) }
+            try await eventually("it is ready") { try readSmallFile(log) == Array("ready\n".utf8) }
             #expect(child.isRunning)
             child.signal(SIGTERM)
             var iterator = endings.makeAsyncIterator()
@@ -164,7 +156,7 @@ struct UpTests {
     func token() async throws {
         try await withDirectory("exit 0\n") { directory, server in
             try makeDirectory(directory)
-            let up = Up(plan: try plan(directory, nodes: 1), server: server) { _ in }
+            let up = Up(plan: try plan(directory), server: server) { _ in }
             let token = try up.laboratoryToken()
             #expect(token.count == 32 && token.allSatisfy(\.isHexDigit))
             #expect(try up.laboratoryToken() == token)
@@ -180,12 +172,12 @@ struct UpTests {
         try await withDirectory("exit 0\n") { directory, server in
             let said = Said()
             #expect(
-                await Up(plan: try plan(directory, nodes: 1), server: "/nonexistent/swiftwaterd", print: said.say).run() == .clusterError)
+                await Up(plan: try plan(directory), server: "/nonexistent/swiftwaterd", print: said.say).run() == .clusterError)
             #expect(said.text.contains("/nonexistent/swiftwaterd is missing"))
-            #expect(await Up(plan: try plan(server, nodes: 1), server: server, print: said.say).run() == .clusterError)
+            #expect(await Up(plan: try plan(server), server: server, print: said.say).run() == .clusterError)
             #expect(said.text.contains("\(server)"))
             let lock = try DirectoryLock(directory)
-            #expect(await Up(plan: try plan(directory, nodes: 1), server: server, print: said.say).run() == .clusterError)
+            #expect(await Up(plan: try plan(directory), server: server, print: said.say).run() == .clusterError)
             #expect(said.text.contains("another `swiftwater up` is running in \(directory)"))
             lock.release()
         }

@@ -2,8 +2,10 @@ import Base
 import Client
 import EventLoop
 import FakeMember
+import Glibc
 import Keyspace
 import Synchronization
+import TestSupport
 import Testing
 import Wire
 
@@ -65,7 +67,7 @@ struct WatchingTests {
         let member = try await FakeMember()
         defer { member.stop() }
         member.watches.next(.tell(Wire.WatchMessage(revision: 7, changes: ["a", "b", "c"].map { Self.change($0, .data("v")) })))
-        let client = Client(endpoints: [Endpoint(host: "127.0.0.1", port: member.port)])
+        let client = Client.of([member])
         let lines = Mutex<[String]>([])
         let runner = Runner(client: client, style: .plain) { line in
             lines.withLock { lines in
@@ -100,8 +102,9 @@ struct WatchingTests {
 
     @Test("A command that runs ends with the watch")
     func cancelled() async throws {
-        let running = Task { try await ChangeCommand("exec sleep 600", Self.change("k", nil)).run() }
-        try await Task.sleep(nanoseconds: 50_000_000)
+        let mark = "/tmp/swiftwater-running-\(UInt64.random(in: 0 ... .max))"
+        let running = Task { try await ChangeCommand(Bytes(utf8: ": > \(mark); exec sleep 600"), Self.change("k", nil)).run() }
+        try await eventually("the command runs") { unlink(mark) == 0 }
         running.cancel()
         #expect(try await running.value == .killed(signal: 15))
     }

@@ -1,17 +1,13 @@
 import Base
 import Consensus
 import Foundation
-import Glibc
 import Keyspace
+import TestSupport
 import Testing
 import Wire
 
 @Suite("Round trips")
 struct RoundTripTests {
-    /// The root of the repository.
-    static let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent()
-
     @Test("What Wire writes, Wire reads")
     func roundTrips() throws {
         let codec = Wire.Codec()
@@ -69,7 +65,7 @@ struct RoundTripTests {
     }
 
     @Test("Python's protobuf reads what Wire writes, means the same by it, and Wire reads it from any writer")
-    func python() throws {
+    func python() async throws {
         let codec = Wire.Codec()
         let directory = FileManager.default.temporaryDirectory.appending(path: "wire-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
@@ -92,10 +88,9 @@ struct RoundTripTests {
         }
         try file.write(to: written)
 
-        let (status, output) = try run(
-            Self.python, [Self.root.appending(path: "Tests/python/native/wire_cross_check.py").path, written.path, variants.path])
-        #expect(status == 0, "\(output)")
-        #expect(output.hasSuffix("\(samples.count) checked, 0 wrong\n"))
+        let script = Repository.root.appending(path: "Tests/python/native/wire_cross_check.py").path
+        let said = try await TestProcess.run([Repository.python, script, written.path, variants.path])
+        #expect(said.status == 0 && said.text.hasSuffix("\(samples.count) checked, 0 wrong\n"), "\(said.text)")
 
         var reader = ByteReader(Bytes(try Data(contentsOf: variants)))
         for sample in samples {
@@ -127,12 +122,6 @@ struct RoundTripTests {
         }
     }
 
-    @Test("The generated C is what the .proto files generate")
-    func generated() throws {
-        let (status, output) = try run(Self.root.appending(path: "scripts/generate-proto").path, ["--check"])
-        #expect(status == 0, "\(output)")
-    }
-
     @Test("The descriptors for reflection name every call")
     func descriptors() {
         let text = Wire.fileDescriptorSet.array
@@ -143,27 +132,5 @@ struct RoundTripTests {
                 #expect(text.firstRange(of: Array(name.utf8)) != nil, "\(name)")
             }
         }
-    }
-
-    /// The Python that scripts/test names, the one that scripts/setup made, or else the machine's.
-    private static var python: String {
-        if let named = ProcessInfo.processInfo.environment["SWIFTWATER_PYTHON"] { return named }
-        let own = root.appending(path: ".venv/bin/python").path
-        return FileManager.default.isExecutableFile(atPath: own) ? own : "python3"
-    }
-
-    /// Runs a program to its end; its status, and what it printed. Not with Foundation's Process: it leaks a little at
-    /// each run, which LeakSanitizer counts as ours.
-    private func run(_ program: String, _ arguments: [String]) throws -> (Int32, String) {
-        let words = ([program] + arguments).map { "'" + $0.replacing("'", with: "'\\''") + "'" }
-        let pipe = try #require(popen(words.joined(separator: " ") + " 2>&1", "r"))
-        var output: [UInt8] = []
-        var byte = fgetc(pipe)
-        while byte != EOF {
-            output.append(UInt8(truncatingIfNeeded: byte))
-            byte = fgetc(pipe)
-        }
-        let status = pclose(pipe)
-        return (status, String(decoding: output, as: UTF8.self))
     }
 }
