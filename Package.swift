@@ -113,6 +113,7 @@ let package = Package(
         .target(name: "CMemory", path: "Sources/C/CMemory", publicHeadersPath: "."),
         .target(name: "CPage", path: "Sources/C/CPage", publicHeadersPath: "."),
         .target(name: "CProto", dependencies: ["CProtobufC"], path: "Sources/C/CProto"),
+        .target(name: "CSanitizer", path: "Sources/C/CSanitizer", publicHeadersPath: "."),
 
         // Pure: no Foundation, no clock, no randomness, no I/O, no async.
         room("Core/Base", ["CISAL", "CSHA256"]),
@@ -164,12 +165,12 @@ let package = Package(
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [
-                "CArguments", "CJemalloc", "CMemory", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base", "EventLoop",
-                "TLS", "Wire", logging, argumentParser,
+                "CArguments", "CJemalloc", "CMemory", "CSanitizer", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base",
+                "EventLoop", "TLS", "Wire", logging, argumentParser,
             ],
             swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(
-            name: "swiftwater", dependencies: ["CArguments", "CJemalloc", "Tools", "Client", "Base", argumentParser],
+            name: "swiftwater", dependencies: ["CArguments", "CJemalloc", "CSanitizer", "Tools", "Client", "Base", argumentParser],
             swiftSettings: settings),
 
         // The targets of swiftwater-client/Package.swift, repeated because SwiftPM cannot fetch a package from a subdirectory.
@@ -215,7 +216,7 @@ let package = Package(
             name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],
             swiftSettings: settings + [unoptimized]),
         tests("SimulationTests", ["Simulation", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
-        tests("EventLoopTests", ["TestSupport", "EventLoop", "Admission", "CUV", "Base"]),
+        tests("EventLoopTests", ["TestSupport", "EventLoop", "Admission", "CUV", "CSanitizer", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
         tests("GRPCTests", ["TestSupport", "GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),
         tests("WireTests", ["TestSupport", "Wire", "Consensus", "Keyspace", "Base"], resources: [.copy("Golden")]),
