@@ -195,7 +195,7 @@ extension WithoutIOThreads {
             }
             let cluster = try TestCluster(flags: TestCluster.faults)
             try await cluster.withCleanUp {
-                // n3 never campaigns by itself.
+                // n3's timer never runs out by itself.
                 for name in cluster.names { try cluster.start(name, more: name == "n3" ? ["--election-timeout", "1h"] : []) }
                 try await cluster.waitUntilAllCaughtUp()
                 let leader = try await cluster.waitForLeader()
@@ -206,6 +206,8 @@ extension WithoutIOThreads {
                 #expect(!cluster.logText(of: "n3").contains(asking))
                 try await cluster.client("n3").expireElectionTimer()
                 try await cluster.waitForLog(of: "n3", asking)
+                // A keepalive ends the frozen leader's connection much later, which also starts a campaign.
+                #expect(!cluster.logText(of: "n3").contains("has closed its connection"))
                 try await cluster.waitForLeader()
             }
         }
