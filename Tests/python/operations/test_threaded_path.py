@@ -9,7 +9,6 @@ import json
 import queue
 import socket
 
-import grpc
 import pytest
 from etcd import rpc_pb2 as etcd
 from etcd import rpc_pb2_grpc as etcd_grpc
