@@ -146,7 +146,6 @@ final class RawServer {
     func shortTurn() { core.slice.run { core.now + TimeSlice.mostPerLane } }
 
     func output() -> [ReceivedFrame] {
-        core.advanceUploads()
         var out: [UInt8] = []
         while let piece = session.nextOutput() { out += Array(piece) }
         session.flushed()

@@ -78,7 +78,7 @@ import Testing
     }
 
     @Test func `a large response waits until another has released its room`() {
-        let harness = Harness(ledger: [.outbound: 4_000]) { call in
+        let harness = Harness(ledger: [.httpResponses: 1_000]) { call in
             guard call.head.target == "/large" else { return call.hasRoom ? call.abort() : call.whenRoom { echo(call) } }
             call.countUnsent(2_000)
             call.cancelOnHalfClose()

@@ -11,8 +11,11 @@ extension Ledger {
         case inbound
         /// Bytes held for responses that clients have not read.
         case outbound
-        /// Bytes of large requests, from their announcement until their response; see `Uploads`.
+        /// Bytes of large requests, from their announcement until their response; see `LedgerQueue`.
         case uploads
+        /// The part of `outbound` that HTTP responses hold while they wait for this member; see `LedgerQueue`. Responses that wait for
+        /// their clients delay nobody, and are evicted when `outbound` is full.
+        case httpResponses
         /// Bytes of cancelled requests that are still being worked on.
         case abandonedBytes
         case watchers, watchedBytes, lockWaiters, healthWatchers, dashboards
@@ -40,6 +43,7 @@ extension Ledger.Account {
         case .inbound, .abandonedBytes: buffer(12, atMost: 256 << 20)
         case .outbound: buffer(6, atMost: 512 << 20, messages: 4)
         case .uploads: min(memory / 64, 16 << 20)
+        case .httpResponses: Self.outbound.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes) / 4
         case .watchers: 100_000
         case .watchedBytes: buffer(12, atMost: 256 << 20) / 4
         case .lockWaiters: 10_000
@@ -56,7 +60,9 @@ extension Ledger.Account {
         case .calls, .watchers, .lockWaiters, .healthWatchers: 128
         case .watchedBytes: 256 << 10
         case .dashboards: 1
-        case .connections, .pinnedConnections, .inbound, .outbound, .uploads, .abandonedBytes, .fetches, .callsOut, .backups: 0
+        case .connections, .pinnedConnections, .inbound, .outbound, .uploads, .httpResponses, .abandonedBytes, .fetches, .callsOut,
+            .backups:
+            0
         }
     }
 
@@ -78,6 +84,7 @@ extension Ledger.Account {
         case .inbound: ("inbound_bytes", "bytes of unfinished requests")
         case .outbound: ("outbound_bytes", "bytes of unread responses")
         case .uploads: ("upload_bytes", "bytes of large requests")
+        case .httpResponses: ("http_response_bytes", "bytes of HTTP responses")
         case .abandonedBytes: ("abandoned_bytes", "bytes of cancelled requests")
         case .watchers: ("watchers", "watchers")
         case .watchedBytes: ("watched_bytes", "bytes of watched keys")

@@ -14,7 +14,7 @@ public final class Ledger: @unchecked Sendable {
     }
 
     /// One for each account. Inline, because every request changes several.
-    @usableFromInline var balances: InlineArray<15, Balance>
+    @usableFromInline var balances: InlineArray<16, Balance>
     /// What each connection has taken with `take`. Invariant: no value is zero.
     private var holdings: [Holding: Int] = [:]
 
@@ -51,6 +51,17 @@ public final class Ledger: @unchecked Sendable {
     @inlinable public func add(_ account: Account, _ amount: Int) { balances[account.index].used += amount }
 
     public func countRefusal(_ account: Account) { balances[account.index].refusals += 1 }
+
+    /// Whether to take more of a large request that holds no reservation. It is refused before the inbound buffer fills and connections
+    /// are evicted.
+    func admitsUnpacedUpload() -> Bool {
+        if used(.inbound) <= limit(.inbound) / 3 * 2 { return true }
+        countRefusal(.uploads)
+        return false
+    }
+
+    /// The same for a request of a peer, which never waits. `holding`: the inbound bytes of its connection's other requests.
+    public func admitsPeerUpload(holding: Int) -> Bool { holding <= limit(.inbound) / 8 || admitsUnpacedUpload() }
 
     // MARK: By flow
 

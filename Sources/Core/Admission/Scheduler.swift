@@ -1,8 +1,7 @@
 public import Base
 
 /// Decides which request uses a resource next (docs/operate/overload.md). A request starts at once if its lane has room, waits in the
-/// lane's
-/// `FairQueue` if not, and is refused only when that queue is full.
+/// lane's `FairQueue` if not, and is refused only when that queue is full.
 public struct Scheduler: Sendable {
     /// A session as a caller names it. It may turn out to be another user's.
     public struct Session: Hashable, Sendable {

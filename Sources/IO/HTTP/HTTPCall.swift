@@ -31,6 +31,7 @@ public final class HTTPCall {
     private var onBody: ((Result<Bytes, BodyRefusal>) -> Void)?
     private var held = (inbound: 0, outbound: 0)
     private var onRoom: [() -> Void] = []
+    private var roomTicket: LedgerQueue.Ticket?
     private var blockedTicks = 0
 
     init(_ head: HTTPHead, from client: HTTPClient, over transport: any HTTPTransport, of server: HTTPServer) {
@@ -132,23 +133,23 @@ public final class HTTPCall {
     /// Counts memory that the handler keeps while it works on the request, until the call closes.
     public func countRequest(_ bytes: Int) { hold(inbound: bytes) }
 
-    /// Whether to start a large response now; see `OutputRoom`.
-    public var hasRoom: Bool { server.room.isAvailable }
+    /// Whether to start a large response now.
+    public var hasRoom: Bool { server.room.hasRoom }
 
     /// Calls `work` once there is room, unless the call is closed by then.
     public func whenRoom(_ work: @escaping () -> Void) {
         guard !isClosed else { return }
-        if onRoom.isEmpty { server.room.add(waiter: self) }
+        if onRoom.isEmpty { roomTicket = server.room.wait(for: client.flow, resume: useRoom) }
         onRoom.append(work)
     }
 
-    func useRoom() { for work in exchange(&onRoom, with: []) where !isClosed { work() } }
+    private func useRoom() { for work in exchange(&onRoom, with: []) where !isClosed { work() } }
 
     func tick() {
         if !hasWholeBody, server.loop.turnTime - began >= server.limits.bodyTimeout { return refuse(408, server.limits.lateBody) }
-        server.room.unsentBytes += isWaitingForClient ? held.outbound : 0
+        let wasWaiting = isWaitingForClient
         blockedTicks = isWritable ? 0 : blockedTicks + 1
-        server.room.unsentBytes -= isWaitingForClient ? held.outbound : 0
+        if isWaitingForClient != wasWaiting { server.room.add(wasWaiting ? held.outbound : -held.outbound) }
     }
 
     /// It was not writable at two ticks in a row.
@@ -173,7 +174,7 @@ public final class HTTPCall {
         guard let transport, inbound != 0 || outbound != 0 else { return }
         held = (held.inbound + inbound, held.outbound + outbound)
         server.unsentBytes += outbound
-        if !isWaitingForClient { server.room.unsentBytes += outbound }
+        if !isWaitingForClient { server.room.add(outbound) }
         transport.hold(inbound: inbound, outbound: outbound)
     }
 
@@ -185,6 +186,7 @@ public final class HTTPCall {
     }
 
     private func close() -> (any HTTPTransport)? {
+        if let ticket = roomTicket.take() { server.room.end(ticket) }
         hold(inbound: -held.inbound, outbound: -held.outbound)
         (onCancel, onWritable, onShutdown, onBody, onRoom, body) = (nil, nil, nil, nil, [], .success([]))
         server.calls[ObjectIdentifier(self)] = nil

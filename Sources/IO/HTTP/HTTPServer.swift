@@ -21,7 +21,8 @@ public final class HTTPServer {
     var connections: [ObjectIdentifier: HTTP1Connection] = [:]
     var hasAbandoned = false
     private(set) var hasStalledBodies = false
-    let room: OutputRoom
+    /// Delays large responses while many are being written, so that a burst does not cost readers their connections.
+    let room: LedgerQueue
     private(set) var isStopping = false
 
     private let table: ConnectionTable
@@ -40,7 +41,7 @@ public final class HTTPServer {
         (loop, table, ledger, options, self.limits, self.handler) = (
             grpc.loop, grpc.connections, grpc.ledger, grpc.options, limits, handler
         )
-        room = OutputRoom(loop, limit: ledger.limit(.outbound) / 4)
+        room = LedgerQueue(for: .httpResponses, in: ledger) { [loop] queue in loop.perform { queue.wake(at: loop.now) } }
         ticker = Timer(loop, tick)
         grpc.onOtherProtocol = { tcp, said, role in said.withSpan { self.adopt(tcp, as: role).receive($0) } }
         grpc.onWebRequest = { HTTP2Stream.serve($0, $1, on: self) }

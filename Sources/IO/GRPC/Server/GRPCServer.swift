@@ -225,7 +225,6 @@ public final class GRPCServer: @unchecked Sendable {
 
     private func flush() {
         core.now = loop.now
-        core.advanceUploads()
         // What is left is flushed in the next turn, which a job brings at once.
         if core.flushList.flush() { loop.perform {} }
         guard !threads.isEmpty else { return }
@@ -255,6 +254,7 @@ public final class GRPCServer: @unchecked Sendable {
     private func lifeTick() {
         core.now = loop.now
         core.lifeSigns.advance(to: core.now)
+        core.uploads.expire(at: core.now)
         if ledger.used(.outbound) >= SessionLink.pauseReadingAbove { core.parkStalledStreams() }
         // A session is out of the wheel while its I/O thread inspects the socket.
         if links.isEmpty { lifeTimer.stop() }

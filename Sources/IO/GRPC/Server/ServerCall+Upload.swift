@@ -1,7 +1,7 @@
 import Admission
 
-// A stream starts with a small window. A request that exceeds it gets a wider one when `Uploads` lets it in. Meanwhile the other calls of
-// its connection go on.
+// A stream starts with a small window. A request that exceeds it gets a wider one once its length is reserved in the ledger. Meanwhile the
+// other calls of its connection go on.
 extension ServerCall {
     /// Called after each piece of a request that comes in several.
     func paceUpload(received count: Int, _ session: ServerSession) {
@@ -10,15 +10,16 @@ extension ServerCall {
         if upload == nil {
             guard assembler.expectedBytes > core.initialWindowBytes else { return }
             guard policy.access == .client else {
-                return core.uploads.admitsFromPeer(holding: session.inboundBytes - heldBytes) ? widenWindow() : refuse(at: .inbound)
+                return core.ledger.admitsPeerUpload(holding: session.inboundBytes - heldBytes) ? widenWindow() : refuse(at: .inbound)
             }
-            upload = core.uploads.begin(self, bytes: assembler.expectedBytes - assembler.partialBytes + count, for: flow, at: core.now)
+            let bytes = assembler.expectedBytes - assembler.partialBytes + count
+            upload = core.uploads.reserve(bytes, for: flow, at: core.now, resume: obeyUpload)
             obeyUpload()
         }
         if let upload, !core.uploads.receive(count, of: upload) { refuse(at: .inbound) }
     }
 
-    func obeyUpload() {
+    private func obeyUpload() {
         guard let upload, let session else { return }
         switch upload.state {
         case .waiting:

@@ -64,7 +64,7 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     var phase = Phase.opening
     var serverMethod: ServerMethod?
     var assembler = MessageAssembler()
-    var upload: Uploads<ServerCall>.Ticket?
+    var upload: LedgerQueue.Ticket?
     /// Why input is collected in `heldMessage` instead of decoded; nil when it is decoded.
     var inputWaits: InputWait?
     enum InputWait { case atGate, inLongRequests }

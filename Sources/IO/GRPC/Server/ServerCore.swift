@@ -51,7 +51,7 @@ final class ServerCore {
     /// The time of the latest read, flush or tick.
     var now: Instant
     let slice: TimeSlice
-    let uploads: Uploads<ServerCall>
+    let uploads: LedgerQueue
     /// What a client may send on a new stream unasked. Hundreds of waiting uploads fit into the inbound buffer.
     let initialWindowBytes: Int
     /// Below the limit for all connections: a connection that holds too much loses a call, and is not evicted.
@@ -70,7 +70,7 @@ final class ServerCore {
         self.now = now
         ledger = options.ledger
         connections = ConnectionTable(ledger: ledger)
-        uploads = Uploads(ledger: ledger)
+        uploads = LedgerQueue(for: .uploads, in: ledger) { queue in slice.add(to: .input, for: .member) { queue.wake(at: slice.now) } }
         initialWindowBytes = min(options.streamWindowBytes, max(64 << 10, ledger.limit(.inbound) / 1_024))
         inboundBytesPerConnection = min(options.maxInboundBytesPerConnection, ledger.limit(.inbound) / 8 * 7)
         deadlines = TimeoutWheel(tick: .milliseconds(5), slots: 2048, now: now)
@@ -138,9 +138,4 @@ final class ServerCore {
 
     /// The same for bytes that are no messages yet: they do not keep other calls of the connection waiting.
     func account(unsent more: Int, of session: ServerSession) { session.seat.hold(outbound: more, at: now) }
-
-    func advanceUploads() {
-        guard !uploads.isIdle else { return }
-        for ticket in uploads.advance(to: now) { ticket.request.obeyUpload() }
-    }
 }
