@@ -239,7 +239,7 @@ let package = Package(
                 "Simulation", "EventLoop", "GRPC", "Wire", "Keyspace", "Base",
             ]),
         tests("HTTPTests", ["HTTP", "GRPC", "EventLoop", "Admission", "Base"]),
-        tests("GatewayTests", ["Gateway", "Server", "Wire", "Keyspace", "Replica", "Admission", "Base"]),
+        tests("GatewayTests", ["Gateway", "Server", "GRPC", "Wire", "Node", "Keyspace", "Replica", "Consensus", "Admission", "Base"]),
         tests("ClusterTests", ["TestSupport", "Consensus", "Simulation", "Client", "EventLoop", "GRPC", "Wire", "Keyspace", "Base"]),
         tests("HouseTests", ["TestSupport"]),
     ],

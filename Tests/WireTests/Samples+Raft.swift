@@ -160,7 +160,7 @@ extension Random {
                 id: RequestID(number()),
                 result: bool()
                     ? .success(Outcome(revision: number(), result: .single(.value(.data(data()), revision: number()))))
-                    : .failure(Failure(pick(codes), text(), notApplied: bool())))
+                    : .failure(Failure(pick(codes), text(), notApplied: bool(), reason: pick(ErrorReason.allCases))))
         }
         let header = header()
         let list = results.map { result -> [String: Any] in
@@ -171,6 +171,7 @@ extension Random {
                     "proposal_id": json(result.id.rawValue),
                     "failure": [
                         "code": UInt32(failure.code.rawValue), "message": failure.message, "not_applied": failure.notApplied,
+                        "reason": failure.reason.wireName ?? "",
                     ] as [String: Any],
                 ]
             }

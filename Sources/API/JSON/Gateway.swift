@@ -59,7 +59,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
         } else if isProbe {
             exchange.respond(asked.method == "GET" ? Probes.answer(asked, on: call.client.role, condition) : .allowing(["GET"]))
         } else if asked.path != "/metrics", !call.servesClients {
-            exchange.refuse(Failure(.unavailable, http.ledger.explainRefusal(.connections)))
+            exchange.refuse(Failure(.unavailable, http.ledger.explainRefusal(.connections), reason: .atLimit))
         } else if let services {
             // Made for the first request, so that a member with gRPC clients alone never loads the schema and the page.
             if responder == nil { responder = Responder(services, Routes(services, http, laboratory)) }

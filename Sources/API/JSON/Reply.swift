@@ -31,7 +31,7 @@ struct Reply: Error {
     /// The error of a call, as the route's API words it.
     init(_ status: Status, _ trailers: Metadata, in style: Route.Style) {
         let code = Failure.Code(rawValue: status.code.rawValue) ?? .unknown
-        let failure = Failure(code, status.message, notApplied: trailers[Metadata.notAppliedName] == "1")
+        let failure = Failure(code, status.message, notApplied: trailers[Metadata.notAppliedName] == "1", reason: status.reason)
         switch style {
         case .etcd(let method): self = .etcdError(status, inStream: method.answersInStream)
         case .native: self = .refusal(failure)

@@ -44,7 +44,7 @@ public final class LedgerQueue: @unchecked Sendable {
     /// Invariant: no ticket expires earlier.
     private var deadline: Instant?
 
-    /// `scheduleWake` must arrange one call of `wake`, after the current handler has returned: space is released in the middle of other calls.
+    /// `scheduleWake` must arrange one call of `wake` after the current handler returns: space is released in the middle of other calls.
     public init(for account: Ledger.Account, in ledger: Ledger, scheduleWake: @escaping (LedgerQueue) -> Void) {
         (self.account, self.ledger, self.scheduleWake) = (account, ledger, scheduleWake)
     }

@@ -17,8 +17,12 @@ public struct ArchiveError: Error, Equatable, Sendable, CustomStringConvertible 
 
     public let kind: Kind
     public let description: String
+    /// The description begins with the flag at fault.
+    public let namesFlag: Bool
 
-    public init(_ kind: Kind, _ description: String) { (self.kind, self.description) = (kind, description) }
+    public init(_ kind: Kind, _ description: String, namesFlag: Bool = false) {
+        (self.kind, self.description, self.namesFlag) = (kind, description, namesFlag)
+    }
 
     public static func missing(_ path: String) -> ArchiveError { ArchiveError(.damaged, "\(path) is missing") }
     static func damaged(_ path: String, _ reason: String) -> ArchiveError { ArchiveError(.damaged, "\(path) is damaged: \(reason)") }

@@ -1,3 +1,5 @@
+import Base
+
 extension Failure {
     /// Of a write whose outcome nobody here knows.
     public static func inDoubt(_ cause: String) -> Failure {
@@ -16,7 +18,7 @@ extension Failure {
         notApplied: true)
 
     public static let noLeader = Failure(
-        .unavailable, "no leader is known: ask another member; a majority of them must be up and reach each other")
+        .unavailable, "no leader is known: ask another member; a majority of them must be up and reach each other", reason: .noLeader)
     public static let needsUpgrade = Failure(
         .unavailable,
         "comparisons and history are unavailable: a member runs an older version (upgrade all members), or this one is still catching up"
@@ -37,22 +39,23 @@ extension Failure {
         .failedPrecondition, "this store is not mirroring an etcd cluster: it accepts client writes")
     public static let noRequest = Failure(.invalidArgument, "entries of this kind cannot be proposed")
     public static let behind = Failure(
-        .unavailable, "this member lags behind the leader and has not caught up in time: ask another one")
+        .unavailable, "this member lags behind the leader and has not caught up in time: ask another one", reason: .behind)
     public static let removed = Failure(
-        .unavailable, "this member was removed from the cluster: ask another")
-    public static let notLeader = Failure(.unavailable, "this member does not lead")
-    public static let stopping = Failure(.unavailable, "this member is shutting down")
+        .unavailable, "this member was removed from the cluster: ask another", reason: .removed)
+    public static let notLeader = Failure(.unavailable, "this member does not lead", reason: .notLeader)
+    public static let stopping = Failure(.unavailable, "this member is shutting down", reason: .stopping)
     public static let callEnded = Failure(.unavailable, "the call has ended")
     public static let leadershipLost = inDoubt("leadership was lost after the write was sent")
     public static let tooManyWaiting = Failure(
-        .resourceExhausted, "too many requests are in flight at this member: try again with fewer at a time")
+        .resourceExhausted, "too many requests are in flight at this member: try again with fewer at a time", reason: .tooManyWaiting)
     public static let diskFull = Failure(
-        .resourceExhausted, "the leader's disk is full: reads go on, writes resume when space returns")
+        .resourceExhausted, "the leader's disk is full: reads go on, writes resume when space returns", reason: .diskFull)
     public static let disksFull = Failure(
         .resourceExhausted,
-        "the disks of so many members are full that no majority can write: reads go on, writes resume when space returns")
+        "the disks of so many members are full that no majority can write: reads go on, writes resume when space returns", reason: .diskFull
+    )
     public static let tooLarge = Failure(
-        .resourceExhausted, "the request is larger than one log entry can be: send it in parts")
+        .resourceExhausted, "the request is larger than one log entry can be: send it in parts", reason: .requestTooLarge)
     public static let overtaken = Failure(
         .unavailable, "the write was not applied because a new leader replaced its entry: try again")
     public static let transferTimedOut = Failure(

@@ -1,6 +1,6 @@
 public import Base
 
-/// Why a request was not done, in the words of gRPC: a code, and a message that a person can act on.
+/// Why a request was not done, in the words of gRPC: a code and a reason for programs, and a message that a person can act on.
 public struct Failure: Error, Sendable, Hashable {
     /// The numbers are gRPC's.
     public enum Code: UInt8, Sendable {
@@ -21,12 +21,14 @@ public struct Failure: Error, Sendable, Hashable {
     public var message: String
     /// Certain: nothing was applied, now or ever, and trying again is safe.
     public var notApplied: Bool
+    public var reason: ErrorReason
 
     /// Certainly not applied unless something else is said, but for `.unknown`.
-    public init(_ code: Code, _ message: String, notApplied: Bool? = nil) {
+    public init(_ code: Code, _ message: String, notApplied: Bool? = nil, reason: ErrorReason = .other) {
         self.code = code
         self.message = message
         self.notApplied = notApplied ?? (code != .unknown)
+        self.reason = reason
     }
 }
 

@@ -73,5 +73,6 @@ extension Node {
 }
 
 extension Failure {
-    public static let tooFewConnected = Failure(.unavailable, "too few voters are connected: the cluster would have no quorum")
+    public static let tooFewConnected = Failure(
+        .unavailable, "too few voters are connected: the cluster would have no quorum", reason: .tooFewConnected)
 }

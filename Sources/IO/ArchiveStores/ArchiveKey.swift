@@ -8,12 +8,14 @@ public struct ArchiveKey: ArchiveCipher {
     public let keyID: String
 
     public init(file path: String) throws(ArchiveError) {
-        guard let content = try SmallFile.read(path) else { throw ArchiveError(.usage, "--archive-key-file \(path) does not exist") }
+        guard let content = try SmallFile.read(path) else {
+            throw ArchiveError(.usage, "--archive-key-file \(path) does not exist", namesFlag: true)
+        }
         guard let key = ArchiveKey(content) else {
             throw ArchiveError(
                 .usage,
                 "--archive-key-file \(path) must hold 32 bytes: raw, as 64 hexadecimal digits, or in base64. "
-                    + "Create one with: openssl rand -hex 32")
+                    + "Create one with: openssl rand -hex 32", namesFlag: true)
         }
         self = key
     }

@@ -1,4 +1,4 @@
-import Base
+public import Base
 
 /// How a call ended: the numbers of `grpc-status` (https://grpc.github.io/grpc/core/md_doc_statuscodes.html).
 public enum StatusCode: UInt8, Sendable, CaseIterable {
@@ -43,16 +43,23 @@ public enum StatusCode: UInt8, Sendable, CaseIterable {
     }
 }
 
-/// The end of a call: a code for programs and a message that a person can act on.
+/// The end of a call: a code and a reason for programs, and a message that a person can act on.
 public struct Status: Sendable, Equatable, Error, CustomStringConvertible {
     public var code: StatusCode
+    /// Travels in the trailer `swiftwater-reason`.
+    public var reason: ErrorReason
     public var message: String
 
     @inlinable
-    public init(_ code: StatusCode, _ message: String = "") {
-        self.code = code
-        self.message = message
+    public init(_ code: StatusCode, _ message: String = "") { self.init(code, message, reason: .other) }
+
+    @inlinable
+    public init(_ code: StatusCode, _ message: String, reason: ErrorReason) {
+        (self.code, self.reason, self.message) = (code, reason, message)
     }
+
+    /// Ignores the reason, because programs compare a status with one that they make from a code and a message.
+    public static func == (left: Status, right: Status) -> Bool { (left.code, left.message) == (right.code, right.message) }
 
     public static let ok = Status(.ok)
 

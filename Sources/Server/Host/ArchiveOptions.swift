@@ -19,7 +19,7 @@ public struct ArchiveOptions: Sendable {
             self.url = try ArchiveURL(url)
             archive = try self.url.open(keyFile: keyFile, beside: neighbor)
         } catch {
-            throw .usage(error.description.hasPrefix("--") ? "\(error)" : "--archive: \(error)")
+            throw .usage(error.namesFlag ? "\(error)" : "--archive: \(error)")
         }
     }
 }

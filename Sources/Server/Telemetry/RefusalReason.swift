@@ -1,3 +1,4 @@
+import Base
 import Keyspace
 import Replica
 
@@ -23,11 +24,11 @@ enum RefusalReason: String, CaseIterable {
 
     /// Nil for a request that was wrong, or whose outcome is unknown.
     init?(_ failure: Failure) {
-        switch failure {
+        switch failure.reason {
         case .noLeader: self = .noLeader
         case .behind: self = .behind
         case _ where failure.isOverload: self = .overloaded
-        case .diskFull, .disksFull: self = .diskFull
+        case .diskFull: self = .diskFull
         case .noSpace: self = .noSpace
         case _ where failure.code == .resourceExhausted: self = .limit
         case _ where failure.code == .unavailable && failure.notApplied: self = .unavailable

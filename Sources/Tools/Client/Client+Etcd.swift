@@ -59,8 +59,8 @@ extension Client {
     public func isEtcdStopped() async -> Bool {
         for endpoint in endpoints {
             let result = await attempt(endpoint, MethodPath(Wire.Path.kvPing), Bytes(), timeout: options.readAttempt)
-            let isOurs = result.isOK || result.status.message == AuthRefusal.unknownCaller.failure.message
-            guard isOurs || result.neverSent && result.status.message.contains("connection refused") else { return false }
+            let isOurs = result.isOK || result.status.reason == .unknownCaller
+            guard isOurs || result.neverSent && result.status.reason == .connectionRefused else { return false }
         }
         return true
     }
@@ -118,7 +118,7 @@ extension Client {
     /// `refusal`: what etcd says when an earlier attempt has made the change.
     private func changeEtcdLease(_ path: MethodPath, _ request: Bytes, isDoneIf refusal: String) async throws(ClientError) {
         do throws(ClientError) { _ = try await call(path, request, isSafe: true) } catch {
-            guard case .rejected(let status) = error.kind, status.message.contains(refusal) else { throw error }
+            guard case .rejected(let status) = error.kind, status.isEtcdError(refusal) else { throw error }
         }
     }
 
@@ -132,11 +132,6 @@ extension Client {
     private static let etcdTimeToLivePath = MethodPath("/etcdserverpb.Lease/LeaseTimeToLive")
     private static let etcdAlarmPath = MethodPath("/etcdserverpb.Maintenance/Alarm")
     private static let etcdSnapshotPath = MethodPath("/etcdserverpb.Maintenance/Snapshot")
-}
-
-extension ClientError {
-    /// The store refused a write because it has reached its quota.
-    public var isOverQuota: Bool { if case .rejected(let status) = kind { status.message == Failure.noSpace.message } else { false } }
 }
 
 // A store that follows an etcd.

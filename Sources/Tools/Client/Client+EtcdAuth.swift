@@ -54,24 +54,3 @@ extension Client {
     private static let authenticatePath = MethodPath("/etcdserverpb.Auth/Authenticate")
     private static let authStatusPath = MethodPath("/etcdserverpb.Auth/AuthStatus")
 }
-
-// Some of etcd's calls give these errors the code UNKNOWN, so the text counts too.
-extension Status {
-    package var wantsToken: Bool {
-        code == .unauthenticated
-            || ["user name is empty", "invalid auth token", "revision of auth store is old", "revision in header is old"].contains(
-                where: message.hasSuffix)
-    }
-
-    fileprivate var isDenial: Bool {
-        code == .permissionDenied || ["permission denied", "user not found", "user name not found"].contains(where: message.hasSuffix)
-    }
-}
-
-extension ClientError {
-    /// The call failed because of who made it.
-    public var isAuthRefusal: Bool {
-        let statuses = if case .rejected(let status) = kind { [status] } else { attempts.map { Status(.unknown, $0.reason) } }
-        return statuses.contains { $0.wantsToken || $0.isDenial || $0.message.contains("authentication failed") }
-    }
-}

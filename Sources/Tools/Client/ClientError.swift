@@ -68,6 +68,12 @@ public struct ClientError: Error, Sendable, CustomStringConvertible {
         }
     }
 
+    /// The store refused a write because it has reached its quota.
+    public var isOverQuota: Bool { if case .rejected(let status) = kind { status.reason == .noSpace } else { false } }
+
+    /// The user has exceeded its rate limit, which shares its status code with the size limits and the store's quota.
+    package var isRateLimit: Bool { if case .rejected(let status) = kind { status.reason == .rateLimited } else { false } }
+
     /// In one line.
     public var brief: String {
         switch kind {
@@ -122,8 +128,7 @@ extension [ClientError.Attempt] {
     /// Notes one more vain attempt.
     mutating func note(_ endpoint: Endpoint, _ reason: String) {
         // The endpoint stands before the reason anyhow.
-        let repeated = ["cannot connect to \(endpoint): ", "\(endpoint) "].first { reason.hasPrefix($0) } ?? ""
-        let reason = String(reason.dropFirst(repeated.count))
+        let reason = String(reason.trimmingPrefix("cannot connect to \(endpoint): ").trimmingPrefix("\(endpoint) "))
         if let place = firstIndex(where: { $0.endpoint == endpoint }) {
             self[place].reason = reason
             self[place].count += 1

@@ -62,7 +62,7 @@ extension KeyspaceContents {
 
 extension Failure {
     public static let noSpace = Failure(
-        .resourceExhausted, "the store has reached its quota: delete keys, or raise --memory or --quota on every member")
+        .resourceExhausted, "the store has reached its quota: delete keys, or raise --memory or --quota on every member", reason: .noSpace)
 }
 
 extension Outcome {

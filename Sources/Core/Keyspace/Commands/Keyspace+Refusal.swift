@@ -166,8 +166,10 @@ extension Keyspace {
 }
 
 extension Failure {
-    public static let overRequestSize = Failure(.resourceExhausted, "request is too large: split it, or raise --max-request-size")
-    public static let tooManyOperations = Failure(.invalidArgument, "too many operations in txn request: split it, or raise --max-txn-ops")
+    public static let overRequestSize = Failure(
+        .resourceExhausted, "request is too large: split it, or raise --max-request-size", reason: .requestTooLarge)
+    public static let tooManyOperations = Failure(
+        .invalidArgument, "too many operations in txn request: split it, or raise --max-txn-ops", reason: .tooManyOperations)
 
     /// Says where in a transaction it is.
     fileprivate func at(_ place: String) -> Failure { Failure(code, "\(place): \(message)", notApplied: notApplied) }

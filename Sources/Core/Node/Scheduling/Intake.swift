@@ -235,7 +235,7 @@ struct Intake: ~Copyable {
         if let postponed = job.postponed.take() { replica.forget(postponed: postponed.request) }
         // A write of a session may repeat one that was applied. Finding out for a costly write would be costly, too.
         var failure = failure
-        if failure == .tooManyWaiting, job.request.session != nil {
+        if failure.reason == .tooManyWaiting, job.request.session != nil {
             if job.write == nil, let first = replica.firstAnswer(to: job.request.body) { return Answer(id: job.request.id, result: first) }
             failure.notApplied = job.write == nil
         }

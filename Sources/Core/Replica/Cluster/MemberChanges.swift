@@ -241,7 +241,17 @@ extension Failure {
             case .learnerBehind: "the learner has not caught up with the leader"
             case .tooFewStarted: "too few voters have started: the cluster would have no quorum"
             }
-        self.init(.failedPrecondition, text, notApplied: true)
+        let reason: ErrorReason =
+            switch failure {
+            case .unknownID: .memberMissing
+            case .peerURLTaken: .peerURLTaken
+            case .tooManyLearners: .tooManyLearners
+            case .notLearner: .notLearner
+            case .learnerBehind: .learnerBehind
+            case .tooFewStarted: .tooFewStarted
+            case .nameTaken, .idTaken, .addressTaken, .unknown, .lastVoter, .removed, .tooMany, .tooLarge: .other
+            }
+        self.init(.failedPrecondition, text, reason: reason)
     }
 
     /// Of a change of members.

@@ -34,7 +34,8 @@ public final class Channel: @unchecked Sendable {
     /// Counts the traffic of connections made from now on.
     public var meter: ByteMeter?
     /// Why the last attempt to connect failed, or the last connection ended.
-    public private(set) var lastFailure = ""
+    public var lastFailure: String { unavailable.message }
+    private var unavailable = Status(.unavailable)
 
     let core: ClientCore
     private var attempt: ConnectAttempt?
@@ -131,7 +132,7 @@ public final class Channel: @unchecked Sendable {
     private func refusal(of call: ClientStream) -> Status? {
         switch state {
         case .closed: return Status(.unavailable, "the channel is closed")
-        case .transientFailure where !options.waitForReady: return Status(.unavailable, lastFailure)
+        case .transientFailure where !options.waitForReady: return unavailable
         case .ready:
             guard let session, session.hasRoom else {
                 return Status(.unavailable, "too many calls are queued for \(authority)")
@@ -192,7 +193,7 @@ extension Channel {
         attempt = nil
         switch result {
         case .failure(let error):
-            attemptFailed("\(error)")
+            attemptFailed("\(error)", isRefused: error.kind == .refused)
         case .success(let tcp):
             guard state == .connecting else { return tcp.close() }
             let session = ClientSession(core: core, options: options, authority: authority, channel: self)
@@ -257,7 +258,7 @@ extension Channel {
         switch state {
         case .connecting: attemptFailed(reason)
         case .ready:
-            lastFailure = reason
+            unavailable = Status(.unavailable, reason)
             let wasShort = loop.now - readyAt < Self.shortLife
             if !wasShort { failures = 0 }
             speaksPlain = false
@@ -286,14 +287,14 @@ extension Channel {
         if state == .idle, options.staysConnected || queuedCalls > 0 { connect() }
     }
 
-    private func attemptFailed(_ reason: String) {
+    private func attemptFailed(_ reason: String, isRefused: Bool = false) {
         guard state == .connecting else { return }
-        lastFailure = reason
+        unavailable = Status(.unavailable, reason, reason: isRefused ? .connectionRefused : .other)
         if options.allowsPlain { speaksPlain.toggle() }
         report(.connectFailed(reason))
         state = .transientFailure
         guard state == .transientFailure else { return }
-        if !options.waitForReady { failQueued(Status(.unavailable, reason)) }
+        if !options.waitForReady { failQueued(unavailable) }
         // Whoever was told may have closed the channel.
         guard state == .transientFailure else { return }
         startBackoff()

@@ -129,6 +129,7 @@ extension ServerStream {
         } else {
             list.add("grpc-status", Bytes(utf8: "\(status.code.rawValue)"))
             if !status.message.isEmpty { list.add("grpc-message", PercentEncoding.encode(status.message)) }
+            if let name = status.reason.wireName { list.add("swiftwater-reason", Bytes(utf8: name)) }
             if status.code == .unimplemented { list.add("grpc-accept-encoding", "identity,deflate,gzip") }
         }
         list.add(trailers)

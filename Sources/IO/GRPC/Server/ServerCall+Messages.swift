@@ -39,8 +39,7 @@ extension ServerCall {
 
     private func dispatch(_ message: UnsafeRawBufferPointer, to handler: (ServerCall, RawSpan) -> Void) {
         if message.count > Self.smallRequestBytes, let session, !session.takesLargeRequests {
-            return abort(
-                Status(.resourceExhausted, session.core.ledger.explainRefusal(.abandonedBytes)), session.core.options.refusalTrailers)
+            return abort(session.core.refusal(.abandonedBytes), session.core.options.refusalTrailers)
         }
         requestBytes = message.count
         isActive = true

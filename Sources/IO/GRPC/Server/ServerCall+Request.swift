@@ -35,7 +35,7 @@ extension ServerCall {
         guard isForGate || session.access >= policy.access else { return end(.refused(session.access)) }
         guard serverMethod != nil else { return end(session.core.unknownMethod) }
         guard policy.access != .client || session.seat.servesClients(at: session.core.now) else {
-            return end(Status(.unavailable, session.core.ledger.explainRefusal(.connections)), session.core.options.refusalTrailers)
+            return end(session.core.refusal(.connections, as: .unavailable), session.core.options.refusalTrailers)
         }
         guard !request.hasBadTimeout else { return end(Status(.internal, "grpc-timeout is malformed")) }
         if let timeout = request.timeout {

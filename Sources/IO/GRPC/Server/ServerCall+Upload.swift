@@ -44,7 +44,7 @@ extension ServerCall {
 
     private func refuse(at account: Ledger.Account) {
         guard let session else { return }
-        abort(Status(.resourceExhausted, session.core.ledger.explainRefusal(account)), session.core.options.refusalTrailers)
+        abort(session.core.refusal(account), session.core.options.refusalTrailers)
         releaseInput(session)
         request.removeAll()
     }

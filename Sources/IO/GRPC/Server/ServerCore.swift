@@ -122,6 +122,10 @@ final class ServerCore {
 
     // MARK: What is held for clients
 
+    func refusal(_ account: Ledger.Account, as code: StatusCode = .resourceExhausted) -> Status {
+        Status(code, ledger.explainRefusal(account), reason: .atLimit)
+    }
+
     /// Accounts for `more` bytes (fewer, when negative) of requests of `session`. False when that is more than one
     /// connection may have; when it is more than all may have together, some connection pays: see `ConnectionTable`.
     func account(inbound more: Int, of session: ServerSession) -> Bool {

@@ -65,7 +65,7 @@ public final class HealthService: @unchecked Sendable {
         }
         guard ledger.take(.healthWatchers, for: call.flow) else {
             // At UNIMPLEMENTED, clients do without the watch and take the server for healthy.
-            return call.fail(Status(.unimplemented, ledger.explainRefusal(.healthWatchers)))
+            return call.fail(Status(.unimplemented, ledger.explainRefusal(.healthWatchers), reason: .atLimit))
         }
         watchers[service, default: []].append(call)
         call.countAsIdle()

@@ -89,6 +89,7 @@ extension Wire.Codec {
             part.pointee.code = UInt32(failure.code.rawValue)
             part.pointee.message = arena.copy(failure.message)
             part.pointee.not_applied = failure.notApplied ? 1 : 0
+            if let name = failure.reason.wireName { part.pointee.reason = arena.copy(name) }
             message.pointee.result_case = SWIFTWATER__V1__PROPOSAL_OUTCOME__RESULT_FAILURE
             message.pointee.failure = part
         }
@@ -133,7 +134,10 @@ extension Swiftwater__V1__ProposalOutcome {
                 let part = failure.pointee
                 guard part.code != 0 else { throw .inconsistent("a failure has status code 0") }
                 let code = UInt8(exactly: part.code).flatMap(Failure.Code.init(rawValue:)) ?? .unknown
-                result = .failure(Failure(code, try part.message.text("message", most: .max), notApplied: part.not_applied != 0))
+                let message = try part.message.text("message", most: .max)
+                let name = part.reason.len > 0 ? String(decoding: part.reason.buffer, as: UTF8.self) : nil
+                let reason = ErrorReason(wireName: name, message: message)
+                result = .failure(Failure(code, message, notApplied: part.not_applied != 0, reason: reason))
             default:
                 throw .missing("result")
             }

@@ -137,7 +137,7 @@ extension Cluster {
     private func waiter(_ call: Call, _ then: @escaping Changed) -> Requests.Waiter {
         .answer(call) { [self] answer in
             switch answer.result {
-            case .failed(.notLeader): then(response(.notLeader, to: call))
+            case .failed(let failure) where failure.reason == .notLeader: then(response(.notLeader, to: call))
             case .failed(let failure) where failure.code == .deadlineExceeded: then(response(.timeout, failure.message, to: call))
             case .failed(let failure): call.fail(failure)
             default: then(response(.ok, to: call))

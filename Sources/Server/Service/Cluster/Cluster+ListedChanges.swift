@@ -30,7 +30,7 @@ extension Cluster {
         call.store.freeze(call, .linearizable, for: .administer) { [self] _, _ in
             submit(change, for: call) { status, configuration in
                 if let configuration { return then(configuration) }
-                if status == Status(Failure.notLeader) { retry(.noLeader) } else { call.fail(Status(membership: status)) }
+                if status.reason == .notLeader { retry(.noLeader) } else { call.fail(Status(membership: status)) }
             }
         }
     }
@@ -72,18 +72,19 @@ extension EtcdStatus {
 
 extension Status {
     /// The refusal of a membership change in etcd's words, where it has some.
-    fileprivate init(membership status: Status) {
-        let refusals: [(Configuration.ChangeFailure, Status)] = [
-            (.unknownID, EtcdStatus.memberNotFound), (.peerURLTaken, EtcdStatus.peerURLExists), (.notLearner, EtcdStatus.notLearner),
-            (.learnerBehind, Status(.failedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader")),
-            (.tooManyLearners, Status(.failedPrecondition, "etcdserver: too many learner members in cluster")),
-            (.tooFewStarted, Status(.failedPrecondition, "etcdserver: re-configuration failed due to not enough started members")),
-        ]
-        switch status {
-        case Status(Failure.tooFewConnected): self = Status(.unavailable, "etcdserver: unhealthy cluster")
-        case Status(Failure.noLeader): self = EtcdStatus.noLeader
-        case _ where status.code == .unknown: self = EtcdStatus.leaderFailed
-        default: self = refusals.first { Status(Failure($0.0)) == status }?.1 ?? status
-        }
+    init(membership status: Status) {
+        self =
+            switch status.reason {
+            case .memberMissing: EtcdStatus.memberNotFound
+            case .peerURLTaken: EtcdStatus.peerURLExists
+            case .notLearner: EtcdStatus.notLearner
+            case .learnerBehind: Status(.failedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader")
+            case .tooManyLearners: Status(.failedPrecondition, "etcdserver: too many learner members in cluster")
+            case .tooFewStarted: Status(.failedPrecondition, "etcdserver: re-configuration failed due to not enough started members")
+            case .tooFewConnected: Status(.unavailable, "etcdserver: unhealthy cluster")
+            case .noLeader: EtcdStatus.noLeader
+            default: status.code == .unknown ? EtcdStatus.leaderFailed : status
+            }
+        reason = status.reason
     }
 }

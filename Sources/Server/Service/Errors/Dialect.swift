@@ -1,3 +1,4 @@
+import Base
 import GRPC
 import Keyspace
 import Wire
@@ -11,11 +12,13 @@ public enum Dialect: Sendable {
 
     public func status(of failure: Failure) -> Status { self == .native ? Status(failure) : coded(Status(etcd: failure)) }
 
-    fileprivate func coded(_ status: Status) -> Status { self == .etcdLock ? Status(.unknown, status.message) : status }
+    fileprivate func coded(_ status: Status) -> Status {
+        self == .etcdLock ? Status(.unknown, status.message, reason: status.reason) : status
+    }
 
     /// To etcd's clients a certificate without a user lacks permission, and an unknown token is a reason to sign in again.
     func status(of failure: Failure, hasToken: Bool) -> Status {
-        status(of: self != .native && !hasToken && failure == AuthRefusal.unknownCaller.failure ? AuthRefusal.denied.failure : failure)
+        status(of: self != .native && !hasToken && failure.reason == .unknownCaller ? AuthRefusal.denied.failure : failure)
     }
 }
 

@@ -1,3 +1,4 @@
+import Base
 import GRPC
 import Keyspace
 import Wire
@@ -5,22 +6,11 @@ import Wire
 extension Status {
     /// The same in etcd's words, where it has some.
     public init(etcd failure: Failure) {
-        switch failure {
-        case .noLeader, .notLeader: self = EtcdStatus.noLeader
-        // Another member can serve these. At "no leader", etcd's Go client would end its watches for good.
-        case .removed, .unjudged: self = EtcdStatus.noConnection
-        case .behind: self = EtcdStatus.timedOut
-        case .tooManyWaiting, .overQuota, .tooManyAttempts: self = EtcdStatus.tooManyRequests
-        case _ where failure.isOutOfSpace: self = EtcdStatus.noSpace
-        case .tooManyOperations: self = Status(.invalidArgument, Wire.Etcd.Objection.tooManyOperations.rawValue)
-        case .tooLarge, .overRequestSize: self = EtcdStatus.requestTooLarge
-        // A compaction that the leader refuses.
-        case _ where failure.code == .outOfRange: self = EtcdStatus.futureRevision
-        case .stopping: self = EtcdStatus.stopped
-        case _ where failure.code == .unknown: self = EtcdStatus.leaderFailed
-        default: self = AuthRefusal.allCases.first { $0.failure == failure }.map { Status(etcd: $0) } ?? Status(failure)
-        }
+        self = Self.etcdStatus(of: failure) ?? Status(failure)
+        reason = failure.reason
     }
+
+    public init(etcd refusal: AuthRefusal) { self.init(etcd: refusal.failure) }
 
     public init(etcd failure: OperationFailure) {
         switch failure.reason {
@@ -35,37 +25,47 @@ extension Status {
         default: self.init(failure.refusal(inTransaction: false))
         }
     }
-}
 
-extension Status {
-    public init(etcd refusal: AuthRefusal) {
-        self =
-            switch refusal {
-            case .anonymous, .emptyUser: Status(.invalidArgument, "etcdserver: user name is empty")
-            case .unknownCaller: Status(.unauthenticated, "etcdserver: invalid auth token")
-            case .denied: Status(.permissionDenied, "etcdserver: permission denied")
-            case .wrongPassword: Status(.invalidArgument, "etcdserver: authentication failed, invalid user ID or password")
-            case .isOff: Status(.failedPrecondition, "etcdserver: authentication is not enabled")
-            case .noRootUser: Status(.failedPrecondition, "etcdserver: root user does not exist")
-            case .noRootRole: Status(.failedPrecondition, "etcdserver: root user does not have root role")
-            case .needsRoot, .emptyRange: Status(.invalidArgument, "etcdserver: invalid auth management")
-            case .userExists: Status(.failedPrecondition, "etcdserver: user name already exists")
-            case .userMissing: Status(.failedPrecondition, "etcdserver: user name not found")
-            case .emptyRole: Status(.invalidArgument, "etcdserver: role name is empty")
-            case .roleExists: Status(.failedPrecondition, "etcdserver: role name already exists")
-            case .roleMissing: Status(.failedPrecondition, "etcdserver: role name not found")
-            case .roleNotGranted: Status(.failedPrecondition, "etcdserver: role is not granted to the user")
-            case .permissionNotGranted: Status(.failedPrecondition, "etcdserver: permission is not granted to the role")
-            case .stranger, .tooMuch, .tooIntricate: Status(refusal.failure)
-            }
+    private static func etcdStatus(of failure: Failure) -> Status? {
+        switch failure.reason {
+        case .noLeader, .notLeader: EtcdStatus.noLeader
+        // Another member can serve these. At "no leader", etcd's Go client would end its watches for good.
+        case .removed, .unjudged: EtcdStatus.noConnection
+        case .behind: EtcdStatus.timedOut
+        case .stopping: EtcdStatus.stopped
+        case .tooManyWaiting, .rateLimited, .tooManySignIns: EtcdStatus.tooManyRequests
+        case .diskFull, .noSpace: EtcdStatus.noSpace
+        case .tooManyOperations: Status(.invalidArgument, Wire.Etcd.Objection.tooManyOperations.rawValue)
+        case .requestTooLarge: EtcdStatus.requestTooLarge
+        case .anonymous, .emptyUser: Status(.invalidArgument, "etcdserver: user name is empty")
+        case .unknownCaller: Status(.unauthenticated, "etcdserver: invalid auth token")
+        case .denied: Status(.permissionDenied, "etcdserver: permission denied")
+        case .wrongPassword: Status(.invalidArgument, "etcdserver: authentication failed, invalid user ID or password")
+        case .authIsOff: Status(.failedPrecondition, "etcdserver: authentication is not enabled")
+        case .noRootUser: Status(.failedPrecondition, "etcdserver: root user does not exist")
+        case .noRootRole: Status(.failedPrecondition, "etcdserver: root user does not have root role")
+        case .needsRoot, .emptyRange: Status(.invalidArgument, "etcdserver: invalid auth management")
+        case .userExists: Status(.failedPrecondition, "etcdserver: user name already exists")
+        case .userMissing: Status(.failedPrecondition, "etcdserver: user name not found")
+        case .emptyRole: Status(.invalidArgument, "etcdserver: role name is empty")
+        case .roleExists: Status(.failedPrecondition, "etcdserver: role name already exists")
+        case .roleMissing: Status(.failedPrecondition, "etcdserver: role name not found")
+        case .roleNotGranted: Status(.failedPrecondition, "etcdserver: role is not granted to the user")
+        case .permissionNotGranted: Status(.failedPrecondition, "etcdserver: permission is not granted to the role")
+        // A compaction that the leader refuses.
+        case _ where failure.code == .outOfRange: EtcdStatus.futureRevision
+        default: failure.code == .unknown ? EtcdStatus.leaderFailed : nil
+        }
     }
 
-    /// The code that the audit trail and the metrics count: etcd has INVALID_ARGUMENT for a caller without a name, and for a wrong password.
+    /// The code that the audit trail and the metrics count. etcd has INVALID_ARGUMENT for a caller without a name and for a wrong password,
+    /// and its locks and elections give their errors no code.
     public var countedCode: StatusCode {
-        // Locks and elections give their errors no code.
-        if code == .unknown, message == Status(etcd: AuthRefusal.denied).message { return .permissionDenied }
-        return code == .invalidArgument && [AuthRefusal.anonymous, .wrongPassword].contains { Status(etcd: $0) == self }
-            ? .unauthenticated : code
+        switch (code, reason) {
+        case (.unknown, .denied): .permissionDenied
+        case (.invalidArgument, .anonymous), (.invalidArgument, .wrongPassword): .unauthenticated
+        default: code
+        }
     }
 
     /// Why a watch is canceled, as grpc-go prints an error: etcd's client compares the text before it signs in again.

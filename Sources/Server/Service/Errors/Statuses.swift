@@ -1,4 +1,5 @@
 import Admission
+import Base
 import GRPC
 import Keyspace
 import Wire
@@ -6,7 +7,7 @@ import Wire
 extension Status {
     /// The contract's error table: the numbers are the same on both sides.
     public init(_ failure: Failure) {
-        self.init(StatusCode(rawValue: failure.code.rawValue) ?? .unknown, failure.message)
+        self.init(StatusCode(rawValue: failure.code.rawValue) ?? .unknown, failure.message, reason: failure.reason)
     }
 }
 
@@ -52,5 +53,5 @@ extension GRPCServer {
 
 extension Ledger {
     /// The error for a request that found `account` full.
-    public func refusal(_ account: Account) -> Failure { Failure(.resourceExhausted, explainRefusal(account)) }
+    public func refusal(_ account: Account) -> Failure { Failure(.resourceExhausted, explainRefusal(account), reason: .atLimit) }
 }

@@ -173,7 +173,8 @@ public final class Gate {
 
 extension Failure {
     // The gate does not know whether a request repeats one that was applied.
-    public static let overQuota = Failure(.resourceExhausted, "this user asks more than its quota allows: slow down", notApplied: false)
-    static let unjudged = Failure(.unavailable, "this member cannot find out who you are without a leader: ask another")
-    public static let tooManyAttempts = Failure(.resourceExhausted, "too many attempts to sign in: wait a second")
+    public static let overQuota = Failure(
+        .resourceExhausted, "this user asks more than its quota allows: slow down", notApplied: false, reason: .rateLimited)
+    static let unjudged = Failure(.unavailable, "this member cannot find out who you are without a leader: ask another", reason: .unjudged)
+    public static let tooManyAttempts = Failure(.resourceExhausted, "too many attempts to sign in: wait a second", reason: .tooManySignIns)
 }

@@ -291,7 +291,7 @@ extension EtcdReturn {
         do throws(ClientError) {
             try await write(changes, deleting: ranges)
         } catch {
-            guard case .rejected(let status) = error.kind, status.message.contains("requested lease not found") else {
+            guard case .rejected(let status) = error.kind, status.isEtcdError("requested lease not found") else {
                 throw Self.failure(error, writing: changes)
             }
             // It has ended in etcd, and the store still has it.

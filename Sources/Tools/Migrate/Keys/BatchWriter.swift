@@ -117,14 +117,6 @@ final class BatchWriter {
     }
 }
 
-extension ClientError {
-    /// A user's rate limit shares its status code with the size limits and the store's quota.
-    var isRateLimit: Bool {
-        guard case .rejected(let status) = kind else { return false }
-        return status.code == .resourceExhausted && status.message.contains("slow down")
-    }
-}
-
 extension Failure {
     init(_ error: ClientError, writing record: ImportRecord) {
         // Other batches may have been applied, so the message must not claim that nothing changed.

@@ -87,7 +87,7 @@ extension World {
     func give(_ result: Answer.Result, toStranger number: Int, of member: SimulatedMember) {
         switch result.members {
         case .success: answer(number, .success(.added))
-        case .failure(.notLeader):
+        case .failure(let failure) where failure.reason == .notLeader:
             let view = member.process?.node.replica.view
             answer(number, .success(.notLeader(view?.leader.flatMap { view?.configuration[$0]?.address } ?? "")))
         case .failure(let failure): answer(number, .success(.late(failure.message)))

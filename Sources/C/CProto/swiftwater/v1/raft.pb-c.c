@@ -3289,7 +3289,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__proposal_outcome__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__proposal_outcome__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__proposal_failure__field_descriptors[3] =
+static const ProtobufCFieldDescriptor swiftwater__v1__proposal_failure__field_descriptors[4] =
 {
   {
     "code",
@@ -3327,16 +3327,29 @@ static const ProtobufCFieldDescriptor swiftwater__v1__proposal_failure__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reason",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ProposalFailure, reason),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__proposal_failure__field_indices_by_name[] = {
   0,   /* field[0] = code */
   1,   /* field[1] = message */
   2,   /* field[2] = not_applied */
+  3,   /* field[3] = reason */
 };
 static const ProtobufCIntRange swiftwater__v1__proposal_failure__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__proposal_failure__descriptor =
 {
@@ -3346,7 +3359,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__proposal_failure__descriptor =
   "Swiftwater__V1__ProposalFailure",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__ProposalFailure),
-  3,
+  4,
   swiftwater__v1__proposal_failure__field_descriptors,
   swiftwater__v1__proposal_failure__field_indices_by_name,
   1,  swiftwater__v1__proposal_failure__number_ranges,

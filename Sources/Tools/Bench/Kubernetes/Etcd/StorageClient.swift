@@ -129,8 +129,8 @@ final class StorageClient {
     private static func isRefusal(_ status: Status) -> Bool {
         switch status.code {
         case .invalidArgument, .permissionDenied, .unauthenticated, .unimplemented, .outOfRange, .notFound, .dataLoss: true
-        case .failedPrecondition: !status.message.contains("learner")
-        default: status == EtcdStatus.noSpace || status.message.contains("larger than max")
+        case .failedPrecondition: !status.isEtcdError("learner")
+        default: status.isEtcdError("database space exceeded", "larger than max")
         }
     }
 

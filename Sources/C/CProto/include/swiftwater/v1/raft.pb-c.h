@@ -597,10 +597,14 @@ struct  Swiftwater__V1__ProposalFailure
    * Certainly not applied, now or ever: the trailer `swiftwater-not-applied: 1`.
    */
   protobuf_c_boolean not_applied;
+  /*
+   * The trailer `swiftwater-reason`. Empty if the code says all, and from older releases. Treat an unknown name as no reason.
+   */
+  ProtobufCBinaryData reason;
 };
 #define SWIFTWATER__V1__PROPOSAL_FAILURE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__proposal_failure__descriptor) \
-    , 0, {0,NULL}, 0 }
+    , 0, {0,NULL}, 0, {0,NULL} }
 
 
 struct  Swiftwater__V1__ReadIndexRequest
