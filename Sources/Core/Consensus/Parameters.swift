@@ -16,6 +16,9 @@ public struct Parameters: Sendable, Equatable {
     /// or stands still, and must be longer than a busy machine makes a healthy leader wait.
     public var electionTimeout: ClosedRange<Interval> = .milliseconds(500) ... .milliseconds(1000)
 
+    /// Replaces a longer `electionTimeout` when a member starts without ever having seen a term: it has no leader to wait for.
+    public var firstElectionTimeout: ClosedRange<Interval> = .milliseconds(500) ... .milliseconds(1000)
+
     /// How long a follower waits at most before it asks for votes when the leader's connection to it has ended. When that comes
     /// to nothing it asks again after this time, then after twice that, up to an election timeout.
     public var campaignPause: Interval = .milliseconds(25)

@@ -11,6 +11,13 @@ extension Raft {
         mayOversleep = true
     }
 
+    /// If a leader exists after all, an early pre-vote does not disturb it (9.6).
+    mutating func startElectionTimer() {
+        let (first, usual) = (parameters.firstElectionTimeout, parameters.electionTimeout)
+        electionDeadline = now + draw(from: term == 0 && first.lowerBound < usual.lowerBound ? first : usual)
+        mayOversleep = true
+    }
+
     /// A campaign came to nothing, or may. To ask for pre-votes again changes nothing (9.6), so that follows soon; each pause is
     /// twice the one before, up to an election timeout.
     private mutating func pauseBeforeNextCampaign() {

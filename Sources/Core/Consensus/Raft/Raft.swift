@@ -119,7 +119,7 @@ public struct Raft: ~Copyable {
         precondition(commitIndex <= log.lastIndex, "the state machine is ahead of the log")
         isRemoved = isRemovalCommitted(after: Array(restored.configurations[..<settled]))
         following.startTerm(committed: commitIndex)
-        resetElectionTimer()
+        startElectionTimer()
         // Nobody else could lead: there is nothing to wait for.
         if electorate.voters == [id] { electionDeadline = now }
         do { try checkState() } catch { broke(error) }
