@@ -47,9 +47,9 @@ def programs(directory: Path | None) -> Path:
     if directory is None:
         note("building (the first time takes some minutes)")
         subprocess.run([ROOT / "scripts/setup", "build"], check=True)
-        for product in ("swiftwaterd", "swiftwater"):
-            subprocess.run(["swift", "build", "-c", "release", "--product", product], cwd=ROOT, stdout=sys.stderr, check=True)
-        directory = ROOT / ".build/release"
+        # Without testing enabled, like the packages.
+        subprocess.run(["swift", "build", "-c", "release", "--scratch-path", ".build-bench"], cwd=ROOT, stdout=sys.stderr, check=True)
+        directory = ROOT / ".build-bench/release"
     for name in ("swiftwaterd", "swiftwater"):
         if not os.access(directory / name, os.X_OK):
             raise Failure(f"no {name} in {directory}; omit --programs to build it")

@@ -21,7 +21,7 @@ LANES = {Stage.USUAL: 4, Stage.HEAVY: 1, Stage.SWIFT: 3, Stage.IDLE: 2, Stage.LA
 
 
 def listing() -> str:
-    rows = plan.groups() | {"python": ["(the suites of the folders above that CI runs)"], "Swift": [*plan.TARGETS, "(or one of their files)"]}
+    rows = plan.groups() | {"python": ["(those of the folders above that CI runs)"], "Swift": [*plan.TARGETS, "(or one of their files)"]}
     return "\n".join(textwrap.fill(f"{group:12}{' '.join(names)}", 100, subsequent_indent=" " * 12) for group, names in rows.items())
 
 
