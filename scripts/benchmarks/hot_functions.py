@@ -66,5 +66,5 @@ def run(rig: Rig, options: Namespace) -> object:
     names = list(dict.fromkeys(names))
     options.output.write_text("# Written by scripts/hot-functions. The linker skips names that no longer exist.\n"
                               + "".join(f"{name}\n" for name in names))
-    print(f"{options.output}: {len(names)} functions; remove .build/release/swiftwaterd to link it again")
+    print(f"{options.output}: {len(names)} functions; remove swiftwaterd from the build directory to link it again")
     return names

@@ -101,8 +101,9 @@ def swift_phase(name: str, build: Build, timeout: float) -> Phase:
     pattern = rf"^({'|'.join(targets)})\." if name in SWIFT or name in TARGETS else rf"/{name}\.swift:"
     # Not through `swift test`, which locks the build directory: two phases could not run at once.
     command = [f"{build.directory}/swiftwaterPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern]
-    # Tests that use sockets count the process's descriptors and threads.
-    return Phase(name, command if set(targets) <= set(PURE) else [*command, "--no-parallel"], Stage.SWIFT, timeout=timeout)
+    # In-process tests that use sockets share the process's descriptors. ClusterTests run in two serialized halves.
+    is_parallel = set(targets) <= {*PURE, "ClusterTests"}
+    return Phase(name, command if is_parallel else [*command, "--no-parallel"], Stage.SWIFT, timeout=timeout)
 
 
 def extra_phase(name: str, programs: Path, timeout: float) -> Phase:
