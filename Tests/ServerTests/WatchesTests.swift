@@ -44,6 +44,18 @@ import Watch
         #expect(call.fake.messages == ["a", "b", "c", "d"])
     }
 
+    @Test("A watch that ends in the turn of its changes is told no progress beyond what it was sent")
+    func lastProgress() async throws {
+        let rig = try await Rig()
+        rig.set("a")
+        rig.store.endStreams(.removed)
+        let call = rig.call()
+        var heard: [WatchNews] = []
+        rig.store.watch(call, WatchRequest(.prefix("")), from: 2) { if !call.isClosed { heard.append($0.news) } }
+        rig.settle()
+        #expect(call.isClosed && heard.first?.changes.map(\.key) == ["a"])
+    }
+
     @Test("The first clients of a new cluster get a watch and a revision")
     func founding() async throws {
         let rig = try await Rig(isFounded: false)

@@ -43,8 +43,10 @@ struct WatcherTests {
     ]
 
     /// What is wrong with these messages for somebody who watches from revision 2 on.
-    private func complaint(_ messages: (revision: UInt64, changes: [KeyChange])..., of keys: KeyRange = .prefix("")) -> String? {
-        var watcher = Watcher(WatchRequest(keys, wantsBefore: true))
+    private func complaint(_ messages: (revision: UInt64, changes: [KeyChange])..., of keys: KeyRange = .prefix(""), isWhole: Bool = false)
+        -> String?
+    {
+        var watcher = Watcher(WatchRequest(keys, wantsBefore: true, isWhole: isWhole))
         watcher.begin(at: 2, Self.chronicle)
         for message in messages {
             let news = WatchNews(watchers: [1], revision: message.revision, changes: message.changes)
@@ -73,6 +75,7 @@ struct WatcherTests {
         #expect(complaint((5, Array(all[..<4]) + [Self.change("a", 5, before: 2, isGone: true)])) != nil, "another value before")
         #expect(complaint((5, Array(all[..<4]) + [Self.change("a", 5, before: 4)])) != nil, "not deleted")
         #expect(complaint((5, all), (3, [])) != nil, "back in time")
+        #expect(complaint((3, Array(all[..<3])), (5, Array(all[3...])), isWhole: true) != nil, "a part of a revision")
     }
 
     /// Seconds of the run, in nanoseconds.

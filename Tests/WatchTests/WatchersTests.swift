@@ -217,6 +217,22 @@ struct WatchersTests {
         #expect(hall.news.count(where: \.isCommon) == 2)
     }
 
+    @Test("The common progress does not pass the changes of a watcher whose start revision has just been reached")
+    func commonProgressOfEarlyWatcher() throws {
+        var (hall, limits) = (try Hall(), WatchLimits())
+        limits.messagesPerTurn = 1
+        hall.watchers = Watchers(limits)
+        hall.turn(.begin(1, Self.all, from: 3), .begin(2, Self.all, from: 3))
+        try hall.set("a")
+        try hall.set("b")
+        // This turn only empties the outbox.
+        hall.turn(.progress(of: [1]))
+        #expect(hall.keys(1).isEmpty && !hall.news.contains(where: \.isCommon))
+        hall.settle()
+        hall.turn(.progress(of: [1]))
+        #expect(hall.keys(1) == ["b"] && hall.last(1) == WatchNews(watchers: [1], revision: 3, isCommon: true))
+    }
+
     @Test("Whoever asks for what is compacted hears from where on it can be had, and then nothing")
     func compacted() throws {
         var hall = try Hall()

@@ -9,7 +9,7 @@ struct EtcdWatchTests {
     func sharedEvents() {
         let codec = Wire.Codec()
         let entry = KeyEntry(key: "pod", value: .data("running"), created: 2, modified: 3, version: 2, lease: 0)
-        let events = codec.encodeEtcdEvents([KeyChange(key: "pod", revision: 3, now: entry)], partBytes: .max)
+        let events = [codec.encodeEtcdEvents([KeyChange(key: "pod", revision: 3, now: entry)])]
         let header = Wire.Etcd.Header(cluster: ClusterID(.max), member: MemberID(.max), revision: 1 << 62, term: Term(.max))
         let heads = [Int64.max, 1, 2].map { Wire.Etcd.WatchResponse(header, id: $0) }
         let responses = heads.map { codec.encode($0, events: events) }

@@ -8,9 +8,7 @@ import Wire
 final class EtcdKV {
     private let store: Store
     private let codec: Wire.Codec
-    /// The newest revision that a client was told of its write, and the newest that one has compacted.
-    private var toldRevision: UInt64 = 0
-    private var toldCompaction: UInt64 = 0
+    private var ownWrites = OwnWrites()
 
     init(_ store: Store) { (self.store, codec) = (store, store.codec) }
 
@@ -41,8 +39,7 @@ final class EtcdKV {
         services.unary("/etcdserverpb.KV/Compact") { [self] call, message throws(Wire.DecodeFailure) in
             guard let revision = UInt64(exactly: try codec.decodeEtcdCompaction(message)) else { return call.fail(EtcdStatus.compacted) }
             store.compact(call, to: revision, isOnce: true) { [self] revision, compacted in
-                toldCompaction = max(toldCompaction, compacted)
-                call.reply(codec.encodeEtcd(tell(call, of: revision)))
+                call.reply(codec.encodeEtcd(tell(call, of: revision, compacted: compacted)))
             }
         }
     }
@@ -60,14 +57,13 @@ final class EtcdKV {
     }
 
     /// The header of a write's response.
-    func tell(_ call: Call, of revision: UInt64) -> Wire.Etcd.Header {
-        toldRevision = max(toldRevision, revision)
+    func tell(_ call: Call, of revision: UInt64, compacted: UInt64 = 0) -> Wire.Etcd.Header {
+        ownWrites.note(revision: revision, compacted: compacted)
         return call.header(revision)
     }
 
-    /// A client finds what it has written or compacted at the same member, though the leader has applied it first.
     private func needed(_ freshness: Freshness) -> Freshness {
-        freshness == .local && (store.revision < toldRevision || store.compactedRevision < toldCompaction) ? .linearizable : freshness
+        ownWrites.freshness(for: freshness, revision: store.revision, compacted: store.compactedRevision)
     }
 
     private func reply(to call: Call, _ outcome: Outcome) {

@@ -2,6 +2,7 @@ import Base
 import GRPC
 import Keyspace
 import Server
+import Watch
 import Wire
 
 // etcd's Lock and Election services (proto/etcd/lock.proto and election.proto).

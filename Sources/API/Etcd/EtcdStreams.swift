@@ -56,13 +56,13 @@ final class EtcdStreams {
     private func check() {
         if store.cluster.hasLostLeader { for call in needingLeader.values { call.fail(leaderlessStatus) } }
         // A response that has begun cannot be withdrawn, so the whole stream ends. Its client resumes, and learns of the compaction.
-        for stream in watching.values where stream.output.holdsReader(where: store.watches.hasOutgrown) {
+        for stream in watching.values where stream.output.backlog.holdsReader(where: store.watches.hasOutgrown) {
             stream.call.fail(Status(.unavailable, "a large revision was compacted before this watcher had read it"))
         }
     }
 
     private func requestDueProgress() {
-        let due = watching.values.flatMap { $0.watches.values.lazy.filter(\.isProgressDue).map(\.listener) }
+        let due = watching.values.flatMap { $0.watches.values.lazy.filter(\.isProgressDue).map(\.feed.id) }
         if !due.isEmpty { store.watches.tell(.report(to: due)) }
     }
 }

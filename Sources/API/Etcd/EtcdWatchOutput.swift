@@ -1,74 +1,68 @@
 import Base
-import DequeModule
 import GRPC
 import Keyspace
 import Server
+import Watch
 import Wire
 
-/// Keeps the responses of one Watch stream in order. Nothing may come between the parts of a large response, so later ones wait here.
+/// Encodes and sends the responses of one Watch stream, in the order of its `WatchBacklog`.
 ///
 /// Confined to the member's loop.
 final class EtcdWatchOutput {
-    private enum Response {
-        case encoded(Bytes)
-        indirect case large(LargeWatchResponse)
-
-        var bytes: Int {
-            switch self {
-            case .encoded(let message): 64 + message.count
-            case .large(let response): 512 + response.start.ownBytes
-            }
-        }
-    }
+    static let limits = WatchLimits()
+    /// etcd sends no longer message either.
+    private static let longestMessage = Int(Int32.max)
 
     private let call: any Exchange
-    private var backlog = Deque<Response>()
-    private var backlogBytes = 0
+    private(set) var backlog = WatchBacklog<Wire.Etcd.WatchResponse, Bytes>(limits) {
+        didSet { if backlog.bytes != counted { call.countUnsent(backlog.bytes - exchange(&counted, with: backlog.bytes)) } }
+    }
+    private var counted = 0
+    /// The events of the large response that is being measured.
+    private var measuredBytes = 0
 
     init(_ call: any Exchange) { self.call = call }
 
-    var hasBacklog: Bool { !backlog.isEmpty }
     /// Whether another large response may be queued. It takes little memory until it is sent.
-    var takesLarge: Bool { backlogBytes < ServerCall.writableLimit }
-    var isWritable: Bool { hasBacklog ? takesLarge : call.isWritable }
+    var takesLarge: Bool { backlog.bytes < ServerCall.writableLimit }
+    var isWritable: Bool { backlog.isEmpty ? call.isWritable : takesLarge }
 
     func hasRoom(forBytes bytes: @autoclosure () -> Int) -> Bool {
-        hasBacklog ? backlogBytes + bytes() < ServerCall.writableLimit : call.isWritable && call.hasRoom(forBytes: bytes())
+        backlog.isEmpty ? call.isWritable && call.hasRoom(forBytes: bytes()) : backlog.bytes + bytes() < ServerCall.writableLimit
     }
 
-    func holdsReader(where test: (RevisionReader) -> Bool) -> Bool {
-        backlog.contains { if case .large(let response) = $0 { test(response.start) } else { false } }
+    func send(_ message: Bytes) { if !backlog.holdsBack(message, bytes: message.count) { call.send(message) } }
+
+    func send(_ reader: RevisionReader, for watch: EtcdWatch, head: Wire.Etcd.WatchResponse) {
+        backlog.append(reader, watch.feed.request.form, takesFragments: watch.takesFragments, head: head)
     }
-
-    func send(_ message: Bytes) { if hasBacklog { append(.encoded(message)) } else { call.send(message) } }
-
-    func send(_ response: LargeWatchResponse) { append(.large(response)) }
 
     /// Sends one part of the first large response. After its last part, sends the messages that waited for it.
     func step(_ codec: Wire.Codec) throws(Status) {
-        guard case .large(var response) = backlog.first else { return }
-        let isComplete = try response.step(call, codec)
-        backlog[0] = .large(response)
-        guard isComplete else { return }
-        removeFirst()
-        while case .encoded(let message) = backlog.first {
-            removeFirst()
-            call.send(message)
+        if let (head, part) = backlog.nextPart() { try send(part, head, codec) }
+        while let message = backlog.nextMessage() { call.send(message) }
+    }
+
+    func discard() { backlog.removeAll() }
+
+    private func send(_ part: RevisionPart, _ head: Wire.Etcd.WatchResponse, _ codec: Wire.Codec) throws(Status) {
+        let events = codec.encodeEtcdEvents(part.changes[...])
+        switch part.purpose {
+        case .fragment:
+            var head = head
+            head.isFragment = !part.isLast
+            call.send(codec.encode(head, events: [events]))
+        case .measure:
+            measuredBytes += events.count
+            let first = codec.encode(head)
+            guard first.count + measuredBytes <= Self.longestMessage else {
+                let reason = "the events of revision \(part.changes[0].revision) exceed 2 GiB: watch with the fragment option"
+                throw Status(.resourceExhausted, reason)
+            }
+            guard part.isLast else { return }
+            call.beginMessage(length: first.count + exchange(&measuredBytes, with: 0))
+            call.send(part: first)
+        case .piece: call.send(part: events)
         }
-    }
-
-    func discard() { while hasBacklog { removeFirst() } }
-
-    private func append(_ response: Response) {
-        backlog.append(response)
-        backlogBytes += response.bytes
-        call.countUnsent(response.bytes)
-    }
-
-    private func removeFirst() {
-        let bytes = backlog.removeFirst().bytes
-        backlogBytes -= bytes
-        call.countUnsent(-bytes)
-        if backlog.isEmpty { backlog = [] }
     }
 }

@@ -21,10 +21,7 @@ final class EtcdWatchStream {
     /// The client would rather lose the stream than hear from a member that knows no leader.
     let needsLeader: Bool
     private(set) var watches: [Int64: EtcdWatch] = [:]
-    /// Watches that had something to tell while the client did not read.
-    var paused = Line<EtcdWatch>()
-    /// A watch has begun since the client last asked for the common progress: the question does not know of it.
-    var isGrowing = false
+    var state = WatchStream()
     /// What the client has said, and is not obeyed yet.
     private var requests = Deque<Wire.Etcd.WatchRequest>()
     /// What they have taken since there were none.
@@ -38,8 +35,6 @@ final class EtcdWatchStream {
 
     private var store: Store { call.store }
     private var exchange: any Exchange { call.exchange }
-    /// Those that still hear something.
-    private var live: [EtcdWatch] { watches.values.filter { !$0.isCompacted } }
 
     init(_ call: Call, progressInterval: Interval) {
         (self.call, self.progressInterval, output, needsLeader) = (call, progressInterval, EtcdWatchOutput(call.exchange), call.needsLeader)
@@ -87,11 +82,8 @@ final class EtcdWatchStream {
         switch request {
         case .create(let wanted): create(wanted, at: revision)
         case .cancel(let id): if let watch = watches[id] { cancel(watch, at: revision) }
-        // etcd does not answer while a watch is compacted or has yet to start: the answer would speak for that watch too.
-        case .progress where watches.values.contains(where: { $0.start > revision || $0.isCompacted }): break
         case .progress:
-            isGrowing = false
-            store.watches.tell(.progress(of: live.map(\.listener)))
+            if let question = state.askProgress(of: watches.values.lazy.map(\.feed), present: revision) { store.watches.tell(question) }
         case .unknown: break
         }
     }
@@ -108,13 +100,12 @@ final class EtcdWatchStream {
         guard store.gate.countRequest(on: call) == nil else { return refuse(EtcdStatus.tooManyRequests.message) }
         guard wanted.id == 0 || watches[wanted.id] == nil else { return refuse("mvcc: duplicate watch ID provided on the WatchStream") }
         guard store.featureLevel >= .history else { return refuse(Failure.pastUnknown.message) }
-        let watch = EtcdWatch(self, id: wanted.id == 0 ? freeID() : wanted.id, keys, wanted, at: revision)
+        let watch = EtcdWatch(self, id: wanted.id == 0 ? freeID() : wanted.id, keys, wanted)
         guard let listener = try? store.watches.add(watch, to: keys, for: call.flow) else {
             return refuse(EtcdStatus.tooManyRequests.message)
         }
-        (watch.listener, watches[watch.id], response.id) = (listener, watch, watch.id)
-        // Every store begins at revision 1: no change is older than 2.
-        watch.begin(from: wanted.from == 0 ? revision + 1 : UInt64(max(wanted.from, 2)))
+        (watch.feed.id, watches[watch.id], response.id) = (listener, watch, watch.id)
+        store.watches.tell(state.begin(&watch.feed, present: revision, now: Loop.now))
     }
 
     /// The smallest that is free, and was not given before.
@@ -126,13 +117,12 @@ final class EtcdWatchStream {
 
     /// `compacted`: what it wants to hear of is compacted, and this the earliest revision that can be watched.
     func cancel(_ watch: EtcdWatch, at revision: UInt64, compacted: UInt64 = 0, reason: String = "") {
-        watch.isCompacted = compacted > 0
-        if !watch.isCompacted {
+        if compacted == 0 {
             watches[watch.id] = nil
             // A dictionary keeps its largest capacity, and no limit counts that.
             if watches.count < watches.capacity / 8 { watches = Dictionary(uniqueKeysWithValues: watches.lazy.map { ($0, $1) }) }
-            _ = paused.remove(watch.id)
-            store.watches.remove(watch.listener)
+            state.cancel(watch.feed.id)
+            store.watches.remove(watch.feed.id)
         }
         var response = Wire.Etcd.WatchResponse(call.header(revision), id: watch.id)
         (response.isCanceled, response.compacted, response.reason) = (true, compacted, reason)
@@ -145,14 +135,14 @@ final class EtcdWatchStream {
     func advance() {
         guard !call.isClosed else { return }
         // jetcd closes a watcher this way, and never cancels the stream.
-        if isHalfClosed, watches.isEmpty, requests.isEmpty, !output.hasBacklog { return call.finish() }
+        if isHalfClosed, watches.isEmpty, requests.isEmpty, output.backlog.isEmpty { return call.finish() }
         if requests.isEmpty, requestBytes > 0 {
             exchange.countUnsent(-requestBytes)
             (requests, requestBytes) = ([], 0)
         }
         // A client that asks faster than it reads, or than it is answered, waits.
         if !requests.isEmpty || !output.isWritable { exchange.holdInput() } else { exchange.resumeInput() }
-        guard exchange.isWritable, !isScheduled, output.hasBacklog || !paused.isEmpty else { return }
+        guard exchange.isWritable, !isScheduled, !output.backlog.isEmpty || state.hasPaused else { return }
         isScheduled = true
         if exchange.hasRoom { call.postpone(step) } else { exchange.whenRoom { [self] in call.postpone(step) } }
     }
@@ -163,7 +153,7 @@ final class EtcdWatchStream {
         if exchange.hasRoom {
             do { try output.step(call.codec) } catch { return call.fail(error) }
         }
-        if !output.hasBacklog { for watch in Swift.exchange(&paused, with: Line()).all { watch.resume() } }
+        if output.backlog.isEmpty { state.resume().forEach(store.watches.tell) }
         advance()
     }
 
@@ -175,14 +165,14 @@ final class EtcdWatchStream {
     /// sends no progress unasked, and neither does a store that still has all its history.
     func sayFarewell() {
         let mayBeTrimmed = store.compactedRevision > 1 || store.historyStatus.limits.ageMs > 0
-        for watch in live where mayBeTrimmed || watch.wantsProgress { watch.sendLastProgress() }
+        for watch in watches.values where mayBeTrimmed || watch.feed.progressInterval != nil { watch.sendLastProgress() }
         call.finish(EtcdStatus.stopped)
     }
 
     private func drop() {
         output.discard()
-        let listeners = watches.values.map(\.listener)
-        (watches, paused) = ([:], Line())
+        let listeners = watches.values.map(\.feed.id)
+        (watches, state) = ([:], WatchStream())
         for first in stride(from: 0, to: listeners.count, by: 1_000) {
             call.postpone { [store] in listeners[first...].prefix(1_000).forEach(store.watches.remove) }
         }

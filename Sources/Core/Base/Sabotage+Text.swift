@@ -16,11 +16,11 @@ extension Sabotage {
         case .learnerRefusesVotes: 12
         case .removedLeaderCountsItself, .removedLeaderStays: 13
         case .readBeforeNoop: 14
-        case .readWithoutRound, .readPassesLongEntry, .readNumberReused: 15
+        case .readWithoutRound, .readPassesLongEntry, .readNumberReused, .ownWriteUnseen: 15
         case .leaseOnArrival, .leaseOutlivesTransfer, .promiseForgotten, .leaseUnasked, .ownSilence: 16
         case .singleNotDurable: 17
         case .lateCompletion: 19
-        case .olderSnapshotInstalled: 20
+        case .olderSnapshotInstalled, .longEntryUndoesSnapshot: 20
         case .snapshotDropsLog, .gapAfterRestart, .uncommittedReplayed: 21
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
@@ -54,7 +54,8 @@ extension Sabotage {
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
         case .olderRevisionInSnapshot, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: 47
         case .firstComeFirstServed, .watchersNotByClient: 48
-        case .noReservedShare: 49
+        case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
+        case .noReservedShare, .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten: 49
         }
     }
 
@@ -175,6 +176,16 @@ extension Sabotage {
         case .busyWatcherSkips: "a slow watcher skips ahead to the current revision"
         case .progressOvertakes: "a watcher gets a progress notification ahead of undelivered changes"
         case .futureWatchGoesBack: "a watch from a future revision delivers earlier changes"
+        case .revisionSplit: "a watcher that wants revisions whole gets the part that one turn has read"
+        case .resumeSkipsChanges: "a paused watch resumes at the last revision that found no room, not at the first"
+        case .progressPassesPaused: "a progress request is answered although a watch of its stream has just paused or begun"
+        case .progressPassesLarge: "a progress notification does not wait for a large response on its stream"
+        case .fragmentsEndEarly: "the last but one fragment of a revision says that it is the last"
+        case .lockWithoutKey: "a waiter gets a lock although its lease has ended"
+        case .lockOrderedByWrite: "a lock's queue is ordered by each key's last write, so a repeated call loses its place"
+        case .lockWaiterForgotten: "a waiter for a lock stops watching when its member loses the leader"
+        case .longEntryUndoesSnapshot: "a long entry's copy replaces a newer store that a snapshot has brought meanwhile"
+        case .ownWriteUnseen: "a follower reads locally before it has applied a write that it acknowledged"
         case .leaseTimeNotRenewed: "a new leader does not reset lease timers"
         case .keepAliveUnconfirmed: "a leader keeps leases alive without asking whether it still leads"
         case .oldLeaderEndsLeases: "a former leader keeps tracking leases and asks the new leader to expire them"
@@ -258,6 +269,8 @@ extension Sabotage {
         case .olderRevisionInSnapshot: "etcd, issues 13766, 14685 and 17780"
         case .fullDiskCompacts: "etcd, issue 18667"
         case .uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: "Swiftwater itself"
+        case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
+        case .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"
         }
     }

@@ -73,6 +73,8 @@ public struct WatchNews: Sendable, Equatable {
 }
 
 extension WatchNews {
+    public var changeBytes: Int { changes.reduce(0) { $0 + $1.size } }
+
     /// Tells one watcher that it has all its changes through `revision`.
     public init(progress revision: UInt64, of id: WatchID) { self.init(watchers: [id], revision: revision) }
 }

@@ -109,7 +109,7 @@ struct WatchRights: Sendable {
 
     /// Held news is encoded for each watch. A turn's work covers as many messages as the outbox sends in a turn.
     private func workToTell(_ news: WatchNews) -> Int {
-        limits.workPerTurn / limits.messagesPerTurn + news.changes.reduce(0) { $0 + $1.size } / Self.bytesPerWork
+        limits.workPerTurn / limits.messagesPerTurn + news.changeBytes / Self.bytesPerWork
     }
 
     private mutating func forget(_ id: WatchID) {

@@ -65,8 +65,6 @@ struct Watchers: Sendable {
 
     /// One change for all watchers of an audience. With more they hear it one after the other.
     private static let mostFannedBytes = 64 << 20
-    /// Every watcher hears something at least once in two of these.
-    private static let progressInterval = Interval.seconds(5)
     /// A member whose disk hangs keeps its watchers for so long: their clients would come back at once.
     private static let dismissalDelay = Interval.milliseconds(250)
 
@@ -180,7 +178,7 @@ extension Watchers {
     }
 
     private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {
-        if deadline == .never { nextProgress = now + Self.progressInterval }
+        if deadline == .never { nextProgress = now + limits.progressInterval }
         if !places.isEmpty { tellAudiences(keyspace, now, &news) }
         while let wake = wakes.min, wake.revision <= keyspace.revision {
             wakes.removeMin()
@@ -270,10 +268,11 @@ extension Watchers {
 
     /// Turns the changes that audiences have gathered into news. `skipsNext`: leaves out those of the revision after the cursor's.
     private mutating func deliver(to touched: [UInt64], skipsNext: Bool, _ now: Instant, _ news: inout [WatchNews]) {
-        let cursor = cursor
+        let (cursor, limits) = (cursor, limits)
         for place in touched {
             let parted = audiences.update(place) { audience in
-                let cut = skipsNext || audience.request.form.isWhole ? audience.changes.firstIndex { $0.revision > cursor.revision } : nil
+                let isWhole = audience.request.form.isWhole && limits.sabotage != .revisionSplit
+                let cut = skipsNext || isWhole ? audience.changes.firstIndex { $0.revision > cursor.revision } : nil
                 if let cut { audience.changes.removeSubrange(cut...) }
                 if !audience.changes.isEmpty {
                     news.append(WatchNews(watchers: audience.watchers, revision: cursor.revision, changes: audience.changes))
@@ -338,7 +337,7 @@ extension Watchers {
     }
 
     private mutating func tellProgress(_ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {
-        nextProgress = now + Self.progressInterval
+        nextProgress = now + limits.progressInterval
         defer { wasLeaderless = !isFollowing }
         if !isFollowing, wasLeaderless {
             endAudiences(.leaderless, &news)
@@ -350,7 +349,7 @@ extension Watchers {
         if limits.sabotage == .progressOvertakes {
             for id in busy.keys.sorted() { news.append(WatchNews(watchers: [id], revision: cursor.revision)) }
         }
-        for place in audiences.numbers(where: { now - $0.toldAt >= Self.progressInterval }) {
+        for place in audiences.numbers(where: { now - $0.toldAt >= limits.progressInterval }) {
             _ = audiences.update(place) { audience in
                 news.append(WatchNews(watchers: audience.watchers, revision: cursor.revision))
                 audience.toldAt = now
@@ -359,7 +358,9 @@ extension Watchers {
     }
 
     private func answer(_ ids: [WatchID], _ keyspace: borrowing Keyspace, _ news: inout [WatchNews]) {
-        let areUpToDate = ids.allSatisfy { id in places[id] != nil || early.contains(id) }
+        // A turn that only empties the outbox wakes nobody, so an early watcher may have changes by now.
+        let isWakeDue = wakes.min?.revision ?? .max < keyspace.revision
+        let areUpToDate = ids.allSatisfy { id in places[id] != nil || early.contains(id) && !isWakeDue }
         guard let first = ids.first, areUpToDate else { return }
         news.append(WatchNews(watchers: [first], revision: places.isEmpty ? keyspace.revision : cursor.revision, isCommon: true))
     }

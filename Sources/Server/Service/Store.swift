@@ -73,9 +73,10 @@ public final class Store {
         for id in effects.queued { requests.noteQueued(id) }
         cluster.noteLeader()
         spaceAlarm.review()
-        if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }
         for answer in effects.group.answers { requests.give(answer) }
         watches.deliver(effects.group.news)
+        // After the news: a watch that ends is told its progress, which includes this turn's changes.
+        if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }
     }
 
     /// A member that stops, or was removed, says so at once: its clients go on with another.

@@ -56,6 +56,11 @@ struct Chronicle {
     /// The digest of the store as it was at a revision.
     func digest(at revision: UInt64) -> UInt64 { changes[..<place(of: revision + 1)].last?.everything ?? 0 }
 
+    /// The same of some keys.
+    func digest(of keys: KeyRange, at revision: UInt64) -> UInt64 {
+        changes[..<place(of: revision + 1)].reduce(0) { keys.contains($1.key) ? $0 ^ $1.before ^ $1.now : $0 }
+    }
+
     /// The digest of what a key was at a revision; 0 when it did not exist.
     func digest(of key: Bytes, at revision: UInt64) -> UInt64 {
         changes[..<place(of: revision + 1)].last { $0.key == key }?.now ?? 0

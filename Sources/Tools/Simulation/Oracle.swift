@@ -18,6 +18,7 @@ struct Oracle {
     /// By revision, from 1: the index of the entry that made it.
     var indexOfRevision: [Int] = []
     var chronicle = Chronicle()
+    var lockQueue = LockRecord()
     /// By term: who led it.
     var leaders: [UInt64: Int] = [:]
     /// By term and candidate, the members that granted it a vote, or a pre-vote.

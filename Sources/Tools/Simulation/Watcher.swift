@@ -3,27 +3,16 @@ import Keyspace
 import Replica
 import Watch
 
-/// A client that watches keys. As `Client.changes` does, it goes on with another member when it loses one: from the revision after the last
-/// that it was told whole.
+/// Judges what one watch tells its client. As `Client.changes` does, the client goes on with another member when it loses one: from the
+/// revision after the last that it was told whole.
 struct Watcher {
     var request: WatchRequest
-    /// It takes no more for a while after each word.
-    var isSlow = false
     /// The first revision that it has not been told whole; 0: it wants to hear from now on.
     private(set) var next: UInt64 = 0
     /// Where the chronicle has the next change that it may hear of.
     private var place = 0
     /// The keys of a revision that it has heard of, in whatever order.
     private var told: (revision: UInt64, keys: [Bytes]) = (0, [])
-
-    /// The member that it hears; 0: none.
-    var member = 0
-    /// Names its stream. What comes late on an earlier one is not heard.
-    var stream: WatchID = 0
-    var isBusy = false
-    var heardAt: UInt64 = 0
-    /// The largest revision that anybody had seen when it asked for the present.
-    var floor: UInt64 = 0
 
     init(_ request: WatchRequest) { self.request = request }
 
@@ -39,7 +28,7 @@ struct Watcher {
         for change in news.changes {
             var what: String { "\(change.key) at revision \(change.revision)" }
             guard let first = unheard(in: chronicle) else { return "tells of \(what), which is known or never was" }
-            guard change.revision == first.revision, change.revision <= news.revision + 1,
+            guard change.revision == first.revision, change.revision <= news.revision + (request.form.isWhole ? 0 : 1),
                 !(told.revision == change.revision && told.keys.contains(change.key)),
                 let expected = chronicle.change(of: change.key, inRevisionAt: place)
             else { return "tells of \(what), and the next change is \(first.key) at revision \(first.revision)" }
@@ -61,7 +50,7 @@ struct Watcher {
     mutating func unheard(in chronicle: Chronicle) -> Chronicle.Change? {
         while let change = chronicle.next(of: request.keys, &place) {
             let isTold = change.revision < next || change.revision == told.revision && told.keys.contains(change.key)
-            if !isTold { return change }
+            if !isTold, request.form.only == nil || (request.form.only == .delete) == (change.now == 0) { return change }
             place += 1
         }
         return nil

@@ -34,7 +34,7 @@ extension Replica {
         // The wait was no sign that this member lags.
         reads.extendExpiries(core)
         // A leader's snapshot may have overtaken it.
-        guard long.entry.index == core.keyspace.appliedIndex.next else { return }
+        guard long.entry.index == core.keyspace.appliedIndex.next || core.limits.sabotage == .longEntryUndoesSnapshot else { return }
         do { noteApplied(long.entry, try long.commit(to: &core.keyspace), into: &effects) } catch { effects.failure = .unapplicable(error) }
     }
 

@@ -78,22 +78,11 @@ extension Wire.Codec {
         }
     }
 
-    /// The events of an answer, in parts of about `partBytes`: encoded once for all who hear them.
-    public func encodeEtcdEvents(_ changes: [KeyChange], partBytes: Int) -> [Bytes] {
-        var parts: [Bytes] = []
-        var start = 0
-        while start < changes.count {
-            var (end, bytes) = (start, 0)
-            while end < changes.count, bytes < partBytes {
-                bytes += changes[end].size
-                end += 1
-            }
-            let message = arena.make(etcdserverpb__watch_response__init)
-            (message.pointee.n_events, message.pointee.events) = build(changes[start..<end].map { build(event: $0) })
-            parts.append(withExtendedLifetime(changes) { pack(message, headroom: Self.watchHeadBytes) })
-            start = end
-        }
-        return parts
+    /// Events for a response: encoded once for all who hear them.
+    public func encodeEtcdEvents(_ changes: ArraySlice<KeyChange>) -> Bytes {
+        let message = arena.make(etcdserverpb__watch_response__init)
+        (message.pointee.n_events, message.pointee.events) = build(changes.map { build(event: $0) })
+        return withExtendedLifetime(changes) { pack(message, headroom: Self.watchHeadBytes) }
     }
 
     private func build(event change: KeyChange) -> UnsafeMutablePointer<Mvccpb__Event>? {

@@ -11,15 +11,16 @@ final class LockQueue: WatchListener {
     let call: Call
     let prefix: Bytes
     private let user: Caller
-    private var watch: (id: WatchID, request: WatchRequest, then: ([KeyChange]) -> Void)?
+    private var watch: (wait: ChangeWait, then: ([KeyChange]) -> Void)?
 
     init(_ name: Bytes, for call: Call) {
         (self.call, prefix, user) = (call, name.appending("/"), call.store.gate.user(of: call))
         call.whenEnded { self.stopWatching() }
     }
 
-    /// Picks one key of the queue. The version of the store is let go before anybody waits.
-    func look(_ pick: @escaping @Sendable ([KeyEntry]) throws(Status) -> KeyEntry?, then: @escaping (KeyEntry?, UInt64) -> Void) {
+    /// Picks something from all keys of the queue. The version of the store is let go before anybody waits.
+    func look<Picked: Sendable>(_ pick: @escaping @Sendable ([KeyEntry]) throws(Status) -> Picked, then: @escaping (Picked, UInt64) -> Void)
+    {
         let keys = KeyRange.prefix(prefix)
         call.store.read(call, .single(.range(RangeQuery(keys, limit: Self.shortQueue))), .linearizable, mayBeLong: true) {
             [call] outcome, _ in
@@ -37,7 +38,7 @@ final class LockQueue: WatchListener {
 
     /// No campaign writes a list, and to encode one for each observer would hold the loop.
     func findLeader(then: @escaping (KeyEntry?, UInt64) -> Void) {
-        look { queue throws(Status) in
+        look { queue throws(Status) -> KeyEntry? in
             let oldest = queue.min { $0.created < $1.created }
             guard oldest?.value.kind == .list else { return oldest }
             throw Status(.unknown, "election: the oldest key under this name holds a list, not a candidate's value")
@@ -46,30 +47,31 @@ final class LockQueue: WatchListener {
         }
     }
 
-    /// Waits for changes, also while there is no leader. Gives none when the watch ends for another reason, such as a compaction.
+    /// See `ChangeWait`.
     func awaitChanges(of request: WatchRequest, after revision: UInt64, then: @escaping ([KeyChange]) -> Void) {
         guard !call.isClosed, !call.store.isStopping else { return call.fail(.stopping) }
         do {
-            let id = try call.store.watches.add(self, to: request.keys, for: call.flow)
-            watch = (id, request, then)
-            call.store.watches.begin(id, request, from: revision + 1, as: user)
+            let wait = ChangeWait(try call.store.watches.add(self, to: request.keys, for: call.flow), request, by: user, client: call.flow)
+            watch = (wait, then)
+            call.store.watches.tell(wait.begin(after: revision))
         } catch {
             call.fail(error)
         }
     }
 
     func hear(_ shared: SharedNews) {
-        let news = shared.news
-        guard let (id, request, then) = watch, !news.changes.isEmpty || news.ending != nil else { return }
-        if case .forbidden(let refusal) = news.ending { return end(refusal.failure) }
-        if news.ending == .leaderless, !call.store.cluster.lagsByDisk {
-            return call.store.watches.begin(id, request, from: news.revision + 1, as: user)
+        guard let (wait, then) = watch else { return }
+        switch wait.hear(shared.news, lagsByDisk: call.store.cluster.lagsByDisk) {
+        case .wait: break
+        case .tell(let input): call.store.watches.tell(input)
+        case .forbidden(let refusal): end(refusal.failure)
+        case .over(let changes):
+            stopWatching()
+            then(changes)
         }
-        stopWatching()
-        then(news.changes)
     }
 
     func end(_ failure: Failure) { call.fail(failure) }
 
-    private func stopWatching() { if let id = watch.take()?.id { call.store.watches.remove(id) } }
+    private func stopWatching() { if let id = watch.take()?.wait.id { call.store.watches.remove(id) } }
 }

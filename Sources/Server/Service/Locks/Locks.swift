@@ -3,33 +3,25 @@ import Base
 import GRPC
 import Keyspace
 import Replica
+import Watch
 import Wire
 
-/// Locks and elections by etcd's recipe. Each contender has a key under the lock's name, which a lease keeps. The oldest key holds the
-/// lock, and every other one waits for the key before it. An election is a lock whose keys have values.
+/// Locks and elections: see `LockContender`.
 public struct Locks {
-    /// A contender's key.
-    public struct Place: Sendable {
-        public let key: Bytes
-        public let lease: UInt64
-        /// The revision that created the key.
-        public var created: UInt64
-        /// The revision in which this call wrote the key.
-        public let revision: UInt64
-    }
-
     /// Each waiter compares the keys of its queue again and again: 9,000 waiters with 64 KiB kept other writes waiting for 12 s.
     private static let longestName = 1 << 10
     /// Of the lease of a client that names none, as etcd's clients have it.
     private static let sessionMs: UInt64 = 60_000
 
     /// Waits until the caller holds the lock. A nil `value` keeps the value of a key that the lease has already.
-    public func acquire(_ call: Call, _ name: Bytes, lease: UInt64, value: Bytes?, then: @escaping (Place, _ revision: UInt64) -> Void) {
+    public func acquire(
+        _ call: Call, _ name: Bytes, lease: UInt64, value: Bytes?, then: @escaping (LockContender, _ revision: UInt64) -> Void
+    ) {
         guard admit(waiter: call) else { return }
         guard name.count <= Self.longestName else {
             return call.fail(Failure(.invalidArgument, "a lock or election name must be at most \(Self.longestName) bytes"))
         }
-        withLease(lease, for: call) { LockWaiter(LockQueue(name, for: call), then: then).enter(lease: $0, value: value) }
+        withLease(lease, for: call) { LockWaiter(LockQueue(name, for: call), lease: $0, value: value, then: then).enter() }
     }
 
     /// Others wait for this write, so it uses the scheduler's reserved share. `created`: only if that revision created the key.

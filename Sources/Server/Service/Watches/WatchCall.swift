@@ -1,3 +1,4 @@
+import Admission
 import Base
 import GRPC
 import Keyspace
@@ -15,20 +16,20 @@ extension Store {
         guard !isStopping else { return call.fail(.stopping) }
         call.visit?.note("watch \(request.keys.brief)")
         let listener = WatchCall(call, request, send)
-        do { listener.id = try watches.add(listener, to: request.keys, for: call.flow) } catch { return call.fail(error) }
+        do { listener.feed.id = try watches.add(listener, to: request.keys, for: call.flow) } catch { return call.fail(error) }
         call.exchange.countAsIdle()
         call.countAsLongLived()
-        call.exchange.onWritable = { [watches, id = listener.id] in watches.tell(.ready(id)) }
-        call.whenEnded { [watches, id = listener.id] in watches.remove(id) }
+        call.exchange.onWritable = { [watches, id = listener.feed.id] in watches.tell(.ready(id)) }
+        call.whenEnded { [watches, id = listener.feed.id] in watches.remove(id) }
 
-        func begin(from revision: UInt64) {
+        func begin(after revision: UInt64) {
             // Before it reads the history: the time of that would tell how much has changed.
-            gate.check(.read(request.keys), of: call) { [watches] in
-                watches.begin(listener.id, request, from: revision, as: call.caller)
+            gate.check(.read(request.keys), of: call) {
+                listener.begin(after: revision)
                 if !call.isClosed { began() }
             }
         }
-        func start() { if from == 0 { presentRevision(call) { begin(from: $0 + 1) } } else { begin(from: from) } }
+        func start() { if from == 0 { presentRevision(call) { begin(after: $0) } } else { begin(after: from - 1) } }
         // The cluster may be new, or this member may be replaying its log.
         if featureLevel < .history { latestRevision(call) { _ in start() } } else { start() }
     }
@@ -36,55 +37,55 @@ extension Store {
 
 private final class WatchCall: WatchListener {
     private let call: Call
-    private let request: WatchRequest
     private let send: (SharedNews) -> Void
-    var id = WatchID(0)
-    /// The client has only a part of a revision. The history cannot resume there.
-    private var isWithinRevision = false
-    private var isPaused = false
+    private var stream = WatchStream()
+    var feed: WatchFeed
+    private var watches: Watches { call.store.watches }
 
     init(_ call: Call, _ request: WatchRequest, _ send: @escaping (SharedNews) -> Void) {
-        (self.call, self.request, self.send) = (call, request, send)
+        (self.call, self.send, feed) = (call, send, WatchFeed(request, by: call.caller, client: call.flow))
+        feed.progressInterval = .zero
     }
+
+    func begin(after revision: UInt64) { watches.tell(stream.begin(&feed, present: revision, now: .zero)) }
 
     func hear(_ shared: SharedNews) {
-        guard !isPaused else { return }
-        if case .forbidden(let refusal) = shared.news.ending { return end(refusal.failure) }
-        let changes = shared.news.changes
-        if let last = changes.last {
-            guard isWithinRevision || call.exchange.hasRoom(forBytes: changes.reduce(0) { $0 + $1.size }) else {
-                return pause(at: changes[0].revision)
-            }
-            isWithinRevision = last.revision > shared.news.revision
-        }
-        send(shared)
-        switch shared.news.ending {
-        case .compacted(let earliest):
-            end(
-                Failure(
-                    .outOfRange, "revision \(shared.news.revision + 1) is compacted: read the keys again, then watch from \(earliest + 1)"))
-        case .leaderless:
-            end(Failure(.unavailable, "this member has lost contact with the leader, or its disk is lagging: resume on another member"))
-        case .forbidden, nil: waitForRoom()
+        let (news, exchange) = (shared.news, call.exchange)
+        switch stream.hear(
+            news, for: &feed, now: .zero, hasRoom: exchange.hasRoom(forBytes: news.changeBytes), isWritable: true, lagsByDisk: false)
+        {
+        case .nothing: break
+        case .tell(let input), .pause(let input):
+            watches.tell(input)
+            exchange.whenRoom { [self] in stream.resume().forEach(watches.tell) }
+        case .changes, .large, .progress, .commonProgress:
+            send(shared)
+            waitForRoom()
+        case .end(.forbidden(let refusal)): finish(refusal.failure)
+        case .end(.compacted(let earliest)):
+            send(shared)
+            finish(Failure(.outOfRange, "revision \(news.revision + 1) is compacted: read the keys again, then watch from \(earliest + 1)"))
+        case .end(.leaderless):
+            send(shared)
+            finish(Failure(.unavailable, "this member has lost contact with the leader, or its disk is lagging: resume on another member"))
         }
     }
 
-    func end(_ failure: Failure) { call.finish(Status(failure), trailers: .notApplied) }
-
-    private func pause(at revision: UInt64) {
-        isPaused = true
-        call.store.watches.tell(.end(id))
-        call.exchange.whenRoom { [self] in
-            isPaused = false
-            call.store.watches.begin(id, request, from: revision, as: call.caller)
+    /// Clients resume from the last revision that they were told, so it should be recent.
+    func end(_ failure: Failure) {
+        if let revision = feed.lastProgress(known: watches.progress(of: feed.id)) {
+            send(SharedNews(WatchNews(progress: revision, of: feed.id)))
         }
+        finish(failure)
     }
+
+    private func finish(_ failure: Failure) { call.finish(Status(failure), trailers: .notApplied) }
 
     private func waitForRoom() {
         let isWritable = call.exchange.isWritable
         guard !isWritable || !call.exchange.hasRoom else { return }
-        call.store.watches.tell(.busy(id))
+        watches.tell(.busy(feed.id))
         // Other responses have filled its connection.
-        if isWritable { call.exchange.whenRoom { [self] in call.store.watches.tell(.ready(id)) } }
+        if isWritable { call.exchange.whenRoom { [self] in watches.tell(.ready(feed.id)) } }
     }
 }

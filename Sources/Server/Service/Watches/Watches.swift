@@ -50,7 +50,7 @@ public final class Watches {
 
     init(_ engine: Engine, _ ledger: Ledger) { (self.engine, self.ledger) = (engine, ledger) }
 
-    /// Takes a place, which `remove` gives back. The listener hears nothing until `begin`.
+    /// Takes a place, which `remove` gives back. The listener hears nothing until its watch begins.
     public func add(_ listener: any WatchListener, to keys: KeyRange, for flow: Flow) throws(Failure) -> WatchID {
         let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
         guard ledger.take(.watchers, for: flow) else { throw ledger.refusal(.watchers) }
@@ -61,12 +61,6 @@ public final class Watches {
         return WatchID(watches.add(Watch(listener: listener, flow: flow, keyBytes: size < Self.longKeys ? 0 : size)))
     }
 
-    public func begin(_ id: WatchID, _ request: WatchRequest, from revision: UInt64, as user: Caller) {
-        guard let watch = watches[id.rawValue] else { return }
-        guard engine.node.replica.featureLevel >= .history else { return watch.listener.end(.pastUnknown) }
-        tell(.begin(id, request, from: revision, by: user, client: watch.flow))
-    }
-
     public func remove(_ id: WatchID) {
         guard let watch = watches.take(id.rawValue) else { return }
         ledger.release(.watchers, for: watch.flow)
@@ -74,8 +68,14 @@ public final class Watches {
         tell(.end(id))
     }
 
-    /// Pauses a watch, or asks for progress.
-    public func tell(_ input: WatchInput) { engine.input.turn.watches.append(input) }
+    /// Begins or pauses a watch, or asks for progress.
+    public func tell(_ input: WatchInput) {
+        if case .begin(let id, _, _, _, _) = input {
+            guard let watch = watches[id.rawValue] else { return }
+            guard engine.node.replica.featureLevel >= .history else { return watch.listener.end(.pastUnknown) }
+        }
+        engine.input.turn.watches.append(input)
+    }
 
     /// The revision through which the watcher has all its changes, if it is up to date.
     public func progress(of id: WatchID) -> UInt64? { engine.node.replica.progress(of: id) }
@@ -92,11 +92,7 @@ public final class Watches {
 
     func endAll(_ failure: Failure) {
         onEndAll()
-        for id in watches.numbers(where: { _ in true }).map({ WatchID($0) }) {
-            // Clients resume from the last revision that they were told, so it should be recent.
-            if let revision = progress(of: id) { deliver([WatchNews(progress: revision, of: id)]) }
-            watches[id.rawValue]?.listener.end(failure)
-        }
+        for number in watches.numbers(where: { _ in true }) { watches[number]?.listener.end(failure) }
     }
 }
 

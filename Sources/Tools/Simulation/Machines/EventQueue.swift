@@ -7,7 +7,7 @@ struct EventQueue: ~Copyable {
     enum Kind: UInt8 {
         case letter, turn, timer, work, longEntry, stranger, fetch, diskDone, reconnect, keepalive, start
         case faultBegins, faultEnds, flap, errand, relief
-        case arrival, request, answer, timeout, watcher, holder, past, bulk
+        case arrival, request, answer, timeout, watcher, watchFlow, contender, holder, past, bulk
         case calm, deadline, lastOrders, end
         case archiveTick, archiveJob
     }

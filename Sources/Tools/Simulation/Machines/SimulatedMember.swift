@@ -2,11 +2,11 @@ import Archive
 import Base
 import Consensus
 import DequeModule
+import Keyspace
 import LogFormat
 import Node
 import Replica
 import Storage
-import Watch
 
 /// One member: its process while there is one, its disk, its clock, and what waits for it.
 final class SimulatedMember {
@@ -113,6 +113,7 @@ final class SimulatedMember {
     var snapshotWork: SnapshotWork?
 
     // The requests
+    var ownWrites = OwnWrites()
     @exclusivity(unchecked) var calls = Slots<Waiter>()
     /// Calls of other members that it has not answered.
     @exclusivity(unchecked) var asked = Slots<Asked>()
@@ -187,8 +188,13 @@ enum Waiter {
     case client(Int)
     /// A client that wants a session.
     case session(Int)
-    /// A watcher that asks for the present revision, by its stream.
-    case watcher(WatchID)
+    /// A client that asks for the present revision to watch from, by its number and that of its stream.
+    case watcher(Int, call: Int)
+    case contender(Int, call: Int, LockRequest)
+    /// A client that reads what it has just written or compacted.
+    case writer(revision: UInt64, compacted: UInt64)
+    /// A client that reads all keys of long entries.
+    case bulkReader
     /// A holder of a lease, when it asked, and by how much clocks had leapt by then.
     case holder(Int, asked: UInt64, leapt: UInt64)
     /// Somebody who wants to know what a key was.

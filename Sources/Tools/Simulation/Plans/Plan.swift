@@ -30,6 +30,8 @@ public struct Plan: Sendable {
     public var history: HistoryLimits
     /// Each start of a member draws its quota from these, and a client fills and empties the store. Nil: there is no quota.
     var quotas: ClosedRange<Int>?
+    /// One in so many long entries takes a follower seconds, so that a snapshot may overtake it.
+    var slowLongEntries: UInt64 = 8
     /// What one call between members may carry, in bytes.
     var maxCallBytes = 8 << 10
     public var parameters: Parameters
@@ -114,7 +116,7 @@ public struct PlannedFault: Sendable, Equatable, CustomStringConvertible {
 /// The generators of a run: one for each part of the world, so that what one part draws changes nothing in another.
 enum Stream: UInt64 {
     case limits = 1
-    case faults, network, clients, members, disks, clocks, life, installation, archive
+    case faults, network, clients, members, disks, clocks, life, installation, archive, watchers, locks
 
     func seed(of run: UInt64, _ number: Int = 0) -> UInt64 {
         var mixer = SplitMix64(seed: run &* 0x9e6c_63d0_676a_9a99 ^ rawValue << 56 ^ UInt64(number) << 32)

@@ -3,6 +3,7 @@
 @_spi(Sabotage) import Node
 @_spi(Sabotage) import Replica
 @_spi(Sabotage) import Storage
+import Watch
 
 /// A bug that can be planted, as users see it.
 public struct PlantableBug: Sendable, Equatable {
@@ -71,7 +72,9 @@ extension Plan {
             replicaLimits.keptLogBytesForOthers = 1 << 40
             workload.transferEvery = 0
         }
-        if sabotage == .ownQuotaDecidesApply || sabotage == .readPassesLongEntry { addQuotas() }
+        if sabotage.needsBulk { addQuotas() }
+        if sabotage == .longEntryUndoesSnapshot { slowLongEntries = 1 }
+        if [.revisionSplit, .progressPassesLarge, .fragmentsEndEarly].contains(sabotage) { replicaLimits.watch.bytesPerTurn = 200 }
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
         if sabotage.isOfInstallation {
@@ -125,6 +128,12 @@ extension Sabotage {
 
     fileprivate var isOfScheduler: Bool { [.noReservedShare, .firstComeFirstServed, .watchersNotByClient].contains(self) }
 
+    /// Whether it shows only with a full store, long entries or large revisions.
+    fileprivate var needsBulk: Bool {
+        [.ownQuotaDecidesApply, .readPassesLongEntry, .longEntryUndoesSnapshot, .revisionSplit, .progressPassesLarge, .fragmentsEndEarly]
+            .contains(self)
+    }
+
     fileprivate var isOfArchive: Bool { [.uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime].contains(self) }
 
     fileprivate var isOfInstallation: Bool {
@@ -137,7 +146,7 @@ extension Sabotage {
             .transferToLearner, .transferToLaggard, .transferInDoubt, .learnerRefusesVotes, .learnerCounts, .removedLeaderCountsItself,
             .removedLeaderStays, .configurationNotRolledBack, .snapshotDropsLog, .olderSnapshotInstalled, .gapAfterRestart,
             .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .answersNotInSnapshot, .historyNotInSnapshot,
-            .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial, .absenceMeansRemoval:
+            .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial, .absenceMeansRemoval, .longEntryUndoesSnapshot:
             true
         default: false
         }

@@ -35,7 +35,7 @@ public struct Workload: Sendable, Equatable {
     /// And so many are made by lease: linearizable as long as no clock leaps.
     public var leaseReads = 25
 
-    /// Whether others watch keys, hold leases and read the past, outside of the history.
+    /// Whether others watch keys, hold leases and locks, and read the past, outside of the history.
     public var hasSideClients = true
 
     /// Nothing but items that are appended to lists, each asked for again and again, in a session, until it is answered: in the
@@ -100,6 +100,8 @@ extension ReplicaLimits {
         limits.longApply = 2
         limits.proposeBytesPerTurn = [128, 1 << 10, 16 << 10][Int(random.next(below: 3))]
         limits.watch.bytesPerTurn = [200, 2 << 10, 32 << 10][Int(random.next(below: 3))]
+        (limits.watch.partBytes, limits.watch.looksPerPart, limits.watch.fragmentBytes) = (300, 8, 150)
+        limits.watch.progressInterval = .milliseconds(600)
         limits.transferTimeout = .milliseconds(600)
         limits.keyspace.valueSize = 512
         limits.snapshotLogBytes = [48 << 10, 160 << 10, 1 << 40][Int(random.next(below: 3))]

@@ -1,25 +1,22 @@
 import Base
+import Consensus
 import Keyspace
 import Node
 import Replica
 
 import enum Keyspace.Operation
 
-// A client that fills the store to its quota and deletes its keys at once, and the thread that applies such deletions.
+// A client that fills the store to its quota and deletes its keys at once, and the thread that applies such long entries.
 extension World {
     func actInBulk() {
         let member = members[anyone(&sideDice) - 1]
         guard member.isUp, let level = member.process?.node.replica.featureLevel else { return }
-        let body: Request.Body
-        if level < .quotas {
-            body = .finalizeUpgrade
-        } else if isCalm || sideDice.next(below: 10) == 0 {
-            let deletion = Command.single(.deleteRange(.prefix("b"), wantsBefore: false))
-            body = Request.Body.write(deletion.encode(), session: 0, sequence: 0).allowing(LongEntry.allowance)
-        } else {
-            let sets = (0..<12).map { _ in Operation.set(key: Bytes(utf8: "b\(sideDice.next(below: 10_000))"), value: .data("v")) }
-            body = .write(Command.transaction(Transaction(sets)).encode(), session: 0, sequence: 0)
-        }
+        let deletion = Operation.deleteRange(.prefix("b"), wantsBefore: false)
+        let sets = (0..<12).map { _ in Operation.set(key: Bytes(utf8: "b\(sideDice.next(below: 10_000))"), value: .data("v")) }
+        let kind = isCalm ? 0 : sideDice.next(below: 16)
+        let command = kind == 0 ? Command.single(deletion) : .transaction(Transaction(kind == 1 ? [deletion] + sets : sets))
+        var body: Request.Body = level < .quotas ? .finalizeUpgrade : .write(command.encode(), session: 0, sequence: 0)
+        if kind < 3 { body = body.allowing(LongEntry.allowance) }
         ask(member, body, for: .nobody, until: member.clock.instant(at: now) + .seconds(1))
     }
 
@@ -27,12 +24,36 @@ extension World {
     func beginLongEntry(of member: SimulatedMember) {
         guard let long = member.effects.group.longEntry else { return }
         long.run()
-        let duration = member.dice.next(below: long.entry.kind == .command ? 300_000_000 : 10_000_000)
+        var duration = member.dice.next(below: long.entry.kind == .command ? 300_000_000 : 10_000_000)
+        let mayBeSlow = member.last.role != .leader && now + 5_000_000_000 < plan.storm.nanoseconds
+        if mayBeSlow, member.dice.next(below: plan.slowLongEntries) == 0 { duration *= 12 }
+        checkUnchanged(member)
+        for freshness in [Freshness.local, .linearizable] where long.entry.kind == .command {
+            ask(member, .read(.single(.range(RangeQuery(.prefix("b")))), freshness), for: .bulkReader)
+        }
         queue.add(.longEntry, at: now + duration, member: member.number, incarnation: member.incarnation)
     }
 
     func endLongEntry(_ member: SimulatedMember) {
         member.input.turn.hasLongEntryRun = true
         wake(member)
+    }
+
+    /// The copy shares memory with the member's store. None of its changes may show there, now or in the history.
+    private func checkUnchanged(_ member: SimulatedMember) {
+        guard let process = member.process else { return }
+        let revision = process.node.replica.revision
+        for revision in max(process.node.replica.earliestRevision ?? revision, revision - 1)...revision
+        where process.node.replica.digestOfEverything(at: revision) != oracle.chronicle.digest(at: revision) {
+            report("long-entry", member, "shows changes of a long entry at revision \(revision), before that is applied")
+        }
+    }
+
+    /// A read during a long entry finds all of its changes or none.
+    func give(_ result: Answer.Result, toBulkReaderAt member: SimulatedMember) {
+        guard case .outcome(let outcome) = result, case .single(.range(let page)) = outcome.result else { return }
+        if page.entries.reduce(0, { $0 ^ $1.digest }) != oracle.chronicle.digest(of: .prefix("b"), at: outcome.revision) {
+            report("long-entry", member, "shows keys at revision \(outcome.revision) as they never were")
+        }
     }
 }

@@ -45,7 +45,7 @@ extension World {
         }
         // On slow disks, a client's last retry may still be on its way through the log.
         let isAnswering = members.contains { $0.isUp && $0.calls.count > 0 }
-        if isNews || isAnswering, putOffs < 4 {
+        if isNews || isAnswering || unheardChange() != nil, putOffs < 4 {
             putOffs += 1
             return queue.add(.end, at: now + 500_000_000)
         }
@@ -86,7 +86,7 @@ extension World {
             }
             digest = own
         }
-        checkWatchers()
+        if let unheard = unheardChange() { return report("watch", unheard) }
         checkPast()
         if let archive { demandWholeArchive(archive) }
     }

@@ -157,6 +157,7 @@ extension World {
                 let changes = member.record?.changes[entry.changes] ?? []
                 oracle.chronicle.note(entry, changes)
                 followLeases(entry, changes, member)
+                for change in changes { oracle.lockQueue.note(change, at: entry.revision) }
                 oracle.digests.append(entry.digest)
                 while oracle.indexOfRevision.count < Int(entry.revision) { oracle.indexOfRevision.append(index) }
             }

@@ -101,6 +101,7 @@ extension World {
             member.last.localRevision = outcome.revision
         }
         guard clients.pending[number].isWrite, outcome.revision > 0 else { return }
+        if plan.workload.hasSideClients, number.isMultiple(of: 4) { readBack(outcome, at: member) }
         guard outcome.revision <= UInt64(oracle.indexOfRevision.count) else {
             return report("durable-quorum", member, "acknowledges revision \(outcome.revision), which no committed entry made")
         }

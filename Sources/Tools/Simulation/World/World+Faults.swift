@@ -155,7 +155,7 @@ extension World {
     }
 
     private func breakClients(of member: SimulatedMember) {
-        loseWatchers(of: member, isTold: true)
+        loseWatchers(of: member)
         for number in clients.pending.indices.suffix(4 * plan.workload.clients)
         where clients.pending[number].isOpen && clients.pending[number].member == member.number {
             clientLoses(number)

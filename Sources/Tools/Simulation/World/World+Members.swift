@@ -2,6 +2,7 @@ import Admission
 @_spi(Sabotage) import Base
 import Consensus
 import DequeModule
+@_spi(Sabotage) import Keyspace
 import LogFormat
 @_spi(Sabotage) import Node
 @_spi(Sabotage) import Replica
@@ -54,6 +55,8 @@ extension World {
         member.last = SimulatedMember.LastSeen()
         member.last.term = recovered.hardState.term
         member.lastWord = nil
+        member.ownWrites = OwnWrites()
+        member.ownWrites.sabotage = plan.replicaLimits.sabotage
         for other in members where other.number != member.number {
             // What a machine without power left open ends with the first word of its successor.
             breakConnection(connection(of: other.number, to: member.number))
@@ -234,7 +237,10 @@ extension World {
         switch member.calls.take(answer.id.rawValue) {
         case .client(let operation): give(answer.result, to: operation, of: member)
         case .session(let slot): giveSession(answer.result, to: slot)
-        case .watcher(let stream): give(answer.result, toWatcher: stream)
+        case .watcher(let number, let call): give(answer.result, to: watchClients[number], call: call)
+        case .contender(let number, let call, let request): give(answer.result, to: contenders[number], call: call, request, member)
+        case .writer(let revision, let compacted): give(answer.result, toWriterOf: revision, compacted: compacted, member)
+        case .bulkReader: give(answer.result, toBulkReaderAt: member)
         case .holder(let number, let asked, let leapt): give(answer.result, toHolder: number, asked: asked, leapt: leapt, of: member)
         case .past(let revision, let key): give(answer.result, toReaderOf: key, at: revision, member)
         case .errand(let number): give(answer.result, toErrand: number)
@@ -298,14 +304,14 @@ extension World {
         member.isTurnScheduled = false
         member.operations = []
         member.last.role = .follower
-        loseWatchers(of: member, isTold: false)
+        loseWatchers(of: member)
         for waiter in member.calls.takeAll() {
             switch waiter {
             case .client(let operation): clientLoses(operation)
             case .errand(let number): errands[number].isAsked = false
             case .stranger(let number): answer(number, .failure(CallFailure("the connection broke", isUndone: false)))
             case .holder(let number, _, _): holders[number].lose()
-            case .session, .watcher, .past, .flooder, .bystander, .archiver, .nobody: break
+            case .session, .watcher, .contender, .writer, .bulkReader, .past, .flooder, .bystander, .archiver, .nobody: break
             }
         }
         for other in members where other.number != member.number {

@@ -80,7 +80,9 @@ extension World {
             case .revisionAhead(let newest): isRight = revision > newest && newest == outcome.revision
             default: break
             }
-        case .compacted(let earliest): isRight = (before...after).contains(earliest)
+        case .compacted(let earliest):
+            isRight = (before...after).contains(earliest)
+            readBack(outcome, at: member)
         default: break
         }
         if !isRight { report("past-revision", member, "says of \(key) at revision \(revision), where it was not so: \(outcome)") }

@@ -1,9 +1,10 @@
 import Base
 
-// Clients beside those whose history is judged: who watch keys, who hold leases, and who ask for the past.
+// Clients beside those whose history is judged: who watch keys, who hold leases and locks, and who ask for the past.
 extension World {
     func beginSideWork() {
-        for number in watchers.indices { queue.add(.watcher, at: 1_000_000_000, number: number) }
+        for number in watchClients.indices { queue.add(.watcher, at: 1_000_000_000, number: number) }
+        for number in contenders.indices { queue.add(.contender, at: 1_000_000_000, number: number) }
         for number in holders.indices { queue.add(.holder, at: 1_000_000_000, number: number) }
         queue.add(.past, at: 2_000_000_000)
         if plan.quotas != nil { queue.add(.bulk, at: 2_000_000_000) }
@@ -16,8 +17,9 @@ extension World {
         var pause: UInt64 = 1_000_000_000
         switch event.kind {
         case .watcher:
-            act(watcher: number)
-            if isCalm { pause /= 4 }
+            act(watchClients[number])
+            if isCalm || watchClients[number].isEtcd { pause /= 4 }
+        case .contender: act(contenders[number])
         case .holder:
             act(holder: number)
             pause *= 2

@@ -39,8 +39,10 @@ final class World {
     var leaptUntil: UInt64 = 0
     /// By how much clocks have leapt, all together.
     var leapt: UInt64 = 0
-    /// Clients beside those of the history: who watch, who hold leases, and who ask for the past.
-    var watchers: [Watcher]
+    /// Clients beside those of the history: who watch, who hold leases and locks, and who ask for the past.
+    let watchClients: [WatchClient]
+    let contenders: [Contender]
+    var listeners = Slots<Listener>()
     var holders: [LeaseHolder]
     var flood: Flood?
     let archive: SimulatedArchive?
@@ -76,7 +78,8 @@ final class World {
         directory = Array(1...plan.members)
         clients = Clients(plan)
         sideDice = SplitMix64(seed: Stream.clients.seed(of: plan.seed, 2))
-        watchers = Self.drawWatchers(&sideDice)
+        watchClients = (0..<3).map { WatchClient(number: $0, plan) }
+        contenders = (0..<3).map { Contender(number: $0, plan) }
         holders = [LeaseHolder(number: 0, &sideDice), LeaseHolder(number: 1, &sideDice)]
         oracle = Oracle(members: capacity, KnownConfiguration(index: 0, configuration))
         worldRandom = SplitMix64(seed: Stream.network.seed(of: plan.seed, 1 << 16))
@@ -169,7 +172,8 @@ final class World {
         case .answer: answerArrives(Int(event.number))
         case .timeout: clientGivesUp(Int(event.number))
         case .bulk where flood != nil: continueFlood()
-        case .watcher, .holder, .past, .bulk: actBeside(event)
+        case .watcher, .contender, .holder, .past, .bulk: actBeside(event)
+        case .watchFlow: flow(to: watchClients[Int(event.number)])
         case .archiveTick: if let archive { tickArchive(archive) }
         case .archiveJob: if let archive { continueArchiveJob(Int(event.number), archive) }
         case .calm: beginCalm()
