@@ -219,7 +219,8 @@ struct WatchersTests {
 
     @Test("The common progress does not pass the changes of a watcher whose start revision has just been reached")
     func commonProgressOfEarlyWatcher() throws {
-        var (hall, limits) = (try Hall(), WatchLimits())
+        var hall = try Hall()
+        var limits = WatchLimits()
         limits.messagesPerTurn = 1
         hall.watchers = Watchers(limits)
         hall.turn(.begin(1, Self.all, from: 3), .begin(2, Self.all, from: 3))
