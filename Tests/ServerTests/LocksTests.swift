@@ -4,6 +4,7 @@ import GRPC
 import Keyspace
 @testable import Server
 import Testing
+import Watch
 
 @OnLoop @Suite struct LocksTests {
     func acquire(_ rig: Rig, lease: UInt64) -> Call {
