@@ -37,7 +37,14 @@ def main(seconds: float, command: list[str]) -> int:
         sys.exit("supervise: cannot adopt orphaned processes")
     # A shell starts background jobs with SIGINT ignored, and the command would inherit that.
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    child = subprocess.Popen(command)
+    # A signal that came before its handler would end this process, and leave the command running.
+    signals = (signal.SIGALRM, signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+
+    def unblock() -> None:
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, signals)
+
+    child = subprocess.Popen(command, preexec_fn=unblock)
     stopped = 0
 
     def stop(number: int, _: object) -> None:
@@ -51,10 +58,10 @@ def main(seconds: float, command: list[str]) -> int:
         elif number == signal.SIGALRM:
             os.kill(child.pid, signal.SIGKILL)
 
-    signals = (signal.SIGALRM, signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     for number in signals:
         signal.signal(number, stop)
     signal.setitimer(signal.ITIMER_REAL, seconds)
+    unblock()
     # Reaps orphans as init would: tests wait for processes to disappear.
     while (ended := os.wait())[0] != child.pid:
         pass

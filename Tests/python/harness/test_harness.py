@@ -149,7 +149,7 @@ def test_an_unknown_name_lists_the_names(repository):
 def test_a_timeout_ends_the_processes_of_a_suite(repository):
     # The signal stands in for the timer, which could fire before the process exists.
     script = "setsid sleep 1000 & echo $! >pid; kill -ALRM $PPID; exec sleep 1000"
-    done = subprocess.run(supervised(["sh", "-c", script], 1000), capture_output=True, text=True)
+    done = subprocess.run(supervised(["sh", "-c", script], 1000))
     assert done.returncode == 124 and not Path("/proc", Path("pid").read_text().strip()).exists()
     write(SAMPLE, HANGS)
     result, output = run("--programs", "scripts", "--timeout", "1", "sample")
