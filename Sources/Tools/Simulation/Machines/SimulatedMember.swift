@@ -83,6 +83,8 @@ final class SimulatedMember {
     @exclusivity(unchecked) var pauses = 0
     /// When it last went on after a pause.
     var resumedAt: UInt64 = 0
+    /// When its last slow long entry ends.
+    var slowUntil: UInt64 = 0
     @exclusivity(unchecked) var dice: SplitMix64
     @exclusivity(unchecked) var diskRandom: SplitMix64
 

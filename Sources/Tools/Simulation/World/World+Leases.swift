@@ -70,8 +70,10 @@ extension World {
                 report("lease-keys", member, complaint)
             }
         }
-        // A leader that stood still does all at once when it goes on.
-        let since = max(reign.since, oracle.leaders[reign.term].map { members[$0 - 1].resumedAt } ?? 0)
+        // A leader that stood still does all at once when it goes on. One that was elected during a long entry starts its lease
+        // timers only after that entry.
+        let leader = oracle.leaders[reign.term].map { members[$0 - 1] }
+        let since = max(reign.since, leader?.resumedAt ?? 0, leader?.slowUntil ?? 0)
         for holder in holders where appended.isCommand {
             guard let end = holder.latestEnd(reign: since), appended.at > end else { continue }
             let late = "\((appended.at - end) / 1_000_000) ms later than the leader should have ended it"
