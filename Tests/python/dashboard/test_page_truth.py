@@ -46,6 +46,7 @@ def signalled(cluster, places, sign=signal.SIGKILL):
         for place in places:
             cluster[place].kill()
             cluster[place].start()
+        cluster.wait_until_ready()
 
 
 @contextlib.contextmanager

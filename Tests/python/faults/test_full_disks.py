@@ -7,7 +7,7 @@ import time
 import grpc
 import pytest
 from disks import IS_LONG_RUN, Store, expect_watchers_of_etcd_are_sent_away, flip, http, says, small_disk, snapshots
-from expect import equal, true
+from expect import equal, eventually, true
 from fleet import until
 from latency import timed
 from swiftwater.v1 import cluster_pb2, kv_pb2
@@ -74,8 +74,19 @@ def test_a_member_says_that_a_snapshot_has_no_space():
         foreign = small_disk(store["n1"])
         foreign.write_bytes(bytes(shutil.disk_usage(foreign.parent).free - 50_000_000))
         store.start()
-        store.write("k", 30, size=1_000_000)
-        says(store["n1"], "no space for a snapshot")
+        member = store.wait_for_leader()
+
+        def has_no_space():
+            # An earlier snapshot may take the log's space for a moment.
+            key, value = b"k%d" % len(store.written), bytes(1_000_000)
+            try:
+                member.kv.Set(kv_pb2.SetRequest(key=key, value=kv_pb2.Value(data=value)), timeout=60)
+                store.written[key] = value
+            except grpc.RpcError as error:
+                true("disk is full" in error.details(), error.details())
+            return "no space for a snapshot" in member.log()
+        eventually(has_no_space, "n1 says that a snapshot has no space")
+        foreign.unlink()
         store.verify()
 
 
