@@ -195,14 +195,16 @@ extension WithoutIOThreads {
             }
             let cluster = try TestCluster(flags: TestCluster.faults)
             try await cluster.withCleanUp {
-                // n3's timer never runs out by itself.
+                // After the first election, n3's timer never runs out by itself.
                 for name in cluster.names { try cluster.start(name, more: name == "n3" ? ["--election-timeout", "1h"] : []) }
                 try await cluster.waitUntilAllCaughtUp()
-                let leader = try await cluster.waitForLeader()
+                if try await cluster.waitForLeader() == "n3" { try await cluster.client("n3").handOver(to: "n1") }
+                let leader = try await cluster.waitForLeader(except: ["n3"])
                 try await cluster.waitUntilCaughtUp("n3")
+                let term = await cluster.newestTerm()
                 // A killed leader would close its connections, and the followers would campaign without an order.
                 cluster[leader].freeze()
-                let asking = "asking whether an election could be won"
+                let asking = "asking whether an election could be won term=\(term.rawValue + 1)"
                 #expect(!cluster.logText(of: "n3").contains(asking))
                 try await cluster.client("n3").expireElectionTimer()
                 try await cluster.waitForLog(of: "n3", asking)
