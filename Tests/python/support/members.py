@@ -11,8 +11,8 @@ from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, kv_pb2, kv_pb2_grpc
 
 # Long enough that a busy machine causes no election. A leader that exits is still replaced at once.
 ELECTION_TIMEOUT = "3s"
-# A channel reconnects soon after a restart, and shares no connection with another.
-CHANNEL = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.min_reconnect_backoff_ms", 5000), ("grpc.max_reconnect_backoff_ms", 200),
+# A channel reconnects soon after a restart, and shares no connection with another. gRPC's "minimum backoff" is its timeout for connecting.
+CHANNEL = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.min_reconnect_backoff_ms", 30_000), ("grpc.max_reconnect_backoff_ms", 200),
            ("grpc.use_local_subchannel_pool", 1), ("grpc.max_send_message_length", -1), ("grpc.max_receive_message_length", -1)]
 
 
