@@ -53,6 +53,13 @@ public class Handle {
 extension UnsafeMutableRawPointer {
     /// The Swift side of a handle or request, from its `data`.
     func owner<T: AnyObject>(as type: T.Type) -> T { Unmanaged<T>.fromOpaque(self).takeUnretainedValue() }
+
+    /// The same in a callback on the loop, which may be the first of a turn.
+    func awaken<T: Handle>(as type: T.Type) -> T {
+        let handle = owner(as: type)
+        handle.loop.beginTurn()
+        return handle
+    }
 }
 
 /// The one place where handles are freed.
@@ -60,5 +67,6 @@ func handleClosed(_ raw: UnsafeMutablePointer<uv_handle_t>?) {
     guard let raw, let data = raw.pointee.data else { return }
     let handle = Unmanaged<Handle>.fromOpaque(data).takeRetainedValue()
     UnsafeMutableRawPointer(raw).deallocate()
+    handle.loop.beginTurn()
     handle.finishClosing()
 }

@@ -36,6 +36,7 @@ extension Loop {
 
     /// Called before the loop blocks. Whatever is queued from here on by this thread wakes it at once.
     func endTurn() {
+        beginTurn()
         runJobs()
         slice.run { now }
         var cancelled = false
@@ -48,15 +49,12 @@ extension Loop {
         measureTurn()
     }
 
-    /// libuv runs handlers as it collects what the kernel reports: when a turn began is known by how long it waited before.
+    /// Called before each handler.
+    func beginTurn() { if turnStart == 0 { turnStart = uv_hrtime() } }
+
     private func measureTurn() {
-        let (end, idle) = (uv_hrtime(), uv_metrics_idle_time(uv))
-        if let lastTurn {
-            let (whole, waited) = (end - lastTurn.end, idle - lastTurn.idle)
-            let time = Interval(nanoseconds: whole > waited ? whole - waited : 0)
-            turnTimes.note(time)
-            turnWork.note(turnOf: time)
-        }
-        lastTurn = (end, idle)
+        let time = Interval(nanoseconds: uv_hrtime() - exchange(&turnStart, with: 0))
+        turnTimes.note(time)
+        turnWork.note(turnOf: time)
     }
 }

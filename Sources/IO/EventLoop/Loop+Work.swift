@@ -68,6 +68,7 @@ private func workOnPool(_ request: UnsafeMutablePointer<uv_work_t>?) {
 private func workDone(_ request: UnsafeMutablePointer<uv_work_t>?, _: Int32) {
     guard let data = request?.pointee.data else { return }
     let pool = Unmanaged<AnyPoolRequest>.fromOpaque(data).takeRetainedValue()
+    pool.loop.beginTurn()
     pool.loop.pendingWork -= 1
     pool.finish()
 }

@@ -42,8 +42,8 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     /// How long the loop was busy at a time, from waking up to waiting again, by the clock. Loop's thread only.
     public internal(set) var turnTimes = Durations()
     public internal(set) var turnWork = TurnWork()
-    /// When the last turn ended, and how long the loop had waited in all until then.
-    var lastTurn: (end: UInt64, idle: UInt64)?
+    /// When this turn's first handler was called; 0 until then. libuv's own measure of idle time would double its calls of `epoll_wait`.
+    var turnStart: UInt64 = 0
     /// Requests on libuv's pool that have not come back.
     var pendingWork = 0
     let resolver = Resolver()
@@ -68,7 +68,6 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
         async = .allocate(capacity: 1)
         prepare = .allocate(capacity: 1)
         Self.require(uv_loop_init(uv), "uv_loop_init")
-        Self.require(uv_measure_idle_time(uv), "uv_loop_configure")
         Self.require(uv_async_init(uv, async, wokenUp), "uv_async_init")
         Self.require(uv_prepare_init(uv, prepare), "uv_prepare_init")
         let own = Unmanaged.passUnretained(self).toOpaque()

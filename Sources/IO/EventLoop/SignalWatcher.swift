@@ -28,5 +28,5 @@ public final class SignalWatcher: Handle {
 }
 
 private func signalCame(_ watcher: UnsafeMutablePointer<uv_signal_t>?, _: Int32) {
-    watcher?.pointee.data?.owner(as: SignalWatcher.self).fire()
+    watcher?.pointee.data?.awaken(as: SignalWatcher.self).fire()
 }

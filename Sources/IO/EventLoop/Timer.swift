@@ -50,5 +50,5 @@ public final class Timer: Handle {
 }
 
 private func timerFired(_ timer: UnsafeMutablePointer<uv_timer_t>?) {
-    timer?.pointee.data?.owner(as: Timer.self).fire()
+    timer?.pointee.data?.awaken(as: Timer.self).fire()
 }

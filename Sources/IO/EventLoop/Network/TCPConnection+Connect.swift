@@ -183,5 +183,5 @@ final class ConnectingSocket: Handle {
 }
 
 private func connectDone(_ request: UnsafeMutablePointer<uv_connect_t>?, _ status: Int32) {
-    request?.pointee.handle.pointee.data?.owner(as: ConnectingSocket.self).didConnect(status)
+    request?.pointee.handle.pointee.data?.awaken(as: ConnectingSocket.self).didConnect(status)
 }

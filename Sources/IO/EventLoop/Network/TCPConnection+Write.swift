@@ -152,5 +152,5 @@ extension uv_buf_t {
 }
 
 private func didWriteQueued(_ request: UnsafeMutablePointer<uv_write_t>?, _ status: Int32) {
-    request?.pointee.handle.pointee.data?.owner(as: TCPConnection.self).didWrite(status)
+    request?.pointee.handle.pointee.data?.awaken(as: TCPConnection.self).didWrite(status)
 }

@@ -235,15 +235,15 @@ private func lendBuffer(
     _ handle: UnsafeMutablePointer<uv_handle_t>?, _: Int, _ buffer: UnsafeMutablePointer<uv_buf_t>?
 ) {
     // Without a buffer libuv reads nothing and says UV_ENOBUFS.
-    guard let handle, let connection = handle.pointee.data?.owner(as: TCPConnection.self), connection.mayReadNow else { return }
+    guard let handle, let connection = handle.pointee.data?.awaken(as: TCPConnection.self), connection.mayReadNow else { return }
     let shared = connection.loop.readBuffer.assumingMemoryBound(to: CChar.self)
     buffer?.pointee = uv_buf_t(base: shared, len: connection.readRoom)
 }
 
 private func readDone(_ stream: UnsafeMutablePointer<uv_stream_t>?, _ count: Int, _: UnsafePointer<uv_buf_t>?) {
-    stream?.pointee.data?.owner(as: TCPConnection.self).didRead(count)
+    stream?.pointee.data?.awaken(as: TCPConnection.self).didRead(count)
 }
 
 private func shutdownDone(_ request: UnsafeMutablePointer<uv_shutdown_t>?, _: Int32) {
-    request?.pointee.handle.pointee.data?.owner(as: TCPConnection.self).didShutDown()
+    request?.pointee.handle.pointee.data?.awaken(as: TCPConnection.self).didShutDown()
 }

@@ -254,5 +254,5 @@ private func discard(_ tcp: UnsafeMutablePointer<uv_tcp_t>) {
 }
 
 private func isReadable(_ poll: UnsafeMutablePointer<uv_poll_t>?, _: Int32, _: Int32) {
-    poll?.pointee.data?.owner(as: ListeningSocket.self).accept()
+    poll?.pointee.data?.awaken(as: ListeningSocket.self).accept()
 }
