@@ -8,14 +8,30 @@ import subprocess
 import sys
 from pathlib import Path
 
-from . import archive, big_state, history, hot_functions, json_api, kubernetes, load, pages, reads, requests, size, threads, tls, watch
+from . import (
+    apiserver,
+    archive,
+    big_state,
+    history,
+    hot_functions,
+    json_api,
+    kubernetes,
+    load,
+    pages,
+    reads,
+    requests,
+    size,
+    threads,
+    tls,
+    watch,
+)
 from .rig.base import ROOT, Failure, note
 from .rig.session import Rig
 
 BENCHMARKS = {
-    "kubernetes": kubernetes, "load": load, "size": size, "threads": threads, "requests": requests, "reads": reads, "json": json_api,
-    "tls": tls, "watch": watch, "history": history, "big-state": big_state, "pages": pages, "archive": archive,
-    "hot-functions": hot_functions,
+    "apiserver": apiserver, "kubernetes": kubernetes, "load": load, "size": size, "threads": threads,
+    "requests": requests, "reads": reads, "json": json_api, "tls": tls, "watch": watch, "history": history, "big-state": big_state,
+    "pages": pages, "archive": archive, "hot-functions": hot_functions,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {

@@ -75,6 +75,10 @@ class Process:
     def memory(self, kind: str = "VmRSS") -> int:
         return proc_number(f"/proc/{self.pid}/status", kind) if self.is_running else 0
 
+    def wakeups(self) -> int:
+        """How often its threads have slept."""
+        return sum(proc_number(str(task / "status"), "voluntary_ctxt_switches") for task in Path(f"/proc/{self.pid}/task").iterdir())
+
     def written_bytes(self) -> int:
         return proc_number(f"/proc/{self.pid}/io", "write_bytes")
 
