@@ -166,7 +166,7 @@ let package = Package(
             name: "swiftwaterd",
             dependencies: [
                 "CArguments", "CJemalloc", "CMemory", "CSanitizer", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base",
-                "EventLoop", "TLS", "Wire", logging, argumentParser,
+                "EventLoop", "TLS", "Wire", "EtcdFiles", logging, argumentParser,
             ],
             swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(

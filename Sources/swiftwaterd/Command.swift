@@ -200,17 +200,10 @@ struct Command: ParsableCommand {
     /// Runs the member. Returns only after checking or printing the settings.
     static func launch(_ settings: Settings, _ invocation: Invocation) throws {
         if invocation.printsConfig { print(settings.yaml) }
-        let merged: Command
-        do { merged = try parse(settings.arguments) } catch { throw settings.failure(message(for: error)) }
-        if merged.tls.cert == nil, merged.listeners.listenPeer == nil, let name = settings.settingThatNeedsTLS {
-            throw settings.failure("--\(name) has an https:// URL, but TLS is off: add --cert, --key and --ca, or use http://")
-        }
+        let (merged, options, warnings) = try resolve(settings)
         var invocation = invocation
-        invocation.warnings += settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" }
+        invocation.warnings += warnings
         do throws(StartFailure) {
-            var options = try merged.memberOptions()
-            options.membership.secureAddresses = settings.securePeers
-            invocation.warnings += [options.memoryWarning, options.exposureWarning].compactMap { $0 }
             guard invocation.checksConfig || invocation.printsConfig else {
                 let lines = try merged.log.openLog(of: merged.name ?? "swiftwaterd", for: &invocation)
                 return Process.run(options, gateway: merged.gatewayOptions, lines: lines, invocation: invocation)
@@ -221,6 +214,21 @@ struct Command: ParsableCommand {
         }
         complain(invocation.notices + invocation.warnings.map(invocation.flagNames.applied))
         if !invocation.printsConfig { print("The configuration is valid.") }
+    }
+
+    static func resolve(_ settings: Settings) throws -> (merged: Command, options: MemberOptions, warnings: [String]) {
+        let merged: Command
+        do { merged = try parse(settings.arguments) } catch { throw settings.failure(message(for: error)) }
+        if merged.tls.cert == nil, merged.listeners.listenPeer == nil, let name = settings.settingThatNeedsTLS {
+            throw settings.failure("--\(name) has an https:// URL, but TLS is off: add --cert, --key and --ca, or use http://")
+        }
+        var options: MemberOptions
+        do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
+        options.membership.secureAddresses = settings.securePeers
+        options.isQuotaDefault = settings.isEtcdDefault("quota")
+        options.releaseFreeMemory = releaseFreeMemory
+        let unknown = settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" }
+        return (merged, options, unknown + [options.memoryWarning, options.exposureWarning].compactMap { $0 })
     }
 
     private func memberOptions() throws(StartFailure) -> MemberOptions {
@@ -244,7 +252,7 @@ struct Command: ParsableCommand {
         try retention.apply(to: &options)
         try archive.apply(to: &options)
         if let memory {
-            guard memory.bytes >= MemoryBudget.baseBytes / 2 else { throw .usage("--memory must be at least 64 MiB") }
+            guard memory.bytes >= MemoryBudget.leastBytes else { throw .usage("--memory must be at least 64 MiB") }
             options.memory = MemoryBudget(bytes: memory.bytes)
         }
         for (flag, time) in [("scrub-period", scrubPeriod), ("heartbeat", heartbeat), ("election-timeout", electionTimeout)] {

@@ -6,3 +6,6 @@ func returnFreedMemory() {
     var enabled = true
     mallctl("background_thread", nil, nil, &enabled, MemoryLayout<Bool>.size)
 }
+
+/// Gives all free pages back at once. 4096 is jemalloc's `MALLCTL_ARENAS_ALL`.
+@Sendable func releaseFreeMemory() { mallctl("arena.4096.purge", nil, nil, nil, 0) }

@@ -59,6 +59,8 @@ struct Settings {
     /// The command line that says the same as all sources together.
     var arguments: [String] { all.flatMap { setting in given[setting.name]?.first.map { setting.arguments($0.value) } ?? [] } }
 
+    func isEtcdDefault(_ name: String) -> Bool { given[name]?.first?.origin == Self.etcdDefaults }
+
     /// The first address setting that is given as an https:// URL.
     var settingThatNeedsTLS: String? {
         ["listen", "advertise", "initial-cluster", "join", "http"].first { name in

@@ -122,7 +122,57 @@ extension Keyspace {
         #expect(long.count == (fails ? 200 : 90))
         #expect(long.digestOfEverything() == short.digestOfEverything())
         #expect(long.digestOfEverything(at: 201) == short.digestOfEverything(at: 201))
-        #expect(long.space == short.space)
+        #expect(long.space.usedBytes == short.space.usedBytes)
+    }
+
+    @Test("a mass deletion copies no value, and its history is the same after a snapshot", arguments: [0, 100, 600])
+    func massDeletion(size: Int) throws {
+        var store = try Keyspace(quota: 1 << 30)
+        for number in 0..<3_000 { _ = try store.run(set(number, size)) }
+        let (before, space, last) = (store.frozen(), store.space, store.revision)
+        _ = try store.apply(store.long(.single(.deleteRange(.prefix("k"), wantsBefore: false))), wantsResult: false)
+        #expect(store.count == 0 && store.space.historyBytes <= space.storeBytes)
+        let (old, past) = (before.contents.map.record(for: "k7"), store.contents.record(for: "k7", at: last))
+        #expect(try #require(old).cell.sharesMemory(with: #require(past).cell))
+        let reloaded = try store.reloaded()
+        #expect(reloaded.present == store.present && reloaded.space == store.space)
+        #expect(reloaded.digestOfEverything(at: last) == store.digestOfEverything(at: last))
+    }
+
+    @Test("repacking moves the values that no frozen version shares, and changes none")
+    func repacking() throws {
+        var store = try Keyspace(quota: 1 << 30)
+        for number in 0..<9_000 { _ = try store.run(set(number, 700)) }
+        func address(_ key: Bytes) -> UnsafeRawPointer? { store.contents.map.record(for: key)?.withKey(\.baseAddress) }
+        let (reader, digest) = (store.frozen().narrowed(to: KeyScan(.prefix("k1"))), store.digestOfEverything())
+        let keys: [Bytes] = ["k0", "k1", "k1500", "k5000", "k999"]
+        let before = keys.map(address)
+        var (pass, steps) = (Repacking(), 1)
+        while !store.repack(&pass) { steps += 1 }
+        #expect(zip(keys.map(address), before).map { $0 != $1 } == [true, false, false, true, true])
+        #expect(steps > 1 && store.digestOfEverything() == digest && reader.count == 1_111)
+    }
+
+    @Test("a narrowed version has only the unread keys, and gives the same scan", arguments: [false, true])
+    func narrowing(isPast: Bool) throws {
+        var store = try Keyspace(quota: 1 << 30)
+        for number in 0..<9_000 { _ = try store.run(set(number, 1)) }
+        let revision = store.revision
+        for number in stride(from: 0, to: 12_000, by: 7) {
+            _ = try store.run(number % 2 == 0 ? .delete(key: Bytes(utf8: "k\(number)")) : set(number, 2))
+        }
+        let whole = store.frozen()
+        for keys in [KeyRange.prefix(""), .prefix("k1"), .prefix("k45"), .key("k3"), .prefix("x"), .span(from: "k5", before: "k2")] {
+            var scan = KeyScan(keys, at: isPast ? revision : 0)
+            var (all, narrow, entries) = (scan, whole.narrowed(to: scan), [KeyEntry]())
+            while !scan.isFinished {
+                entries += narrow.entries(&scan, maxKeys: 97, maxBytes: .max)
+                narrow = narrow.narrowed(to: scan)
+                let (start, end) = scan.unread.bounds
+                #expect(narrow.count == whole.contents.map.count(from: start, before: end))
+            }
+            #expect(entries == whole.entries(&all, maxKeys: .max, maxBytes: .max))
+        }
     }
 
     @Test("a lease with many keys ends in one revision, among few or many other keys", arguments: [2, 10])

@@ -60,6 +60,19 @@ struct QuotaTests {
         for body in newer { #expect(cluster.result(body, at: 1)?.outcome != nil) }
     }
 
+    @Test("An upgraded cluster keeps its quota until it is finalized")
+    func largerQuota() {
+        let cluster = VirtualCluster(3)
+        for number in 1...3 { cluster.restart(number) { ($0.featureLevel, $0.quota) = (.reservations, number * 10_000) } }
+        #expect(cluster.all { $0.replica.space.quotaBytes } == [10_000])
+        for number in 1...3 {
+            cluster.restart(number) { ($0.featureLevel, $0.largerQuota) = (.newest, 100_000 - number * 10_000) }
+            #expect(cluster.all { $0.replica.space.quotaBytes } == [10_000])
+        }
+        #expect(cluster.result(.finalizeUpgrade, at: 1)?.outcome != nil)
+        #expect(cluster.all { $0.replica.space.quotaBytes } == [70_000])
+    }
+
     @Test("During a long entry the leader stays, reads wait, and a renewed lease does not expire")
     func longEntry() {
         let cluster = VirtualCluster(3)

@@ -16,6 +16,8 @@ final class VirtualMember {
     private var work: SnapshotWork?
     private var longEntry: LongEntry?
     var replies: [SnapshotReply] = []
+    var endedReaders: [RequestID] = []
+    var savesWakeups = false
     /// It knows no configuration until a leader tells it one.
     let isNewcomer: Bool
     let id: MemberID
@@ -107,6 +109,7 @@ final class VirtualMember {
         starts += 1
         let identity = recovered.identity
         var parameters = Parameters()
+        parameters.savesWakeups = savesWakeups
         parameters.tailBytes = 4 << 10
         do {
             let log = WriteAheadLog(recovered, limits: Self.storageLimits, now: now)
@@ -154,6 +157,7 @@ final class VirtualMember {
         work = effects.group.snapshotWork ?? work
         longEntry = effects.group.longEntry ?? longEntry
         replies += effects.group.snapshotReplies
+        endedReaders += effects.group.endedReaders
         effects.group.send.forEach(send)
         operations += effects.operations
         queued.formUnion(effects.queued)

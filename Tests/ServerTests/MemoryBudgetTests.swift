@@ -1,3 +1,4 @@
+import Replica
 import Testing
 
 @testable import Server
@@ -20,6 +21,24 @@ import Testing
         #expect(found == limit)
     }
 
-    @Test("the quota derives from the budget", arguments: [(128, 8), (700, 143), (8_320, 2_048)])
-    func quota(mebibytes: Int, quota: Int) { #expect(MemoryBudget(bytes: mebibytes << 20).quota == quota << 20) }
+    @Test("the quota derives from the budget, and rises when the upgrade is finalized", arguments: [(128, 8, 48), (8_320, 2_048, 4_963)])
+    func quota(mebibytes: Int, before: Int, after: Int) {
+        var options = MemberOptions()
+        options.memory = MemoryBudget(bytes: mebibytes << 20)
+        #expect(options.fittedReplicaLimits.quota == before << 20 && options.fittedReplicaLimits.largerQuota == options.memory.quota)
+        #expect(options.memory.quota >> 20 == after)
+    }
+
+    @Test("etcd's default quota waits for finalizing too, and an explicit one does not", arguments: [false, true])
+    func cappedQuota(isDefault: Bool) {
+        var options = MemberOptions()
+        (options.memory, options.quota, options.isQuotaDefault) = (MemoryBudget(bytes: 4_224 << 20), 2 << 30, isDefault)
+        #expect(options.fittedReplicaLimits.quota == (isDefault ? 1 << 30 : 2 << 30) && options.fittedReplicaLimits.largerQuota == 2 << 30)
+    }
+
+    @Test("the memory named for a quota is the least that has it", arguments: [10 << 20, 48 << 20, (48 << 20) + 1, 1_234_567_891])
+    func memoryForQuota(quota: Int) {
+        let budget = MemoryBudget(forQuota: quota)
+        #expect(budget.quota >= quota && MemoryBudget(bytes: budget.bytes - (1 << 20)).quota < quota)
+    }
 }

@@ -37,7 +37,7 @@ import VirtualDisk
     private var now = Loop.now
     private var connections: UInt64 = 0
 
-    init(limits: [Ledger.Account: Int] = [:], isFounded: Bool = true) async throws {
+    init(limits: [Ledger.Account: Int] = [:], memoryBytes: Int = .max, isFounded: Bool = true) async throws {
         let members = Configuration(members: [Configuration.Member(id: 1, name: "n1", address: "h:1")])
         let identity = Identity(member: 1, name: "n1", cluster: members.clusterID, configuration: members.encode())
         var small = StorageLimits()
@@ -45,7 +45,9 @@ import VirtualDisk
         _ = disk.run(Storage.format(identity, limits: small))
         guard case .member(let found) = try Storage.recover(from: disk, limits: small) else { preconditionFailure("a blank disk") }
         let log = WriteAheadLog(found, limits: small, now: now)
-        let replica = try Replica(found, on: log, from: disk, first: members, seed: 1, storageLimits: small, now: now)
+        var own = ReplicaLimits()
+        own.memoryBytes = memoryBytes
+        let replica = try Replica(found, on: log, from: disk, first: members, seed: 1, storageLimits: small, limits: own, now: now)
         store = Store(
             Engine(Node(replica, on: log, identity: identity, address: "h:1", now: now)), on: OnLoop.thread.loop, options: MemberOptions(),
             ledger: Ledger(limits: limits), audit: try AuditTrail(MemberOptions(), log: Self.log), log: Self.log)

@@ -2,6 +2,8 @@ import Admission
 import Base
 import GRPC
 import Keyspace
+import Node
+import Replica
 @testable import Server
 import Testing
 
@@ -45,8 +47,9 @@ import Testing
 
     @Test("A listing shows one version, and ends when a stalled reader would keep too much")
     func listing() async throws {
-        let rig = try await Rig(limits: [.outbound: 1_000])
-        rig.set("a")
+        let rig = try await Rig(memoryBytes: 1 << 20)
+        let large = Bytes([UInt8](repeating: 1, count: 100_000))
+        rig.set("a", large)
         let (slow, stalled) = (rig.call(), rig.call())
         var names: [Bytes] = []
         for call in [slow, stalled] {
@@ -60,7 +63,12 @@ import Testing
         rig.set("b")
         slow.fake.isWritable = true
         try await rig.run { slow.isClosed }
-        rig.store.pinned.review(written: 1 << 20)
+        rig.set("a", large)
+        #expect(!stalled.isClosed)
+        rig.store.compact(rig.call(), to: rig.store.revision, isOnce: false) { _, _ in }
+        rig.settle()
+        rig.store.engine.input.turn.memoryInUse = 1 << 20
+        rig.settle()
         #expect(names == ["a"] && slow.fake.status == .ok && stalled.fake.status?.code == .resourceExhausted)
     }
 

@@ -108,7 +108,7 @@ extension Random {
                 ? .success(matchIndex: Index(a))
                 : .conflict(prevLogIndex: Index(a), conflictTerm: Term(b), conflictIndex: Index(c)),
             lastLogIndex: Index(number()), round: number(), silence: .milliseconds(UInt64(below(1 << 40))),
-            isDiskFull: bool())
+            isDiskFull: bool(), isShortOfMemory: success)
         let outcome =
             success
             ? ["success": true, "match_index": json(a)]
@@ -120,6 +120,7 @@ extension Random {
                 [
                     "last_log_index": json(body.lastLogIndex.rawValue), "round": json(body.round),
                     "silence_ms": json(body.silence.milliseconds), "disk_full": body.isDiskFull,
+                    "short_of_memory": body.isShortOfMemory,
                 ])
         )
     }

@@ -24,7 +24,7 @@ final class EtcdKV {
         services.unary("/etcdserverpb.KV/RangeStream", isStream: true) { [self] call, message throws(Wire.DecodeFailure) in
             let request = try codec.decodeEtcdRange(message)
             if let refusal = EtcdStatus.refusal(ofStream: request.query) { return call.fail(refusal) }
-            store.find(call, request.query, needed(request.freshness), then: call.stream)
+            store.list(call, request.query, needed(request.freshness), isOneMessage: false, each: call.stream)
         }
         services.unary("/etcdserverpb.KV/DeleteRange") { [self] call, message throws(Wire.DecodeFailure) in
             guard let command = try decode(message, of: call, codec.decodeEtcdDeleteRange) else { return }
@@ -90,9 +90,7 @@ final class EtcdKV {
                 call.reply(codec.encodeEtcdRange(page.entries[...], count: page.count, hasMore: page.hasMore, header))
             case (.single(.range(let query)), _):
                 // What this member has now is newer than what it was asked for.
-                store.find(call, query, needed(.local)) {
-                    call.reply(EtcdRangeMessage($0, call.header($0.revision), call.codec), holding: $0.heldBytes)
-                }
+                store.list(call, query, needed(.local), isOneMessage: true, each: call.sendPart)
             case (.transaction, .failed): readLong(command, for: call)
             case (_, .failed(let failure)): call.fail(failure)
             default: reply(to: call, outcome)

@@ -4,7 +4,7 @@ import Keyspace
 import Server
 import Wire
 
-/// The answer to a large Range, made as its client reads it.
+/// The answer to a Range that the loop has found, made as its client reads it.
 struct EtcdRangeMessage: MessageSource {
     /// A piece stays in the processor's cache until it is sent. A whole page of large values would not.
     static let pieceBytes = 64 << 10
@@ -25,19 +25,20 @@ struct EtcdRangeMessage: MessageSource {
 
 extension Call {
     /// The answer to RangeStream: keys in as many messages as it takes, and in the last one the rest.
-    func stream(_ found: FoundRange) {
-        func goOn() {
-            while exchange.isWritable, !isClosed {
-                let entries = Array(found.takeNext(128 << 10))
-                if found.isTaken {
-                    send(codec.encodeEtcdRangeStream(entries, count: found.page.count, hasMore: found.page.hasMore, header(found.revision)))
-                    return finish()
-                }
-                send(codec.encodeEtcdRangeStream(entries))
-            }
+    func stream(_ range: RangeSummary, _ slice: Listing.Slice) {
+        guard slice.isLast else { return slice.isEmpty ? () : send(codec.encodeEtcdRangeStream(slice.entries)) }
+        send(codec.encodeEtcdRangeStream(slice.entries, count: range.page.count, hasMore: range.page.hasMore, header(range.revision)))
+        finish()
+    }
+
+    /// The answer to a Range of any size: one message, of which each slice is a part.
+    func sendPart(_ range: RangeSummary, _ slice: Listing.Slice) {
+        var head = Bytes()
+        if slice.isFirst {
+            head = codec.encodeEtcdRange([], count: range.page.count, hasMore: range.page.hasMore, header(range.revision))
+            exchange.beginMessage(length: head.count + range.size)
         }
-        exchange.countUnsent(found.heldBytes)
-        exchange.onWritable = goOn
-        goOn()
+        exchange.send(part: Wire.Etcd.encodeRangePart(slice.entries[...], after: head))
+        if slice.isLast { finish() }
     }
 }

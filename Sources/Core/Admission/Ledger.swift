@@ -17,6 +17,7 @@ public final class Ledger: @unchecked Sendable {
     @usableFromInline var balances: InlineArray<16, Balance>
     /// What each connection has taken with `take`. Invariant: no value is zero.
     private var holdings: [Holding: Int] = [:]
+    private let outboundLimits: (usual: Int, short: Int)
 
     /// `limits` replaces the derived limits of some accounts.
     public init(memory: Int = 4 << 30, descriptors: Int = 1 << 20, maxMessageBytes: Int = 4 << 20, limits: [Account: Int] = [:]) {
@@ -25,6 +26,8 @@ public final class Ledger: @unchecked Sendable {
             let derived = account.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes)
             return Balance(limit: limits[account] ?? derived)
         }
+        let usual = limits[.outbound] ?? Account.outbound.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes)
+        outboundLimits = (usual, min(usual, max(usual / 4, 4 * maxMessageBytes)))
     }
 
     @inlinable public func used(_ account: Account) -> Int { balances[account.index].used }
@@ -49,6 +52,11 @@ public final class Ledger: @unchecked Sendable {
 
     /// Counts `amount` regardless of the limit. A negative amount is released.
     @inlinable public func add(_ account: Account, _ amount: Int) { balances[account.index].used += amount }
+
+    /// While the member is short of memory, unread responses get a quarter of their usual limit.
+    public func setShortOfMemory(_ isShort: Bool) {
+        balances[Account.outbound.index].limit = isShort ? outboundLimits.short : outboundLimits.usual
+    }
 
     public func countRefusal(_ account: Account) { balances[account.index].refusals += 1 }
 

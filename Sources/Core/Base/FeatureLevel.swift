@@ -48,6 +48,8 @@ public struct FeatureLevel: Number {
     public static let reservations: FeatureLevel = 19
     /// Data directories under etcd's name keep etcd out, and with it the releases before this level.
     public static let guardedDirectories: FeatureLevel = 20
+    /// The default quota is 60% of memory. The history shares the values of a mass deletion instead of copying them.
+    public static let largerQuotas = guardedDirectories
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.

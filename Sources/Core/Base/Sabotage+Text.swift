@@ -41,7 +41,8 @@ extension Sabotage {
         case .commitMinusOne, .electMinusOne, .learnerCounts: 35
         case .acknowledgeBeforeDurable, .acknowledgeUnverified, .ownCopyNotDurable, .logNotSynced, .sentBeforeSync: 36
         case .backUpTooFew: 37
-        case .fullDiskDecidesApply, .fullDiskCompacts, .ownQuotaDecidesApply: 38
+        case .fullDiskDecidesApply, .fullDiskCompacts, .ownQuotaDecidesApply, .shortMemoryCompacts: 38
+        case .slowReaderKept, .deletionNotCounted: 48
         case .forwardRetried, .forwardsNotSplit: 39
         case .campaignsDoNotWait: 42
         case .changeWithoutQuorum, .changeWithoutTrial: 43
@@ -185,6 +186,9 @@ extension Sabotage {
         case .lockOrderedByWrite: "a lock's queue is ordered by each key's last write, so a repeated call loses its place"
         case .lockWaiterForgotten: "a waiter for a lock stops watching when its member loses the leader"
         case .longEntryUndoesSnapshot: "a long entry's copy replaces a newer store that a snapshot has brought meanwhile"
+        case .slowReaderKept: "a slow list keeps its version of the store when memory is short"
+        case .deletionNotCounted: "the keys of a mass deletion do not count as retained by the versions that still hold them"
+        case .shortMemoryCompacts: "a member that is short of memory drops history on its own, not through the log"
         case .ownWriteUnseen: "a follower reads locally before it has applied a write that it acknowledged"
         case .leaseTimeNotRenewed: "a new leader does not reset lease timers"
         case .keepAliveUnconfirmed: "a leader keeps leases alive without asking whether it still leads"
@@ -271,6 +275,7 @@ extension Sabotage {
         case .uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: "Swiftwater itself"
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
         case .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen: "Swiftwater itself"
+        case .slowReaderKept, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"
         }
     }

@@ -139,6 +139,11 @@
     case learnerPromotesItself = "learner-promotes-itself"
     case promotedBehind = "promoted-behind"
 
+    // Memory
+    case slowReaderKept = "slow-reader-kept"
+    case deletionNotCounted = "deletion-not-counted"
+    case shortMemoryCompacts = "short-memory-compacts"
+
     // The scheduler
     case noReservedShare = "no-reserved-share"
     case firstComeFirstServed = "first-come-first-served"

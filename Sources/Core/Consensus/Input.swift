@@ -50,6 +50,8 @@ public struct Input: Sendable {
     public var diskRoom: Int?
     /// The state machine is far behind the commit index: after a start, or after this member was away.
     public var isReplaying = false
+    /// This member is close to its memory budget, and dropping history would help.
+    public var isShortOfMemory = false
     /// The leader, when this member has long been unable to connect to it.
     public var uncallable: MemberID?
     /// The election timer runs out now, whatever was heard from a leader: a fault on purpose.
@@ -85,6 +87,7 @@ public struct Input: Sendable {
         isDiskFull = false
         diskRoom = nil
         isReplaying = false
+        isShortOfMemory = false
         uncallable = nil
         electionTimerExpires = false
         transferTo = nil

@@ -8,6 +8,10 @@ public struct Parameters: Sendable, Equatable {
     /// How long a leader waits for new entries to carry its commit index, before it sends a heartbeat for that alone.
     public var commitPatience: Interval = .milliseconds(1)
 
+    /// Saves wake-ups when writes come one at a time. A leader that has committed nothing for four times `commitPatience` announces a commit
+    /// at once, without a timer. A follower that has just replied does not answer that announcement.
+    public var savesWakeups = false
+
     /// A follower that hears from no leader for a time drawn from this range campaigns (dissertation 3.4, 9.3). The
     /// lower end, less a heartbeat, is also how long a member that heard from a leader refuses votes (4.2.3), the upper one how long
     /// a leader leads without hearing from a quorum (6.2), and how long it waits for a transfer (3.10).

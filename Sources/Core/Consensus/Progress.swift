@@ -47,6 +47,7 @@ public struct Progress: Sendable {
     /// Since when it says that it replays its log.
     var replayingSince: Instant?
     var isReplaying: Bool { replayingSince != nil }
+    var isShortOfMemory = false
     /// Entries that are being read from disk for it.
     var load: Load?
     /// The disk could not give them; they are asked for again at the next tick of the heartbeat.

@@ -18,6 +18,7 @@ struct Following: Sendable {
     var advanced: (index: Index, at: Instant) = (0, .zero)
     /// What was acknowledged to the term's leader.
     var acknowledged: Index = 0
+    var repliedAt = Instant.zero
     /// The newest round of heartbeats, and whether it was answered.
     var round: UInt64 = 0
 
@@ -32,6 +33,9 @@ struct Following: Sendable {
 
 /// What only a leader keeps, beside what it knows of its peers.
 struct Leading: Sendable {
+    /// When the commit index last rose.
+    var committedAt = Instant.zero
+
     struct Transfer: Sendable {
         var target: MemberID
         var deadline: Instant

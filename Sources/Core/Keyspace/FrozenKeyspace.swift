@@ -8,6 +8,9 @@ public struct FrozenKeyspace: Sendable {
     public var appliedIndex: Index { contents.appliedIndex }
     public var auth: AuthTable { contents.auth }
     public var count: Int { contents.map.count }
+    public var usedBytes: Int { contents.usedBytes }
+    public var historyBytes: Int { contents.history.cost }
+    public var bytesWritten: Int { contents.bytesWritten }
     /// The earliest revision that can be read.
     public var compactedRevision: UInt64 { contents.earliest }
 
@@ -47,16 +50,18 @@ public struct FrozenKeyspace: Sendable {
 }
 
 extension FrozenKeyspace {
-    /// Only what `scan` needs. The tables of sessions, users and history are copied whole at their next change while a version holds them.
+    /// Only what the rest of `scan` needs, so that changes to other keys retain nothing. The tables of sessions, users and history are
+    /// copied whole at their next change while a version holds them. O(log n).
     public func narrowed(to scan: KeyScan) -> FrozenKeyspace {
         var narrow = KeyspaceContents()
-        (narrow.map, narrow.revision, narrow.featureLevel) = (contents.map, contents.revision, contents.featureLevel)
+        let (start, end) = scan.unread.bounds
+        narrow.map = contents.map.slice(from: start, before: end)
+        (narrow.revision, narrow.featureLevel) = (contents.revision, contents.featureLevel)
         if scan.revision != 0 { narrow.history = contents.history }
         return FrozenKeyspace(contents: narrow)
     }
 
-    /// What a narrowed version keeps alive after the next write, beyond `Keyspace.bytesWritten`: a path through the map, and the
-    /// history's table.
+    /// What a narrowed version holds before any of its keys changes: the edges of its map, and the history's table.
     public var ownBytes: Int { Self.pathBytes + contents.history.pieces.count * MemoryLayout<History.Piece>.stride }
     private static let pathBytes = 16 << 10
 

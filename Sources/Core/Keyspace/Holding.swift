@@ -52,6 +52,13 @@ struct Holding: Sendable {
         modified = revision
     }
 
+    /// Moves key and value to a new allocation, unless somebody else refers to them. Returns the old one.
+    mutating func move() -> Bytes? {
+        guard cell.rewrite(count: cell.count, { _ in }) else { return nil }
+        let copy = cell.withUnsafeBytes { Bytes(copying: $0) }
+        return exchange(&cell, with: copy)
+    }
+
     private static func cell(_ key: UnsafeRawBufferPointer, _ tail: UnsafeRawBufferPointer) -> Bytes {
         Bytes(capacity: key.count + tail.count) { target in
             target.copyMemory(from: key)

@@ -20,6 +20,9 @@ struct KeyspaceContents: Sendable {
     var work = 0
     /// See `Keyspace.bytesWritten`. No part of the state either.
     var bytesWritten = 0
+    /// See `Keyspace.notesReplacements`. No part of the state either.
+    var notesReplacements = false
+    var replacements: [Replacement] = []
     var activity = StoreActivity()
     /// What all members can apply, as far as the log tells.
     var featureLevel = FeatureLevel.first

@@ -117,7 +117,7 @@ extension Node {
                     id, "has committed different entries from index \(first): a data directory was rolled back (docs/operate/recovery.md)",
                     into: &effects)
             }
-            turn.greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota))
+            turn.greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota, largerQuota: hello.largerQuota))
             if hello.isReceiverRemoved { turn.removedAt = hello.configuration?.index ?? 0 }
             update(id) { [now] in
                 $0.isGreeted = true

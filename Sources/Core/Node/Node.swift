@@ -173,8 +173,7 @@ public struct Node: ~Copyable {
     public func hello(to peer: MemberID) -> Hello {
         var hello = Hello(
             cluster: identity.cluster, from: identity.member, to: peer,
-            features: [httpAddress.map { Hello.httpFeature + $0 }, replica.ownQuota.map { "\(Hello.quotaFeature)\($0)" }].compactMap { $0 }
-                + announcements,
+            features: [httpAddress.map { Hello.httpFeature + $0 }].compactMap { $0 } + replica.limits.quotaFeatures + announcements,
             name: identity.name, address: address,
             configuration: PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration), version: version,
             featureLevel: replica.highestFeatureLevel, isReceiverRemoved: replica.hasRemoved(peer), succession: replica.succession)

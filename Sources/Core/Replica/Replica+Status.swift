@@ -19,8 +19,8 @@ extension Replica {
     /// Whether the lease has ended and keys of it are left.
     public func isEnding(lease id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) == 0 }
     public var space: StoreSpace { core.keyspace.space }
-    /// The quota that this member announces to the others.
-    public var ownQuota: Int? { core.limits.quota }
+    /// The quota that this member would have alone.
+    public var ownQuota: Int? { core.limits.quota(at: core.keyspace.featureLevel) }
     public var historyStatus: HistoryStatus { core.keyspace.historyStatus }
     public var earliestChange: UInt64 { core.keyspace.earliestChange }
     /// The earliest revision that can be read here.

@@ -39,6 +39,7 @@ public struct Replica: ~Copyable {
     var snapshotter = Snapshotter()
     var installer = SnapshotInstaller()
     var sender = SnapshotSender()
+    var memory: MemoryGuard
 
     var storageEvents: [StorageEvent] = []
     /// What the last step did, for those who check every step: the simulator. Nil for everyone else.
@@ -59,6 +60,7 @@ public struct Replica: ~Copyable {
         // The start has read everything.
         scrubber = Scrubber(firstScrub: now + limits.scrubInterval)
         watchers = WatchSet(limits.watch)
+        memory = MemoryGuard(budget: limits.memoryBytes)
         compactor = AutoCompactor(limits.compaction, now: now)
         core = ReplicaCore(raft: raft, firstIndex: firstIndex, storage: storage, limits: limits, now: now)
         deadline = findDeadline()
@@ -87,6 +89,7 @@ public struct Replica: ~Copyable {
         features.note(&turn.greetings)
         core.hearPeers(&turn)
         if case .some = turn.snapshotWork, let work = turn.snapshotWork.take() { snapshotter.finish(work, &core) }
+        memory.step(measured: turn.memoryInUse.take(), &snapshotter, &core, into: &effects)
         if exchange(&turn.wantsSnapshot, with: false) { snapshotter.request(core) }
         sender.settle(&turn.snapshotsSent, &scrubber, &core)
         for read in turn.snapshotReads {
@@ -110,6 +113,7 @@ public struct Replica: ~Copyable {
         applier.noteBacklog(core)
         leases.watch(core)
         if applier.hasWaste(core) { core.keyspace.sweep() }
+        if memory.mayRepack(applier) { memory.repack(&core) }
         watchers.step(
             turn.watches, core.keyspace, now: core.now, isFollowing: room.isFollowing(core), lagsByDisk: room.lagsByDisk(core),
             into: &effects.news)
@@ -119,6 +123,7 @@ public struct Replica: ~Copyable {
         installer.dropIfOvertaken(&core, into: &effects)
         room.forgetUnfitSnapshot(core, into: &effects)
         if installer.incomingIndex == nil { snapshotter.beginIfDue(room, scrubber, &core, into: &effects) }
+        memory.follow(snapshotter, &core)
         snapshotter.step(scrubber, core, into: &effects)
         installer.step(core, into: &effects)
         for (call, fetch) in turn.fetches { lend(fetch, to: call, into: &effects) }
@@ -140,12 +145,12 @@ public struct Replica: ~Copyable {
     }
 
     private func findDeadline() -> Instant {
-        if watchers.hasMore || installer.hasUndecodedPiece || leases.isFilling { return core.now }
+        if watchers.hasMore || installer.hasUndecodedPiece || leases.isFilling || memory.mayRepack(applier) { return core.now }
         var next = min(core.raft.deadline, watchers.deadline)
-        next = min(next, writes.deadline(isSynced: logWriter.isSynced, core))
+        next = min(next, writes.deadline(isSynced: mayPropose, core))
         next = min(next, reads.deadline(awaitsLongEntry: applier.longEntry != nil, core))
         next = min(next, forwarder.deadline(core))
-        next = min(next, applier.deadline(core))
+        next = min(next, memory.delaysEntries(core) ? .never : applier.deadline(core), memory.deadline)
         next = min(next, leases.deadline(core))
         next = min(next, membership.deadline)
         next = min(next, transfer.deadline)

@@ -23,6 +23,9 @@ struct ReplicaCore: ~Copyable {
     var budget = TurnBudget(each: 0)
     /// The first entry that the archive still needs; nil without an archive.
     var neededByArchive: Index?
+    /// As of the `MemoryGuard`'s last review.
+    var memoryInUse = 0
+    var isShortOfMemory = false
 
     init(raft: consuming Raft, firstIndex: Index, storage: consuming Storage, limits: ReplicaLimits, now: Instant) {
         self.raft = raft

@@ -58,8 +58,12 @@ public struct ReplicaLimits: Sendable {
     public var leastDiskBytes = 128 << 20
     /// A snapshot of a growing store frees no space. It is taken to bound replay: the log may be this many times the last snapshot.
     public var logPerSnapshot = 4
-    /// The member's memory budget. Snapshots hurry when the store leaves little of it.
+    /// The member's memory budget; see `MemoryGuard`.
     public var memoryBytes = Int.max
+    /// What slow readers may retain beside the slowest one, however much memory is free.
+    public var retainedBytes = 512 << 20
+    /// How long writes wait for a snapshot that makes no progress, before that snapshot is abandoned.
+    public var snapshotPatience = Interval.seconds(2)
     /// How many entries stay in the log behind a snapshot at most, for followers a little behind; and of how many bytes: a
     /// sixteenth of the snapshot, and at least this.
     public var keptEntries = 100_000
@@ -107,6 +111,8 @@ public struct ReplicaLimits: Sendable {
     public var keyspace = Limits()
     /// The largest store that this member can hold. Nil: it has no limit, and proposes no `StoreSettings` when it leads.
     public var quota: Int?
+    /// Replaces `quota` from `FeatureLevel.largerQuotas` on.
+    public var largerQuota: Int?
     public var compaction = CompactionPolicy()
     /// An entry that deletes more keys of leases than this is applied on another thread.
     public var leasedKeysPerTurn = 2_000

@@ -11,6 +11,8 @@ public struct Turn: Sendable {
     public var now: Instant
     /// Wall time in milliseconds since 1970: where the log's time begins, and nothing else.
     public var wallMs: UInt64
+    /// Bytes of memory that the process uses, if they were measured for this turn.
+    public var memoryInUse: Int?
     /// From peers, in order of arrival.
     public var messages: [Message] = []
     /// See `Input.partFrom`.
@@ -68,6 +70,8 @@ public struct ReplicaEffects: Sendable {
     /// Writes to pass on to the leader. What becomes of each comes back as a `ForwardResult`.
     public var forwards: [(to: MemberID, write: Forward)] = []
     public var answers: [Answer] = []
+    /// Answered `freeze` requests whose versions retain too much memory. Their holders must let go of them.
+    public var endedReaders: [RequestID] = []
     /// Requests for which this turn had no time. The node takes them out for its scheduler.
     public var postponed: [(request: Request, lane: Lane)] = []
     public var news: [WatchNews] = []
@@ -99,6 +103,7 @@ public struct ReplicaEffects: Sendable {
         send.clear()
         forwards.clear()
         answers.clear()
+        endedReaders.clear()
         news.clear()
         events.clear()
         if case .some = snapshotWork { snapshotWork = nil }

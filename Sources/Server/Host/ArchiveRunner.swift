@@ -22,18 +22,21 @@ final class ArchiveRunner: @unchecked Sendable {
     private let engine: Engine
     private let requests: Requests
     private let options: ArchiveOptions
-    private let memoryBudget: Int
+    private let versions: FrozenVersions
     private let log: Logger
     private var archiver: Archiver
     private var timer: EventLoop.Timer?
-    private var base: (memory: BackupMemory, objection: Objection)?
+    /// Of the base that is being stored.
+    private var baseObjection: Objection?
+    /// The version of the store that the archiver holds.
+    private var version: RequestID?
     private var gaps: UInt64 = 0
     private var forks: UInt64 = 0
     private var isStopped = false
 
-    init(_ loop: Loop, _ engine: Engine, _ requests: Requests, _ options: ArchiveOptions, memoryBudget: Int, log: Logger) {
-        (self.loop, self.engine, self.requests) = (loop, engine, requests)
-        (self.options, self.memoryBudget, self.log) = (options, memoryBudget, log)
+    init(_ store: Store, _ options: ArchiveOptions, log: Logger) {
+        (loop, engine, requests, versions) = (store.loop, store.engine, store.requests, store.versions)
+        (self.options, self.log) = (options, log)
         archiver = Archiver(cluster: engine.node.identity.cluster, limits: options.limits)
         engine.node.replica.neededByArchive = archiver.neededEntry
         timer = EventLoop.Timer(loop) { [unowned self] in tick() }
@@ -59,7 +62,7 @@ final class ArchiveRunner: @unchecked Sendable {
     func stop() {
         isStopped = true
         timer?.close()
-        base?.objection.reason.withLock { $0 = "the member is stopping" }
+        baseObjection?.reason.withLock { $0 = "the member is stopping" }
         guard archiver.leavesBacklog(engine.node.replica) else { return }
         log.warning(
             "stopping before the last writes were archived: keep this data directory until a leader has archived them",
@@ -71,9 +74,6 @@ final class ArchiveRunner: @unchecked Sendable {
     private func tick() {
         // Room for the next snapshot, and for as much log.
         options.neighbor.neededBytes = 2 * (engine.node.replica.space.usedBytes + engine.node.replica.space.historyBytes)
-        if let base, base.memory.isExhausted(written: engine.node.replica.bytesWritten) {
-            base.objection.reason.withLock { $0 = "the values overwritten since the base began do not fit in --memory" }
-        }
         advance()
     }
 
@@ -81,11 +81,13 @@ final class ArchiveRunner: @unchecked Sendable {
         guard !isStopped else { return }
         archiver.advance(engine.node.replica, at: moment)
         engine.node.replica.neededByArchive = archiver.neededEntry
+        if !archiver.holdsVersion, let version = version.take() { versions.release(version) }
         for event in exchange(&archiver.events, with: []) { report(event) }
         for order in exchange(&archiver.orders, with: []) {
             switch order {
             case .ask(let lane, let body):
                 requests.submitAsMember(body, adjust: { $0.deadline = loop.now + .seconds(5) }) { [self] answer in
+                    if case .frozen = answer.result { hold(answer.id) }
                     archiver.answer(lane, with: answer.result, engine.node.replica, engine.appliedTimes, at: moment)
                     advance()
                 }
@@ -94,13 +96,21 @@ final class ArchiveRunner: @unchecked Sendable {
         }
     }
 
+    private func hold(_ id: RequestID) {
+        version = id
+        versions.hold(id) { [unowned self] in
+            archiver.giveUpVersion(at: moment)
+            baseObjection?.reason.withLock { $0 = Archiver.versionTooOld }
+        }
+    }
+
     private func run(_ job: ArchiveJob, on lane: Archiver.Lane) {
         let objection = Objection()
-        if job.isBase { base = (BackupMemory(budget: memoryBudget, written: engine.node.replica.bytesWritten), objection) }
+        if job.isBase { baseObjection = objection }
         _ = ThreadTask(name: "archive") { [self, archive = options.archive] in
             let done = job.run(on: archive) { objection.reason.withLock { $0 } }
             loop.perform { [self] in
-                if lane == .base { base = nil }
+                if lane == .base { baseObjection = nil }
                 archiver.finish(lane, with: done, at: moment)
                 advance()
             }

@@ -1,3 +1,4 @@
+import Admission
 import Archive
 import Base
 import Consensus
@@ -30,6 +31,7 @@ public actor Member {
     private let archive: ArchiveRunner?
     private let directory: DirectoryKeeper
 
+    private var gauge: MemoryGauge
     private var effects = NodeEffects()
     private var turns: TurnEnd?
     private var timer: EventLoop.Timer!
@@ -46,6 +48,7 @@ public actor Member {
         (self.loop, self.log, http) = (loop, log, started.http)
         engine = Engine(started.node)
         store = Store(engine, on: loop, options: options, ledger: server.ledger, audit: audit, log: log)
+        gauge = MemoryGauge(options)
         threads = Threads(loop, engine, directory.files)
         self.directory = DirectoryKeeper(directory, engine, on: loop, log: log)
         let tracer = Tracer(store, log: log)
@@ -53,9 +56,7 @@ public actor Member {
         telemetry = Telemetry(store, peers, server, threads.disk, tracer, wasDamaged: wasDamaged, log: log)
         grpc = GRPCFrontend(server, health, store, tracer, log: log)
         credentialWatches = options.credentialStores.map { CredentialWatch(loop, $0, log: log) }
-        archive = options.archive.map { [engine, store] in
-            ArchiveRunner(loop, engine, store.requests, $0, memoryBudget: options.memory.bytes, log: log)
-        }
+        archive = options.archive.map { [store] in ArchiveRunner(store, $0, log: log) }
         store.cluster.archiveStatus = { [weak archive] in archive?.status }
     }
 
@@ -77,14 +78,12 @@ public actor Member {
         every(.milliseconds(250)) { [grpc, store] in
             grpc.updateHealth()
             store.gate.renewTokensIfDue()
-            store.backups.review()
-            store.pinned.review(written: store.engine.node.replica.bytesWritten)
         }
         every(.seconds(1)) { [peers, telemetry, directory, threads] in
             directory.raiseCopyFloor()
             threads.disk.reviewHeldFiles()
             peers.measureRoundTrips()
-            telemetry.logCatchUps()
+            telemetry.logChanges()
             telemetry.tracer?.exporter.flush()
         }
         every(.seconds(60)) { [store] in
@@ -128,6 +127,10 @@ public actor Member {
         engine.input.turn.now = now
         let wallMs = wallMilliseconds()
         engine.input.turn.wallMs = wallMs
+        if let bytes = gauge.measure(at: now, written: engine.node.replica.bytesWritten) {
+            engine.input.turn.memoryInUse = bytes
+            store.ledger.setShortOfMemory(engine.node.replica.memoryStatus.isShort)
+        }
         telemetry.willStep()
         engine.node.step(&engine.input, into: &effects)
         telemetry.didStep(since: now)

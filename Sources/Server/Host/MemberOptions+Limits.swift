@@ -12,6 +12,8 @@ extension MemberOptions {
     public static let messageOverhead = 512 << 10
 
     var ownQuota: Int { quota ?? memory.quota }
+    /// The part of that quota which this member's memory can hold.
+    public var safeQuota: Int { min(ownQuota, memory.quota) }
 
     /// A raised value limit makes room for such a value and its key.
     public var etcdLimits: Wire.Etcd.Limits {
@@ -31,7 +33,9 @@ extension MemberOptions {
     var fittedReplicaLimits: ReplicaLimits {
         var limits = replicaLimits
         limits.memoryBytes = memory.bytes
-        limits.quota = ownQuota
+        limits.retainedBytes = memory.share(6, atMost: limits.retainedBytes)
+        limits.quota = quota == nil || isQuotaDefault ? min(ownQuota, memory.quotaBeforeFinalizing) : ownQuota
+        limits.largerQuota = ownQuota
         if ownQuota > memory.quota { limits.compaction.storeBytes = memory.quota }
         limits.maxRequestBytes = buffer(16, atMost: limits.maxRequestBytes)
         limits.keyspace.valueSize = maxValueSize ?? maxRequestSize ?? limits.keyspace.valueSize

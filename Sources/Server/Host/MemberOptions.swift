@@ -33,6 +33,10 @@ public struct MemberOptions: Sendable {
     public var memory = MemoryBudget.detected()
     /// Nil: it derives from `memory`.
     public var quota: Int?
+    /// `quota` only caps the one that derives from `memory`, as etcd's default does.
+    public var isQuotaDefault = false
+    /// Makes the allocator return its free pages to the system.
+    public var releaseFreeMemory: @Sendable () -> Void = {}
     /// Nil: it derives from the available cores.
     public var ioThreads: Int?
     /// Where HTTP alone is spoken, beside `listen`.
@@ -73,6 +77,11 @@ public struct MemberOptions: Sendable {
         parameters.heartbeatInterval = heartbeatInterval
         parameters.electionTimeout =
             electionTimeout...Interval(nanoseconds: 2 * electionTimeout.nanoseconds)
+        parameters.savesWakeups = true
+        // Entries in memory may not crowd out the store of a small member.
+        parameters.tailBytes = memory.share(64, atMost: parameters.tailBytes)
+        parameters.maxInflightBytes = memory.share(64, atMost: parameters.maxInflightBytes)
+        parameters.maxUnappliedBytes = memory.share(32, atMost: parameters.maxUnappliedBytes)
         return parameters
     }
 

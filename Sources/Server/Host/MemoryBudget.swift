@@ -6,13 +6,23 @@ public struct MemoryBudget: Sendable, Equatable {
     public let bytes: Int
 
     /// For the program, its threads and its small buffers.
-    public static let baseBytes = 128 << 20
+    public static let baseBytes = 48 << 20
+    /// The smallest budget that a member starts with.
+    public static let leastBytes = 64 << 20
 
     public init(bytes: Int) { self.bytes = bytes }
 
-    /// A member holds two versions of the store while it writes or receives a snapshot, or deletes many keys. The other half is for
-    /// buffers and the allocator's rounding.
-    public var quota: Int { min(max((bytes - Self.baseBytes) / 4, bytes / 16), StoreSettings.mostQuota) }
+    /// The smallest budget, in whole MiB, that has this quota.
+    public init(forQuota quota: Int) {
+        let mebibytes = (Self.baseBytes + (quota + 2) / 3 * 5 + (1 << 20) - 1) >> 20
+        bytes = max(Self.leastBytes, mebibytes << 20)
+    }
+
+    /// The allocator may round the store up by a quarter. The rest is for buffers and frozen versions, which the replica bounds.
+    public var quota: Int { min(max((bytes - Self.baseBytes) / 5 * 3, bytes / 16), StoreSettings.mostQuota) }
+
+    /// The quota of a cluster below `FeatureLevel.largerQuotas`, whose members may go back to a release that needs this much room.
+    var quotaBeforeFinalizing: Int { min(max((bytes - (128 << 20)) / 4, bytes / 16), StoreSettings.mostQuota) }
 
     /// One `divisor`th of the budget, for a buffer that is of no use beyond `most`.
     public func share(_ divisor: Int, atMost most: Int) -> Int { min(bytes / divisor, most) }
@@ -34,7 +44,7 @@ public struct MemoryBudget: Sendable, Equatable {
         return files.flatMap(lines).compactMap { Int($0) }.filter { $0 > 0 }.min()
     }
 
-    private static func limit(_ resource: __rlimit_resource) -> Int {
+    static func limit(_ resource: __rlimit_resource) -> Int {
         var limit = rlimit()
         return getrlimit(Int32(resource.rawValue), &limit) == 0 ? Int(clamping: limit.rlim_cur) : .max
     }

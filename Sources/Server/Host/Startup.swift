@@ -135,8 +135,9 @@ public actor Startup {
 
     func recover(_ directory: RealDirectory) async throws(StartFailure) -> Recovered {
         // Forcing loads the snapshot by itself, and two stores may not fit.
-        let (found, restorer) = try await reading(directory) { [isForced = options.recovery.forcesNewCluster] files in
-            let restorer = isForced ? nil : Restorer()
+        let (isForced, memoryBytes) = (options.recovery.forcesNewCluster, options.memory.bytes)
+        let (found, restorer) = try await reading(directory) { files in
+            let restorer = isForced ? nil : Restorer(memoryBytes: memoryBytes)
             return (try Storage.recover(from: files, salt: .random(in: 1 ... .max), replayer: restorer), restorer)
         }
         self.restorer = restorer

@@ -13,7 +13,7 @@ struct PeerRoute {
     func channel(on loop: Loop) -> Channel { Channel(loop: loop, host: target.host, port: target.port, options: options) }
 
     /// For a member without certificates, as in etcd. Loaded on first use, because the system has many authorities.
-    fileprivate static let systemTrust: Credentials = {
+    static let systemTrust: Credentials = {
         var policy = TLSPolicy()
         policy.trust = .system
         do { return try Credentials(CredentialFiles(certificate: nil, key: nil, authorities: ""), policy: policy) } catch {

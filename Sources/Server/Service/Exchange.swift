@@ -22,6 +22,7 @@ public protocol Exchange: AnyObject {
     func reply(_ message: any MessageSource, holding bytes: Int)
     func finish(_ status: Status, trailers: Metadata)
     func fail(_ status: Status, trailers: Metadata)
+    func interrupt()
     func expireLate(with status: Status)
 
     var isWritable: Bool { get }
@@ -35,6 +36,11 @@ public protocol Exchange: AnyObject {
     func countRequest()
     func countAsIdle()
     func countAsLongLived()
+}
+
+extension Exchange {
+    /// Over HTTP, a client notices that the body is cut short.
+    public func interrupt() {}
 }
 
 extension ServerCall: Exchange {}

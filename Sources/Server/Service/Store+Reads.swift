@@ -12,7 +12,7 @@ extension Store {
     /// Runs a command that only reads. Only a local read tells its age.
     ///
     /// A result for which the client's connection has no room is not kept, but looked up again later.
-    /// `mayBeLong`: the handler also gets the failed outcome of a read that is too large for a turn, and goes on with `find` or `scan`.
+    /// `mayBeLong`: the handler also gets the failed outcome of a read that is too large for a turn, and goes on with `list` or `scan`.
     public func read(
         _ call: Call, _ command: Command, _ freshness: Freshness, mayBeLong: Bool = false, then: @escaping (Outcome, LocalAge?) -> Void
     ) {
@@ -61,27 +61,32 @@ extension Store {
     public func list(
         _ call: Call, _ scan: KeyScan, _ content: Listing.Content, _ freshness: Freshness, each: @escaping (Listing.Slice) -> Void
     ) {
-        freeze(call, freshness, for: .read(scan.keys)) { [loop] keyspace, age in
-            guard let refusal = keyspace.refusal(at: scan.revision) else {
-                return Listing(call, keyspace, scan, content, age: age, each: each).begin()
+        freeze(call, freshness, for: .read(scan.keys)) { [loop] keyspace, version, age in
+            if let refusal = keyspace.refusal(at: scan.revision) {
+                loop.letGo(of: keyspace)
+                return call.fail(refusal)
             }
-            loop.letGo(of: keyspace)
-            call.fail(refusal)
+            let first = Listing.Slice(revision: scan.revision == 0 ? keyspace.revision : scan.revision, age: age)
+            Listing(call, .version(keyspace.narrowed(to: scan), scan), of: version, content, first: first, each: each).begin()
         }
     }
 
-    /// Finds a range of any size and order, off the loop.
-    public func find(_ call: Call, _ query: RangeQuery, _ freshness: Freshness, then: @escaping (FoundRange) -> Void) {
+    /// The same for a range of any order, which is counted off the loop first. `isOneMessage`: it is measured, too.
+    public func list(
+        _ call: Call, _ query: RangeQuery, _ freshness: Freshness, isOneMessage: Bool,
+        each: @escaping (RangeSummary, Listing.Slice) -> Void
+    ) {
         let query = pagedLists.resuming(query)
-        scan(call, .read(query.keys), freshness) {
-            FoundRange.search($0, query)
-        } then: { [self] result in
+        lend(call, .read(query.keys), freshness) { keyspace in
+            Result { () throws(OperationFailure) in try RangeSource.open(query, in: keyspace, measures: isOneMessage) }
+        } then: { [self] result, version in
             switch result {
             case .failure(let failure): call.fail(failure)
-            case .success(let found):
-                pagedLists.note(found.page, of: query, current: found.revision)
-                pinned.add(range: found, for: call, written: engine.node.replica.bytesWritten)
-                then(found)
+            case .success(let (source, summary)):
+                pagedLists.note(summary.page, of: query, current: summary.revision)
+                let first = Listing.Slice(revision: summary.revision, age: nil)
+                Listing(call, source, of: version, .init(query.content), first: first) { each(summary, $0) }.begin(
+                    isOneMessage: isOneMessage)
             }
         }
     }
@@ -104,20 +109,31 @@ extension Store {
         _ call: Call, _ right: Right, _ freshness: Freshness = .linearizable,
         _ work: @escaping @Sendable (FrozenKeyspace) throws(Status) -> Found, then: @escaping (Found) -> Void
     ) {
+        lend(call, right, freshness, work) { [versions] found, version in
+            versions.release(version)
+            then(found)
+        }
+    }
+
+    /// The version counts as held until it is released, or the call ends.
+    private func lend<Found: Sendable>(
+        _ call: Call, _ right: Right, _ freshness: Freshness, _ work: @escaping @Sendable (FrozenKeyspace) throws(Status) -> Found,
+        then: @escaping (Found, _ version: RequestID) -> Void
+    ) {
         call.exchange.countRequest()
         guard freshness == .local else {
             return requests.submitAsMember(.read(.single(.ping), freshness), for: call) { [self] in
-                if call.value(of: $0.result.outcome) != nil, !call.isClosed { scan(call, right, .local, work, then: then) }
+                if call.value(of: $0.result.outcome) != nil, !call.isClosed { lend(call, right, .local, work, then: then) }
             }
         }
         workers.take(.scan, for: call) { [self] slot in
-            freeze(call, .local, for: right) { keyspace, _ in
+            freeze(call, .local, for: right) { keyspace, version, _ in
                 let loan = Loan(keyspace)
                 slot.run {
                     Result { () throws(Status) in try work(loan.take()) }
                 } then: { result in
                     switch result {
-                    case .success(let found): if !call.isClosed { then(found) }
+                    case .success(let found): if !call.isClosed { then(found, version) }
                     case .failure(let status): call.fail(status)
                     }
                 }
@@ -132,12 +148,26 @@ extension Store {
         requests.submit(.log(from: from, maxBytes: maxBytes), for: call, waiter)
     }
 
-    func freeze(_ call: Call, _ freshness: Freshness, for right: Right, then: @escaping (FrozenKeyspace, LocalAge?) -> Void) {
-        let waiter = Requests.Waiter.answer(call) { [loop] answer in
+    /// The call fails if its version comes to retain too much memory. `version` names it to `FrozenVersions`.
+    func freeze(
+        _ call: Call, _ freshness: Freshness, for right: Right, then: @escaping (FrozenKeyspace, _ version: RequestID, LocalAge?) -> Void
+    ) {
+        let waiter = Requests.Waiter.answer(call) { [loop, versions] answer in
             guard let keyspace = call.value(of: answer.result.frozen) else { return }
-            if call.isClosed { loop.letGo(of: keyspace) } else { then(keyspace, answer.age) }
+            let version = answer.id
+            versions.hold(version) { call.fail(call.readTooSlow) }
+            call.whenEnded { versions.release(version) }
+            if call.isClosed { loop.letGo(of: keyspace) } else { then(keyspace, version, answer.age) }
         }
         requests.submit(.freeze(freshness, for: right), for: call, waiter)
+    }
+
+    /// Runs `then` if the caller has the right, by the roles that a linearizable read finds.
+    func authorize(_ call: Call, for right: Right, then: @escaping () -> Void) {
+        freeze(call, .linearizable, for: right) { [versions] _, version, _ in
+            versions.release(version)
+            then()
+        }
     }
 }
 

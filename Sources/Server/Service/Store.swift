@@ -30,7 +30,7 @@ public final class Store {
     let engine: Engine
     let requests: Requests
     let workers: Workers
-    let pinned: PinnedVersions
+    let versions: FrozenVersions
     var pagedLists = PagedLists()
     /// Set by `endStreams`. A client may open its stream again at once, so each turn ends those, too.
     private var streamsEnd: Failure?
@@ -47,7 +47,7 @@ public final class Store {
         watches = Watches(engine, ledger)
         spaceAlarm = SpaceAlarm(engine, requests)
         backups = Backups(log: log)
-        pinned = PinnedVersions(maxBytesKept: ledger.limit(.outbound))
+        versions = FrozenVersions(engine)
     }
 
     public var revision: UInt64 { engine.node.replica.revision }
@@ -58,8 +58,11 @@ public final class Store {
     public var featureLevel: FeatureLevel { engine.node.replica.featureLevel }
     public var space: StoreSpace { engine.node.replica.space }
     /// For etcd's clients and alerts, which divide by both numbers. Until the cluster has a quota, this member's own is given.
+    ///
+    /// History gives way to keys, so it counts only up to half of the quota: more would fire those alerts for a healthy store.
     public var reportedSize: (bytes: Int, quota: Int) {
-        (max(space.usedBytes + space.historyBytes, 1), space.quotaBytes > 0 ? space.quotaBytes : engine.node.replica.ownQuota ?? 0)
+        let (space, quota) = (space, space.quotaBytes > 0 ? space.quotaBytes : engine.node.replica.ownQuota ?? 0)
+        return (max(1, space.usedBytes, min(space.storeBytes, quota > 0 ? quota / 2 : .max)), quota)
     }
     public var logBounds: (first: Index, durable: Index, committed: Index) {
         (engine.node.replica.firstIndex, engine.node.replica.view.durableIndex, engine.node.replica.logEnds.committed)
@@ -74,6 +77,7 @@ public final class Store {
         cluster.noteLeader()
         spaceAlarm.review()
         for answer in effects.group.answers { requests.give(answer) }
+        versions.end(effects.group.endedReaders)
         watches.deliver(effects.group.news)
         // After the news: a watch that ends is told its progress, which includes this turn's changes.
         if cluster.leader == nil, cluster.isRemoved { endOpenStreams(.removed) } else if let streamsEnd { endOpenStreams(streamsEnd) }

@@ -44,6 +44,8 @@ public struct Measurements: Sendable {
     public var store: (keys: Int, leases: Int)
     public var sessions: Int
     public var memoryBudget: Int
+    public var retainedBytes: Int
+    public var memorySteps: [(name: String, count: Int)]
     public var admission: AdmissionStatistics
     /// Nil without traces.
     public var spans: (exported: Int, dropped: Int)?

@@ -25,6 +25,7 @@ public final class Telemetry {
     private let disk: DiskRunner
     private let events: EventLog
     private var catchUps: CatchUpLog
+    private var space: SpaceLog
     private var commits = CommitTimer()
     private var applies = Durations()
     private var applied: Index
@@ -36,7 +37,7 @@ public final class Telemetry {
         (self.store, self.peers, self.server, self.disk, self.tracer) = (store, peers, server, disk, tracer)
         (engine, loop, damages) = (store.engine, store.loop, wasDamaged ? 1 : 0)
         (tap, events, applied) = (EventTap(loop), EventLog(store, log: log), engine.node.replica.appliedIndex)
-        catchUps = CatchUpLog(log)
+        (catchUps, space) = (CatchUpLog(log), SpaceLog(log))
         // Events are built for the log, or for those who watch.
         tap.onChange = { [engine, events] isWatched in
             engine.node.replica.isWatched = isWatched || log.logLevel <= .error
@@ -70,7 +71,11 @@ public final class Telemetry {
         }
     }
 
-    func logCatchUps() { catchUps.review(engine) }
+    /// Called once a second.
+    func logChanges() {
+        catchUps.review(engine)
+        space.review(store)
+    }
 
     // MARK: Requests over HTTP
 
@@ -88,7 +93,7 @@ public final class Telemetry {
     // MARK: Reports
 
     public func measurements() -> Measurements {
-        let counters = store.gate.counters
+        let (counters, memory) = (store.gate.counters, engine.node.replica.memoryStatus)
         let ofCallers = [("unauthenticated", counters.unauthenticated), ("denied", counters.denied), ("quota", counters.overQuota)]
         return Measurements(
             methods: server.clientStatistics, routes: routes, pendingWrites: store.requests.pendingWrites,
@@ -103,7 +108,8 @@ public final class Telemetry {
             diskQueues: disk.queues, connections: server.connectionCount, unsentBytes: server.outboundBytes,
             size: store.reportedSize, activity: engine.node.replica.storeActivity, authRevision: engine.node.replica.auth.revision,
             store: engine.node.replica.storeCounts, sessions: engine.node.replica.sessionCount, memoryBudget: store.options.memory.bytes,
-            admission: engine.node.admission, spans: tracer?.exporter.counts)
+            retainedBytes: memory.retainedBytes, memorySteps: memory.steps, admission: engine.node.admission,
+            spans: tracer?.exporter.counts)
     }
 
     /// How this member sees itself and the others, at one moment.

@@ -21,6 +21,10 @@ enum EtcdCommand {
         if arguments.asksForHelp { return print(EtcdHelp.text) }
         if arguments.isOn("version") { return print(EtcdHelp.version) }
         let memory = environment[Setting.variable(for: "memory")].flatMap(ByteSize.init(argument:)).map { MemoryBudget(bytes: $0.bytes) }
+        if arguments.isOn("dry-run") || arguments["dry-run-from"] != nil {
+            var dryRun = DryRun(try EtcdSettings(arguments, environment: environment), environment, memory: memory ?? .detected())
+            exit(dryRun.run(from: arguments["dry-run-from"]) ? 0 : 1)
+        }
         let translation = try Translation(EtcdSettings(arguments, environment: environment), memory: memory ?? .detected())
         let settings = try Settings(translated: translation.values, environment: environment, supplying: Translation.nativeOnly)
         var invocation = Invocation(

@@ -10,6 +10,8 @@ extension EtcdFlag {
         convert("config-file", .text, [], "YAML or JSON file that replaces all other flags and ETCD_* variables."),
         convert("version", .bool, [], "Print the versions of the etcd API and of Swiftwater, then exit."),
         convert("check-config", .bool, [], "Validate the settings, then exit. Swiftwater only."),
+        convert("dry-run", .bool, [], "Report what a switch from etcd would need, change nothing, and exit. Swiftwater only."),
+        convert("dry-run-from", .text, [], "The same, with the data of this snapshot file or client URL. Swiftwater only."),
         convert("print-config", .bool, [], "Print the equivalent swiftwaterd configuration file, then exit. Swiftwater only."),
     ]
 

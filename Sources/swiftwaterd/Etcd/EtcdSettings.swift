@@ -33,6 +33,15 @@ struct EtcdSettings {
     func urls(_ name: String) -> [String] { Set(text(name).listItems).sorted() }
     func origin(_ name: String) -> String { self[name]?.origin ?? "--\(name)" }
 
+    /// Takes out the values that would prevent a start, so that the rest can be checked.
+    mutating func removeRefused() -> [EtcdValue] {
+        func isRefused(_ value: EtcdValue) -> Bool {
+            if case .refused = value.flag.treatment { !value.flag.isDefault(value.text) } else { false }
+        }
+        defer { values.removeAll(where: isRefused) }
+        return values.filter(isRefused)
+    }
+
     private mutating func read(_ variables: [String: String]) -> [EtcdValue] {
         var (known, unknown): ([EtcdValue], [String]) = ([], [])
         for (name, text) in variables.sorted(by: { $0.key < $1.key }) {

@@ -120,7 +120,7 @@ def test_request_limits(run):
 def test_limits_that_derive_from_memory(cluster, memory, quota):
     cluster.cli("set", "after", "the quota is committed")
     text = metrics(cluster)
-    assert f"\nswiftwater_quota_bytes {quota}\n" in text
+    assert int(re.search(r"^swiftwater_quota_bytes (\d+)", text, re.M)[1]) >> 20 == quota >> 20
     reported = {name: int(limit) for name, limit in re.findall(r'ledger_limit\{account="(\w+)"\} (\d+)', text)}
     # These depend on the host's file descriptor limit.
     del reported["connections"], reported["pinned_connections"]

@@ -108,7 +108,7 @@ def test_a_large_store_survives_too_little_memory_and_kills(member):
     member.kill()
     assert len(list(member.data.glob("member/wal/*.wal"))) > 1
     member.env = {"SWIFTWATER_MEMORY": "128MiB"}
-    assert "does not fit this member's memory budget" in refusal(member)
+    assert "Give every member at least" in refusal(member)
     member.env, folder = {}, member.data / "member/swiftwater"
     for pattern in "converting-from-etcd", "snapshot-*.new", "snapshot-*.dat":
         member.start(wait=False)

@@ -146,8 +146,8 @@ def test_a_file_displaces_other_settings_unless_they_restrict_access(etcd):
 
 
 def test_limits_above_the_native_maximum_are_lowered_with_a_warning(etcd):
-    done = attempt(etcd, f"--max-request-bytes {32 << 20} --max-txn-ops 1000000 --quota-backend-bytes {8 << 30}")
-    assert_has(done, {"max-request-size": str(15 << 20), "max-txn-ops": "30000", "quota": str(8 << 30)})
+    done = attempt(etcd, f"--max-request-bytes {32 << 20} --max-txn-ops 1000000 --quota-backend-bytes {12 << 30}")
+    assert_has(done, {"max-request-size": str(15 << 20), "max-txn-ops": "30000", "quota": str(12 << 30)})
     assert done.stderr.count("is lowered") == 2 and "--quota-backend-bytes is above" in done.stderr
 
 

@@ -12,7 +12,7 @@ from etcd import election_pb2, lock_pb2
 from etcd import rpc_pb2 as rpc
 from etcd_floods import append_item, fill, flood, overwrite
 from expect import equal, eventually, true
-from http2 import WATCH, Streams, call, connect, decoded, framed, greet, until_closed, wait_for_headers
+from http2 import WATCH, Streams, call, connect, decoded, framed, greet, wait_for_headers
 from latency import timed
 from process_memory import peak_mib
 from raw_protobuf import field
@@ -25,23 +25,26 @@ pytestmark = [pytest.mark.suite(seconds=40), pytest.mark.cluster(members=1)]
 def test_unread_range_streams_do_not_fill_the_member(cluster, store):
     fill(store, b"v")
     request = rpc.RangeRequest(**store.all()).SerializeToString()
-    with flood(cluster, b"/etcdserverpb.KV/RangeStream", request, 400) as connection, contextlib.suppress(ConnectionError):
-        # It opens no window, so its connection must go.
-        while connection.recv(1 << 20):
-            pass
-    true(peak_mib(cluster[0]) < 900, f"{peak_mib(cluster[0])} MiB")
+    before = peak_mib(cluster[0])
+    with flood(cluster, b"/etcdserverpb.KV/RangeStream", request, 400) as connection:
+        wait_for_headers(connection, 1)
+        # Clients take turns, so these wait for the flood's ranges to be opened.
+        for _ in range(60):
+            list(store.kv.RangeStream(rpc.RangeRequest(**store.all(), limit=1), timeout=60))
+    true((grown := peak_mib(cluster[0]) - before) < 100, f"{grown} MiB")
 
 
+@pytest.mark.cluster(members=1, flags=["--memory", "512MiB"])
 @pytest.mark.parametrize("method", ["RangeStream", "Range"])
-def test_unread_ranges_pay_for_the_old_values_that_they_keep(cluster, store, method):
-    """Forty answers of 20 MiB exceed the limit for unread answers once their values are overwritten."""
-    overwrite(store, 20)
+def test_unread_ranges_end_when_they_keep_too_many_old_values(cluster, store, method):
+    """Forty answers would each keep another 20 MiB."""
     request = rpc.RangeRequest(**store.all()).SerializeToString()
-    with flood(cluster, f"/etcdserverpb.KV/{method}".encode(), request, 40) as connection:
-        wait_for_headers(connection, 40)
-        overwrite(store, 20)
-        until_closed(connection)
-    eventually(lambda: "bytes of responses are unread" in cluster[0].log(), "the member says why it closed the connection")
+    with contextlib.ExitStack() as stack:
+        for _ in range(40):
+            overwrite(store, 20)
+            wait_for_headers(stack.enter_context(flood(cluster, f"/etcdserverpb.KV/{method}".encode(), request, 1)), 1)
+        true(peak_mib(cluster[0]) < 300, f"{peak_mib(cluster[0])} MiB")
+    eventually(lambda: "ended_read=" in cluster[0].log(), "the member says why it ended them")
 
 
 @pytest.mark.latency

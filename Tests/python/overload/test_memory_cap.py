@@ -58,7 +58,7 @@ def fill_and_empty(cluster, number, size):
     lease = store.grant(3600).ID
     store.put(b"kept/%d" % number, lease=lease)
     written = fill_up(store, size)
-    true(written * (size + 220) > 120 << 20, f"only {written} keys fit")
+    true(written * (size + 220) > 320 << 20, f"only {written} keys fit")
     cluster.start()
     equal([count(each, b"junk/") for each in cluster.stores], [written] * 3)
     equal(alarms(store), {rpc.NOSPACE})

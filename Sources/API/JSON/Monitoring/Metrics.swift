@@ -155,6 +155,10 @@ struct Metrics {
             "quota_bytes", .gauge, "Store size at which writes that add data are refused; 0 if there is no quota.", report.status.quotaBytes
         )
         page.add("memory_budget_bytes", .gauge, "The memory that this member may use.", measured.memoryBudget)
+        page.add("retained_bytes", .gauge, "Replaced data that snapshots, lists and backups keep in memory.", measured.retainedBytes)
+        page.add(
+            "memory_shortage_steps_total", .counter, "Steps taken because memory was short.",
+            each: measured.memorySteps.map { (["step": $0.name], $0.count) })
         page.add("leases", .gauge, "Leases in the store.", measured.store.leases)
         page.add("sessions", .gauge, "Open client sessions.", measured.sessions)
         page.add("watchers", .gauge, "Active watches on this member.", report.watchers)

@@ -36,6 +36,23 @@ struct BaseLane: Sendable {
 }
 
 extension Archiver {
+    /// Whether it still needs the version of the store that it was last given.
+    public var holdsVersion: Bool {
+        switch bases.step {
+        case .waiting, .uploading: true
+        case .idle, .freezing, .pruning: false
+        }
+    }
+
+    /// That version retains too much memory. Its runner ends an upload that has begun.
+    public mutating func giveUpVersion(at moment: Moment) {
+        guard case .waiting = bases.step else { return }
+        bases.step = .idle
+        failBase(ArchiveError(.unavailable, Self.versionTooOld), at: moment)
+    }
+
+    public static let versionTooOld = "the values overwritten since the base began do not fit in --memory"
+
     mutating func advanceBases(_ replica: borrowing Replica, at moment: Moment) {
         if duty != nil, let end, end.index.next < replica.firstIndex { needsBase = true }
         if duty != nil, bases.problem != nil, !isBaseDue(replica, at: moment) { bases.problem = nil }

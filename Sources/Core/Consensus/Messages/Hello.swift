@@ -71,9 +71,13 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     /// How a member announces its quota, in bytes, among its features.
     public static let quotaFeature = "quota="
 
-    public var quota: Int? {
-        feature(Self.quotaFeature).flatMap { Int($0) }.map { max($0, 1) }
-    }
+    /// The same from `FeatureLevel.largerQuotas` on. Earlier releases read only `quotaFeature`.
+    public static let largerQuotaFeature = "larger-quota="
+
+    public var quota: Int? { quota(Self.quotaFeature) }
+    public var largerQuota: Int? { quota(Self.largerQuotaFeature) ?? quota }
+
+    private func quota(_ prefix: String) -> Int? { feature(prefix).flatMap { Int($0) }.map { max($0, 1) } }
 
     /// How a member announces its HTTP gateway among its features.
     public static let httpFeature = "http="

@@ -120,10 +120,12 @@ public struct AppendEntriesReply: Sendable, Equatable {
     public var diskRoom: Int?
     /// See `Input.isReplaying`.
     public var isReplaying: Bool
+    /// See `Input.isShortOfMemory`.
+    public var isShortOfMemory: Bool
 
     public init(
         result: Result, lastLogIndex: Index, round: UInt64, silence: Interval = .zero, isDiskFull: Bool = false, cannotCall: Bool = false,
-        diskRoom: Int? = nil, isReplaying: Bool = false
+        diskRoom: Int? = nil, isReplaying: Bool = false, isShortOfMemory: Bool = false
     ) {
         self.result = result
         self.lastLogIndex = lastLogIndex
@@ -133,6 +135,7 @@ public struct AppendEntriesReply: Sendable, Equatable {
         self.cannotCall = cannotCall
         self.diskRoom = diskRoom
         self.isReplaying = isReplaying
+        self.isShortOfMemory = isShortOfMemory
     }
 }
 

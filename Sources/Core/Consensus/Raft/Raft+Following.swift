@@ -42,8 +42,16 @@ extension Raft {
         let end = request.prevLogIndex.advanced(by: request.entries.count)
         let isRepeat = end <= following.verified
         following.verified = max(following.verified, end)
+        let needsReply = !onlyAnnouncesCommit(request)
         advanceCommit(toward: request.leaderCommit, into: &effects)
-        acknowledge(request, end: end, isRepeat: isRepeat, into: &effects)
+        if needsReply { acknowledge(request, end: end, isRepeat: isRepeat, into: &effects) }
+    }
+
+    /// A reply would tell the leader nothing new, and it has just had one. Its regular heartbeats are still answered.
+    private func onlyAnnouncesCommit(_ request: AppendEntries) -> Bool {
+        parameters.savesWakeups && request.entries.isEmpty && request.leaderCommit > following.leaderCommit
+            && request.round <= following.round && following.acknowledged > 0 && promised <= following.acknowledged
+            && (now - following.repliedAt).nanoseconds < parameters.heartbeatInterval.nanoseconds / 2
     }
 
     /// Part of a message from `member` has come. On a thin link one large entry takes longer than an election timeout, and heartbeats
@@ -181,12 +189,14 @@ extension Raft {
 
     private mutating func reply(_ result: AppendEntriesReply.Result, round: UInt64, into effects: inout Effects) {
         guard let leader else { return }
+        following.repliedAt = now
         if case .success(let index) = result { following.acknowledged = max(following.acknowledged, index) }
         sendWhenTermIsDurable(
             .appendEntriesReply(
                 AppendEntriesReply(
                     result: result, lastLogIndex: log.lastIndex, round: round, silence: following.silence,
-                    isDiskFull: isDiskFull, cannotCall: uncallable == leader, diskRoom: diskRoom, isReplaying: isReplaying)),
+                    isDiskFull: isDiskFull, cannotCall: uncallable == leader, diskRoom: diskRoom, isReplaying: isReplaying,
+                    isShortOfMemory: isShortOfMemory)),
             to: leader, into: &effects)
     }
 }

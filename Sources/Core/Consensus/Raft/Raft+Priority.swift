@@ -9,6 +9,14 @@ extension Raft {
         role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
     }
 
+    /// A leader has heard lately that some voter is short of memory. Learners do not count, as for the quota.
+    public var hearsOfShortMemory: Bool {
+        role == .leader
+            && peers.contains {
+                $0.isShortOfMemory && electorate.includes($0.id) && now - $0.lastContact <= parameters.electionTimeout.upperBound
+            }
+    }
+
     /// A leader has heard lately that some member replays its log and lacks only time: it has the entries that the leader has applied.
     /// After `replayPatience` that member counts as slow, and holds up nobody.
     public var hearsOfReplay: Bool {

@@ -208,6 +208,7 @@ extension Raft {
         peers[place].lastLogIndex = reply.lastLogIndex
         peers[place].diskRoom = reply.diskRoom
         peers[place].cannotCall = reply.cannotCall
+        peers[place].isShortOfMemory = reply.isShortOfMemory
         peers[place].replayingSince = reply.isReplaying ? peers[place].replayingSince ?? now : nil
         peers[place].hasAnswered = true
         // Whatever it says of the log, it says it to the leader of its term (6.4).
@@ -303,9 +304,11 @@ extension Raft {
             reached >= leading.termStart || sabotage == .commitEarlierTerms
         else { return }
         commitIndex = reached
+        let isQuiet = parameters.savesWakeups && (now - leading.committedAt).nanoseconds >= 4 * parameters.commitPatience.nanoseconds
+        leading.committedAt = now
         // Entries that are still to be sent to a follower will carry the commit index.
         for place in peers.indices where peers[place].mode == .replicate && peers[place].next > log.lastIndex {
-            peers[place].tellCommitAt = min(peers[place].tellCommitAt, now + parameters.commitPatience)
+            peers[place].tellCommitAt = min(peers[place].tellCommitAt, isQuiet ? now : now + parameters.commitPatience)
         }
         committed(into: &effects)
     }

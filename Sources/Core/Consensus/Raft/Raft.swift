@@ -51,6 +51,7 @@ public struct Raft: ~Copyable {
     var isDiskFull = false
     var diskRoom: Int?
     var isReplaying = false
+    var isShortOfMemory = false
     var uncallable: MemberID?
     var hardStateChanged = false
     var truncateFrom: Index?
@@ -134,6 +135,7 @@ public struct Raft: ~Copyable {
         isDiskFull = input.isDiskFull
         diskRoom = input.diskRoom
         isReplaying = input.isReplaying
+        isShortOfMemory = input.isShortOfMemory
         uncallable = input.uncallable
         if let token = input.durable { completeWrites(through: token, into: &effects) }
         for loaded in input.loaded { receive(loaded, into: &effects) }

@@ -153,6 +153,7 @@ extension KeyspaceContents {
             bytesWritten += bytes.count + Self.nodeBytes
             activity.puts += 1
             if set.condition != nil { activity.transactions += 1 }
+            if notesReplacements { replacements.append(Replacement(entry.data[set.key], previous: map.record(for: entry.data[set.key]))) }
             let key = UnsafeRawBufferPointer(rebasing: bytes[set.key])
             let lease = map.set(
                 key, UnsafeRawBufferPointer(rebasing: bytes[set.data]), revision: revision, timeMs: timeMs, keeping: &history)

@@ -16,6 +16,14 @@ public struct StoreSpace: Sendable, Equatable {
         (self.usedBytes, self.historyBytes, self.quotaBytes) = (usedBytes, historyBytes, quotaBytes)
     }
 
+    /// What a key counts, with its attachment to a lease.
+    public static func bytes(of entry: KeyEntry) -> Int {
+        entry.key.count + entry.value.size + bytesPerRecord + (entry.lease == 0 ? 0 : LeaseTable.bytes(ofAttaching: entry.key))
+    }
+
+    public static let bytesPerLease = 8 + bytesPerRecord
+
+    public var storeBytes: Int { usedBytes + historyBytes }
     /// Growing writes are refused: etcd's NOSPACE alarm.
     public var isFull: Bool { quotaBytes > 0 && usedBytes >= quotaBytes }
 }

@@ -17,6 +17,7 @@ public final class LongEntry: @unchecked Sendable {
         (self.entry, self.wantsResult) = (entry, wantsResult)
         keyspace.contents = original.contents
         keyspace.digested = original.digested
+        keyspace.notesReplacements = false
     }
 
     /// Blocks until the entry is applied.
@@ -56,6 +57,19 @@ extension Keyspace {
         } catch {
             // Applying it reports the error.
             return false
+        }
+    }
+
+    /// Roughly how many keys a long entry will delete. O(log n) for each range.
+    public borrowing func keysDeleted(by entry: Entry) -> Int {
+        switch entry.kind {
+        case .command:
+            let command = try? Command(decoding: entry.data, version: entry.version)
+            return command.map { keys(seenBy: $0, most: count * KeyRange.workPerDeleted) / KeyRange.workPerDeleted } ?? 0
+        case .lease:
+            let ids = (try? LeaseChange(decoding: entry.data, version: entry.version).ended) ?? []
+            return ids.reduce(0) { $0 + contents.leases.keyCount(of: $1) }
+        default: return count
         }
     }
 }

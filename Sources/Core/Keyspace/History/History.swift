@@ -55,6 +55,10 @@ struct History: Sendable {
     private var swept = 0
     /// Of the pieces that are not over.
     private(set) var cost = 0
+    /// Of all pieces that were dropped here. No part of the state.
+    private(set) var droppedCost = 0
+    /// While true, deleted values are held by reference however small they are.
+    var sharesDeleted = false
 
     /// For the head of a snapshot.
     var past: SnapshotHead.Past? {
@@ -167,8 +171,9 @@ extension History {
             change.flags.insert(.creates)
         }
         if grownBy != nil { change.flags.insert(.extends) }
+        if sharesDeleted, deletes, before != nil, change.bodyLength <= PastChange.mostCopied { change.flags.insert(.isShared) }
         let position: UInt64
-        if change.bodyLength > PastChange.mostCopied {
+        if change.bodyLength > PastChange.mostCopied || change.flags.contains(.isShared) {
             change.flags.insert(.isHeld)
             let cell = before?.holding.pointee.cell ?? Bytes(copying: key)
             let cost = grownBy.map { $0 + (countsKeysOfAppends ? key.count : 0) } ?? cell.count
@@ -179,7 +184,8 @@ extension History {
             position = append(change, timeMs: timeMs) { $1.copyMemory(from: key) }
         }
         if deletes {
-            setTombstone(Bytes(copying: key), revision: revision, last: position)
+            let shared = change.flags.contains(.isShared) ? before?.holding.pointee.key : nil
+            setTombstone(shared ?? Bytes(copying: key), revision: revision, last: position)
             pieces[pieces.count - 1].cost += tombstoneCost
             cost += tombstoneCost
         }
@@ -267,6 +273,7 @@ extension History {
     private mutating func dropFirst() {
         compacted = max(compacted, pieces[first].revision)
         cost -= pieces[first].cost
+        droppedCost += pieces[first].cost
         first += 1
     }
 
@@ -305,7 +312,9 @@ extension History {
 extension History {
     /// Lets go of a piece that an encoder has written. Otherwise a frozen version would keep all that the history drops meanwhile.
     mutating func release(piece: Int) {
-        if !pieces[piece].hasGrowth { pieces[piece].chunk = .empty }
+        guard !pieces[piece].hasGrowth else { return }
+        pieces[piece].chunk = .empty
+        cost -= pieces[piece].cost
     }
 
     /// The change at a position, if it appended to a large value. Released pieces have none.
@@ -325,7 +334,7 @@ extension History {
     mutating func restore(_ change: PastChange, _ cell: Bytes) -> UInt64? {
         guard let piece = pieces.last, piece.fitsAnother, change.revision >= max(piece.revision, 1) else { return nil }
         var change = change
-        guard cell.count > PastChange.mostCopied else {
+        guard cell.count > PastChange.mostCopied || change.flags.contains(.isShared) else {
             return write(change) { _, body in cell.withUnsafeBytes { body.copyMemory(from: $0) } }
         }
         change.flags.insert(.isHeld)

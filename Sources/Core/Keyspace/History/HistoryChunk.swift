@@ -6,8 +6,8 @@ import Base
 final class HistoryChunk: @unchecked Sendable {
     let capacity: Int
     private let start: UnsafeMutableRawPointer
-    /// What changes hold that are too large to be copied here.
-    private var held: [HeldBytes] = []
+    /// Where the last change that holds a reference ends.
+    private var heldEnd = 0
 
     static let empty = HistoryChunk(capacity: 0)
 
@@ -17,7 +17,12 @@ final class HistoryChunk: @unchecked Sendable {
     }
 
     deinit {
-        for bytes in held { bytes.release() }
+        var offset = 0
+        while offset < heldEnd {
+            let change = change(at: offset)
+            if change.flags.contains(.isHeld) { start.load(fromByteOffset: offset + change.bodyOffset, as: HeldBytes.self).release() }
+            offset += change.size
+        }
         start.deallocate()
     }
 
@@ -30,6 +35,7 @@ final class HistoryChunk: @unchecked Sendable {
 
     /// Writes a change and lends the place behind it, for key and value.
     func write(_ change: PastChange, at offset: Int) -> UnsafeMutableRawBufferPointer {
+        if change.flags.contains(.isHeld) { heldEnd = offset + change.size }
         if change.flags.contains(.creates) {
             start.storeBytes(of: change.head, toByteOffset: offset, as: PastChange.Head.self)
         } else {
@@ -44,9 +50,7 @@ final class HistoryChunk: @unchecked Sendable {
 
     /// Writes a reference to `bytes` that ends with the chunk.
     func hold(_ bytes: Bytes, at target: UnsafeMutableRawBufferPointer) {
-        let reference = HeldBytes(bytes)
-        held.append(reference)
-        target.storeBytes(of: reference, as: HeldBytes.self)
+        target.storeBytes(of: HeldBytes(bytes), as: HeldBytes.self)
     }
 
     /// Lends key and value of the change at `offset`.

@@ -71,7 +71,11 @@ extension KeyspaceContents {
     mutating func finish(_ changes: [Change]) {
         revision += 1
         moveToLeases(changes)
+        if notesReplacements { changes.forEachKey { replacements.append(Replacement($0.key, previous: $0.previous)) } }
         guard history.isOn else { return }
+        // A run keeps the earlier version of the map until it ends, so copies of its values would be a second store.
+        history.sharesDeleted = featureLevel >= .largerQuotas && changes.contains { $0.run != nil }
+        defer { history.sharesDeleted = false }
         let isOnly = changes.count == 1
         if isOnly, let run = changes[0].run {
             // Each key of a lone run is deleted exactly once, so nothing needs to be looked up.

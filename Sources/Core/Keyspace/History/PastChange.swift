@@ -18,7 +18,9 @@ struct PastChange: BitwiseCopyable {
         /// The entry has made this key, of which no past is known, and changed nothing else. Only `head` is kept, and nothing points here:
         /// a million new keys would take 64 MB more.
         static let creates = Flags(rawValue: 32)
-        static let inSnapshots: Flags = [.existed, .isList, .deletes, .extends]
+        /// Held although it is small. Snapshots record this, because positions in the history must be the same on every member.
+        static let isShared = Flags(rawValue: 64)
+        static let inSnapshots: Flags = [.existed, .isList, .deletes, .extends, .isShared]
     }
 
     struct Head: BitwiseCopyable {

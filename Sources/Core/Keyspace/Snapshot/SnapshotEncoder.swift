@@ -9,6 +9,10 @@ public struct SnapshotEncoder: Sendable {
     /// How many keys were given so far.
     public private(set) var keysGiven = 0
 
+    /// The keys, leases and history that it still holds, in the unit of `StoreSpace`.
+    public var heldBytes: Int { keyBytes + leases.map.bytes + leases.attached.bytes + history.cost }
+
+    private var keyBytes: Int
     private let sessions: [Session]
     private let auth: AuthTable
     private let keyCount: Int
@@ -61,6 +65,7 @@ public struct SnapshotEncoder: Sendable {
         self.sessions = sabotage == .answersNotInSnapshot ? sessions.map(\.withoutAnswers) : sessions
         auth = frozen.contents.auth
         keyCount = frozen.contents.map.count
+        keyBytes = frozen.contents.map.bytes
         keys = LeafWalk(frozen.contents.map)
         leases = frozen.contents.leases
         history = sabotage == .historyNotInSnapshot ? History() : frozen.contents.history
@@ -209,6 +214,7 @@ public struct SnapshotEncoder: Sendable {
                 let record = leaf.records[end]
                 guard writer.count + record.encodedSizeBound <= limit else { break }
                 record.encode(into: &writer, head.format)
+                keyBytes -= record.quotaBytes
                 end += 1
             }
             keysGiven += end - first
@@ -216,6 +222,7 @@ public struct SnapshotEncoder: Sendable {
             if isFull, keysGiven == before {
                 var whole = ByteWriter(capacity: leaf.records[end].encodedSizeBound)
                 leaf.records[end].encode(into: &whole, head.format)
+                keyBytes -= leaf.records[end].quotaBytes
                 large = whole.finish()
                 keysGiven += 1
                 return keys.pass(upTo: end + 1)

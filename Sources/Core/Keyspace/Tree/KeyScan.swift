@@ -31,6 +31,12 @@ public struct KeyScan: Sendable {
         }
     }
 
+    /// The keys that it has not passed yet.
+    public var unread: KeyRange {
+        let (start, end) = keys.bounds
+        return .span(from: after.map { max(start, $0.appending(Bytes([0]))) } ?? start, before: end)
+    }
+
     /// Shows the next records; `take` says how many bytes of the answer one fills.
     ///
     /// `budget`: how many keys of the past it may look at. Those that it has looked at are taken off. Compacted tombstones must have no
@@ -85,9 +91,8 @@ public struct KeyScan: Sendable {
 
     /// One slice of counting the keys from here on. The results add up to the count, and all slices must see the same `contents`.
     mutating func count(in contents: KeyspaceContents, maxLooked: Int) -> Int {
-        let (start, end) = keys.bounds
-        let first = after.map { max(start, $0.appending(Bytes([0]))) } ?? start
-        let (rest, revision) = (KeyRange.span(from: first, before: end), revision == 0 ? contents.revision : revision)
+        let (rest, revision) = (unread, revision == 0 ? contents.revision : revision)
+        let (first, end) = rest.bounds
         var budget = maxLooked
         guard PastCount(rest, at: revision, in: contents).method == .turnover else {
             let before = remaining

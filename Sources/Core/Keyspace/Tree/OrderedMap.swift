@@ -214,6 +214,8 @@ struct OrderedMap: Sendable {
         return old
     }
 
+    mutating func repack(_ pass: inout Repacking) -> Bool { pass.move(under: &root, after: pass.after) }
+
     /// Makes sure that nobody else sees what is done to `node`.
     static func own(_ node: inout Node) {
         if !isKnownUniquelyReferenced(&node) { node = Node(copying: node) }

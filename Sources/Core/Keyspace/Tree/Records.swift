@@ -1,3 +1,5 @@
+import Base
+
 /// The records of a leaf. Most keys are written once, and all of their lineage is the revision that did it. As long as that holds for every
 /// key of the leaf it keeps no lineages: they would take as much as all else that stands in it.
 struct Records: RandomAccessCollection, Sendable {
@@ -49,6 +51,9 @@ struct Records: RandomAccessCollection, Sendable {
         lineages.reserve(Node.growth)
         lineages.insert(record.lineage, at: at)
     }
+
+    /// See `Holding.move`.
+    mutating func move(at: Int) -> Bytes? { holdings[at].move() }
 
     mutating func append(_ record: Record) { insert(record, at: count) }
 

@@ -61,7 +61,7 @@ struct SharedFeatures: ~Copyable {
         raisesLevelAt = core.now + core.limits.levelRetry
         core.input.proposals.append(Proposal(kind: .featureLevel, data: level.encode()))
         // In the same batch: a new cluster's first writes follow at once.
-        if level >= .quotas, let settings = wantedSettings(core) { propose(settings, &core) }
+        if level >= .quotas, let settings = wantedSettings(at: level, core) { propose(settings, &core) }
     }
 
     /// The answer to `finalizeUpgrade` when no entry is to be proposed. Followers ask this too, since their leader may be the older one.
@@ -83,11 +83,11 @@ struct SharedFeatures: ~Copyable {
     }
 
     /// The smallest voter's quota counts. An unreachable voter may be the smallest, so the quota does not rise without it.
-    private func wantedSettings(_ core: borrowing ReplicaCore) -> StoreSettings? {
-        guard var quota = core.limits.quota else { return nil }
+    private func wantedSettings(at level: FeatureLevel, _ core: borrowing ReplicaCore) -> StoreSettings? {
+        guard var quota = core.limits.quota(at: level) else { return nil }
         let current = core.keyspace.settings.quota
         for member in core.raft.configuration.members where member.isVoter && member.id != core.raft.id {
-            quota = min(quota, greeted.first { $0.member == member.id }?.quota ?? (current > 0 ? current : .max))
+            quota = min(quota, greeted.first { $0.member == member.id }?.quota(at: level) ?? (current > 0 ? current : .max))
         }
         // Lease ids stay below 10^14: Lua prints longer numbers rounded.
         return StoreSettings(
@@ -101,7 +101,8 @@ struct SharedFeatures: ~Copyable {
             core.raft.term(at: core.keyspace.appliedIndex) == core.raft.term
         else { return }
         checksSettingsAt = core.now + .milliseconds(100)
-        if let settings = wantedSettings(core), settings != core.keyspace.settings { propose(settings, &core) }
+        guard let settings = wantedSettings(at: core.keyspace.featureLevel, core), settings != core.keyspace.settings else { return }
+        propose(settings, &core)
     }
 
     private mutating func propose(_ settings: StoreSettings, _ core: inout ReplicaCore) {
@@ -118,11 +119,26 @@ public struct Greeting: Sendable, Equatable {
     public var level: FeatureLevel?
     /// The largest store that it can hold; nil when it names none.
     public var quota: Int?
+    /// Replaces `quota` from `FeatureLevel.largerQuotas` on.
+    public var largerQuota: Int?
 
-    public init(member: MemberID, level: FeatureLevel?, quota: Int? = nil) {
+    public init(member: MemberID, level: FeatureLevel?, quota: Int? = nil, largerQuota: Int? = nil) {
         self.quota = quota
+        self.largerQuota = largerQuota
         self.member = member
         self.level = level
+    }
+
+    func quota(at level: FeatureLevel) -> Int? { level >= .largerQuotas ? largerQuota ?? quota : quota }
+}
+
+extension ReplicaLimits {
+    /// The quota stays as it was until the upgrade is finalized, because a member may still go back to a release that needs more memory.
+    public func quota(at level: FeatureLevel) -> Int? { level >= .largerQuotas ? largerQuota ?? quota : quota }
+
+    /// For this member's `Hello`.
+    public var quotaFeatures: [String] {
+        [quota.map { "\(Hello.quotaFeature)\($0)" }, largerQuota.map { "\(Hello.largerQuotaFeature)\($0)" }].compactMap { $0 }
     }
 }
 

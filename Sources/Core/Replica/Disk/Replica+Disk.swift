@@ -91,9 +91,12 @@ extension Replica {
         let point = snapshot.point
         // It may have been overtaken by entries meanwhile.
         if point.index > core.keyspace.appliedIndex || core.limits.sabotage == .olderSnapshotInstalled {
-            effects.released = core.keyspace.frozen()
+            let old = core.keyspace.frozen()
+            effects.released = old
             let (isDigested, history) = (core.keyspace.digested != nil, core.keyspace.historyLimits)
             core.keyspace = installed
+            memory.pins.noteInstalled(over: old, &core.keyspace)
+            memory.review(&snapshotter, &core, into: &effects)
             snapshotter.noteRestored(core.keyspace)
             core.successionRecord.begin(at: point)
             writes.giveUpCovered(by: point, &core, into: &effects)

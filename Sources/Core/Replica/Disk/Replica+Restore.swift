@@ -35,12 +35,14 @@ extension Replica {
             raft: Raft(restored, parameters: parameters), firstIndex: recovered.firstIndex,
             storage: Storage(recovered, on: log, limits: storageLimits), limits: limits, now: now)
         swap(&snapshotter, &restorer.snapshotter)
+        let retained = restorer.mark?.retainedBytes ?? 0
         if let mark = restorer.mark.take() {
             core.keyspace = Keyspace(viewing: mark.store)
             core.successionRecord = mark.succession
             snapshotter.noteApplied(mark.entry, core)
         }
         core.keyspace = exchange(&restorer.keyspace, with: Keyspace())
+        memory.follow(snapshotter, retained: retained, &core)
         core.successionRecord = restorer.succession
         record = restorer.record
         core.successionRecord.recovered = (recovered.termStarts, core.raft.commitIndex)

@@ -12,6 +12,8 @@ public final class Restorer: LogReplayer {
         let entry: Entry
         let store: FrozenKeyspace
         let succession: SuccessionRecord
+        /// The most that `store` keeps alive of what later entries have replaced or deleted.
+        var retainedBytes = 0
     }
 
     var keyspace = Keyspace()
@@ -21,14 +23,16 @@ public final class Restorer: LogReplayer {
     private(set) var record: StepRecord?
 
     private let recordedHistory: HistoryLimits?
+    private let memoryBytes: Int
     private var header: SnapshotHeader?
     private var loaded: Result<SnapshotPoint?, RecoveryFailure>?
     private var lastReplayed: LogPosition?
 
-    public init() { recordedHistory = nil }
+    /// `memoryBytes`: the member's budget.
+    public init(memoryBytes: Int = .max) { (recordedHistory, self.memoryBytes) = (nil, memoryBytes) }
 
     /// See `Replica.startRecord`.
-    package init(recording history: HistoryLimits) { recordedHistory = history }
+    package init(recording history: HistoryLimits, memoryBytes: Int = .max) { (recordedHistory, self.memoryBytes) = (history, memoryBytes) }
 
     public func begin(after snapshot: SnapshotHeader?, in directory: some DirectoryImage) { load(snapshot, from: directory) }
 
@@ -51,6 +55,13 @@ public final class Restorer: LogReplayer {
         succession.note(entry)
         while keyspace.hasWaste { keyspace.sweep() }
         if entry.isSnapshotMark { mark = Mark(entry: entry, store: keyspace.frozen(), succession: succession) }
+        guard case .some = mark else { return }
+        mark.update {
+            $0.retainedBytes = keyspace.bytesWritten - $0.store.bytesWritten + max(0, $0.store.usedBytes - keyspace.space.usedBytes)
+        }
+        // The allocator rounds a store up by as much as a quarter.
+        let most = MemoryBounds.pinnableBytes(budget: memoryBytes, inUse: keyspace.space.storeBytes / 4 * 5)
+        if mark?.retainedBytes ?? 0 > most { mark = nil }
     }
 
     /// Returns the snapshot under the store. Starts over from the snapshot unless `recovered` confirms all that was replayed.

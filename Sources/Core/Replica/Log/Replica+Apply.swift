@@ -6,7 +6,9 @@ import Watch
 // Applies the entries that the `Applier` has time for, and tells the other parts of each.
 extension Replica {
     mutating func applyCommitted(isWriting: Bool, into effects: inout ReplicaEffects) {
-        guard effects.failure == nil, let entries = applier.nextEntries(isWriting: isWriting, &diskReads, &core) else { return }
+        guard effects.failure == nil, !memory.delaysEntries(core),
+            let entries = applier.nextEntries(isWriting: isWriting, &diskReads, &core)
+        else { return }
         apply(entries, into: &effects)
         applier.planRest(core)
     }
@@ -19,9 +21,12 @@ extension Replica {
             core.keyspace.touch(group)
             for entry in group where entry.index > core.keyspace.appliedIndex {
                 // What is left is found again in the next turn.
-                guard effects.failure == nil, applier.hasTime(for: entry, hasWatchers: hasWatchers, core),
-                    let outcome = applier.apply(entry, wantsResult: writes.awaits(entry.index), room, &core, into: &effects)
+                guard effects.failure == nil, applier.hasTime(for: entry, hasWatchers: hasWatchers, core), !memory.delaysEntries(core)
                 else { return }
+                guard let outcome = applier.apply(entry, wantsResult: writes.awaits(entry.index), room, &core, into: &effects) else {
+                    if applier.longEntry != nil { memory.makeRoom(forLong: entry, &snapshotter, &core, into: &effects) }
+                    return
+                }
                 noteApplied(entry, outcome, into: &effects)
             }
             first = group.endIndex
@@ -35,7 +40,14 @@ extension Replica {
         reads.extendExpiries(core)
         // A leader's snapshot may have overtaken it.
         guard long.entry.index == core.keyspace.appliedIndex.next || core.limits.sabotage == .longEntryUndoesSnapshot else { return }
-        do { noteApplied(long.entry, try long.commit(to: &core.keyspace), into: &effects) } catch { effects.failure = .unapplicable(error) }
+        do {
+            let old = core.keyspace.frozen()
+            let outcome = try long.commit(to: &core.keyspace)
+            if core.limits.sabotage != .deletionNotCounted { memory.pins.noteLongEntry(from: old, to: core.keyspace) }
+            noteApplied(long.entry, outcome, into: &effects)
+        } catch {
+            effects.failure = .unapplicable(error)
+        }
     }
 
     private mutating func noteApplied(_ entry: Entry, _ outcome: Outcome, into effects: inout ReplicaEffects) {
@@ -43,6 +55,7 @@ extension Replica {
         record?.note(entry, core.keyspace)
         core.successionRecord.note(entry)
         snapshotter.noteApplied(entry, core)
+        memory.noteApplied(entry, &snapshotter, &core, into: &effects)
         leases.noteTouched(core)
         if entry.kind == .featureLevel, core.isWatched { effects.events.append(.featureLevelRaised(core.keyspace.featureLevel)) }
         writes.answer(entry, with: outcome, &core, into: &effects)

@@ -5,19 +5,23 @@ import Storage
 
 // One step of Raft, and obedience to its effects, in their order (house law: the order is part of the algorithm).
 extension Replica {
+    var mayPropose: Bool { logWriter.isSynced && !memory.delaysProposals(core) }
+
     mutating func advanceRaft(into effects: inout ReplicaEffects) {
         reads.beginRound(&core)
-        let proposing = logWriter.isSynced ? writes.propose(&core) : 0
+        let proposing = mayPropose ? writes.propose(&core) : 0
         features.raiseLevel(&core)
         if applier.longEntry == nil { features.proposeSettings(&core) }
         let ending = leases.proposeEnds(reads, &core)
         ticker.tick(&core)
         room.relieveDisks(&core)
         compactor.step(&core)
+        memory.proposeCompaction(&core)
         snapshotter.proposeMark(room, &core)
         if membership.count > 0 { membership.propose(&core, into: &effects) }
         core.input.applied = core.keyspace.appliedIndex
         core.input.isReplaying = applier.isReplaying(core)
+        core.input.isShortOfMemory = memory.wantsCompaction(core)
         core.input.isDiskFull = room.isDiskFull(core)
         core.input.diskRoom = core.storage.diskRoomBytes
         screen.filter(&room, snapshotter, &core, into: &effects)

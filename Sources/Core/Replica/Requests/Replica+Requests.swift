@@ -150,8 +150,10 @@ extension Replica {
         switch request.body {
         case .read(let command, _):
             core.read(command, for: request, age: age, into: &effects)
-        case .freeze:
+        case .freeze(_, let right):
             guard !core.forbids(request, mayWait: true, into: &effects) else { return }
+            let keys: KeyRange? = if case .read(let keys) = right { keys } else { nil }
+            memory.pins.add(.reader(request.id), keys: keys, &core.keyspace)
             core.answer(request.id, size: 0, .frozen(core.keyspace.frozen()), age: age, into: &effects)
         case .lease(let question, _):
             guard !core.forbids(request, mayWait: true, into: &effects) else { return }

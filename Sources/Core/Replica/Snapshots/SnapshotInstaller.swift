@@ -98,8 +98,8 @@ struct SnapshotInstaller: ~Copyable {
 
     /// A restart frees only the current store, so a member with a small one never restarts.
     private func fits(_ incomingBytes: Int, _ core: borrowing ReplicaCore) -> Bool {
-        let own = core.keyspace.space.usedBytes + core.keyspace.space.historyBytes
-        return own + incomingBytes <= core.limits.installBytes || own <= core.limits.installBytes / 16
+        let own = core.keyspace.space.storeBytes
+        return own + incomingBytes <= core.limits.installBytes && !core.isShortOfMemory || own <= core.limits.installBytes / 16
     }
 
     private mutating func takeIn(_ chunk: SnapshotChunk, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) -> SnapshotReply

@@ -26,8 +26,7 @@ extension Snapshotter {
 
     /// How far `Keyspace.bytesWritten` may advance while a frozen version keeps alive what those writes replace.
     func pinnableBytes(_ core: borrowing ReplicaCore) -> Int {
-        let (memory, space) = (core.limits.memoryBytes, core.keyspace.space)
-        return max((memory - space.usedBytes - space.historyBytes) / 4, memory / 64)
+        MemoryBounds.pinnableBytes(budget: core.limits.memoryBytes, inUse: max(core.memoryInUse, core.keyspace.space.storeBytes))
     }
 
     /// Writes must wait for the snapshot. If the log took its room, no snapshot could ever be written, and the log never be cut.
@@ -66,7 +65,7 @@ extension Snapshotter {
     /// When the next piece of a snapshot is handed out though nothing is written.
     func nextSnapshotPiece(_ core: borrowing ReplicaCore) -> Instant {
         guard let current = snapshotting, current.rest != nil else { return .never }
-        guard current.pace.timeWithoutWrites < core.limits.snapshotQuiet else { return current.pace.lastPiece }
+        guard current.pace.timeWithoutWrites < core.limits.snapshotQuiet, !core.isShortOfMemory else { return current.pace.lastPiece }
         let haste = UInt64(max(1, current.pace.bytes / core.limits.longSnapshotBytes))
         return current.pace.lastPiece + Interval(nanoseconds: core.limits.snapshotPause.nanoseconds / haste)
     }

@@ -48,6 +48,8 @@ struct Snapshotter: ~Copyable {
     /// `effort` when the newest snapshot began.
     private(set) var effortInSnapshot = 0
     private(set) var snapshotting: Snapshotting?
+    /// The progress of that snapshot, for as long as it holds a version of the store.
+    private(set) var encoding: (index: Index, encodedBytes: Int, heldBytes: Int)?
     /// The store as of the newest snapshot mark, until its snapshot can begin.
     private(set) var marked: FrozenSnapshot?
     /// The last mark that this member proposed, and whether it wants one however short the log is.
@@ -67,7 +69,14 @@ struct Snapshotter: ~Copyable {
         core.storage.snapshotBacklogBytes < core.limits.snapshotBacklogBytes ? nextSnapshotPiece(core) : .never
     }
 
+    /// The versions of the store that it holds; 0 for none.
+    var frozenIndexes: (encoding: Index, marked: Index) {
+        guard case .some = marked else { return (encoding?.index ?? 0, 0) }
+        return (encoding?.index ?? 0, marked?.point.index ?? 0)
+    }
+
     mutating func demand() { isSnapshotDemanded = true }
+    mutating func dropMark() { marked = nil }
 
     /// The store was just loaded from a snapshot.
     mutating func noteRestored(_ keyspace: borrowing Keyspace) {
@@ -109,6 +118,7 @@ struct Snapshotter: ~Copyable {
         snapshotting = Snapshotting(
             number: snapshotNumber, point: frozen.point, isMarked: frozen.isMarked, estimate: frozen.estimate,
             pastBytes: frozen.size.historyBytes, coversMuchWork: isReplayLong(core), rest: .init(frozen.encoder), pace: pace)
+        encoding = (index, 0, frozen.encoder.heldBytes)
         (effortInSnapshot, largestStore) = (frozen.effort, frozen.size)
     }
 
@@ -169,6 +179,7 @@ struct Snapshotter: ~Copyable {
         guard snapshotting?.number == work.number else { return }
         core.storage.appendToSnapshot(work.piece)
         snapshotting.update { $0.rest = work.rest.map { .init($0) } }
+        encoding = work.rest.map { ($0.head.index, Int($0.byteCount), $0.heldBytes) }
         guard work.rest == nil, let current = snapshotting else { return }
         core.storage.finishSnapshot()
         if current.isMarked { digest = StoreDigest(index: current.point.index, checksum: work.checksum) }
@@ -188,7 +199,7 @@ struct Snapshotter: ~Copyable {
     mutating func noteFailed(_ index: Index, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) -> Bool {
         guard snapshotting?.point.index == index else { return false }
         if core.isWatched { effects.events.append(.snapshotLacksSpace(index: index)) }
-        snapshotting = nil
+        (snapshotting, encoding) = (nil, nil)
         return true
     }
 
@@ -222,11 +233,16 @@ struct Snapshotter: ~Copyable {
     /// A leader's snapshot goes before one's own; and none is begun while what was written of that is taken away, or the
     /// leader's would find the next one in its way each time that it asks again.
     mutating func yieldToLeader(_ core: inout ReplicaCore) -> Bool {
+        abandon(&core)
+        return !core.storage.isWritingSnapshot
+    }
+
+    /// Gives up the snapshot that is being written, and pauses before the next.
+    mutating func abandon(_ core: inout ReplicaCore) {
         if snapshotting != nil {
-            snapshotting = nil
+            (snapshotting, encoding) = (nil, nil)
             core.storage.abandonSnapshot()
         }
         ownSnapshotAt = core.now + core.limits.snapshotYield
-        return !core.storage.isWritingSnapshot
     }
 }

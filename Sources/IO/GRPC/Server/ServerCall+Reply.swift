@@ -96,6 +96,13 @@ extension ServerCall {
         reset(NGHTTP2_CANCEL)
     }
 
+    /// Ends a call that changed nothing, in the middle of a message: the client sees UNAVAILABLE, and may retry.
+    public func interrupt() {
+        guard phase == .running else { return }
+        status = Status(.unavailable, "interrupted")
+        reset(NGHTTP2_REFUSED_STREAM)
+    }
+
     func reset(_ error: nghttp2_error_code) {
         guard let session else { return }
         phase = .ended

@@ -87,6 +87,7 @@ extension Wire.Codec {
         response.pointee.cannot_call = body.cannotCall ? 1 : 0
         response.pointee.disk_room = UInt64(clamping: body.diskRoom ?? 0)
         response.pointee.replaying = body.isReplaying ? 1 : 0
+        response.pointee.short_of_memory = body.isShortOfMemory ? 1 : 0
         return pack(response)
     }
 
@@ -104,7 +105,7 @@ extension Wire.Codec {
                         result: result, lastLogIndex: Index(response.last_log_index), round: response.round,
                         silence: .milliseconds(response.silence_ms), isDiskFull: response.disk_full != 0,
                         cannotCall: response.cannot_call != 0, diskRoom: response.disk_room == 0 ? nil : Int(clamping: response.disk_room),
-                        isReplaying: response.replaying != 0)))
+                        isReplaying: response.replaying != 0, isShortOfMemory: response.short_of_memory != 0)))
         }
     }
 }

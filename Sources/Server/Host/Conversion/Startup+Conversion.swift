@@ -38,9 +38,10 @@ extension Startup {
             if !isAlone { log.noteForced(new) }
             return
         }
+        let features = [ConversionClaim.holds(own).feature(in: cluster), "\(Hello.largerQuotaFeature)\(options.safeQuota)"]
         let hello = Hello(
-            cluster: 0, from: own.member, to: 0, features: [ConversionClaim.holds(own).feature(in: cluster)], name: converter.name,
-            address: address.description, configuration: nil, version: softwareVersion)
+            cluster: 0, from: own.member, to: 0, features: features, name: converter.name, address: address.description, configuration: nil,
+            version: softwareVersion)
         if isRestored { return try await convertRestored(converter, hello, into: directory, on: server) }
         server.register(reading: Wire.Path.raftHello) { call, _ throws(Wire.DecodeFailure) in call.reply(Wire.Codec().encode(hello)) }
         try await retry { () async throws(StartFailure) in try await tryConversion(converter, hello, into: &directory) }
@@ -99,7 +100,7 @@ extension Startup {
                 return "waiting for \(older.name) to run this version, before converting etcd's data: it runs \(older.version)"
             }
             let configuration = try Configuration(membership, convertedBy: own.member, holders: claims.map(\.hello.from))
-            try await converter.convert(as: .chosen(origin), configuration, cluster: cluster, into: directory)
+            try await converter.convert(as: .chosen(origin), configuration, cluster: cluster, beside: claims.map(\.hello), into: directory)
         case .download(_, let origin):
             if let obstacle = try await download(among: answers, converter, into: &directory) { return obstacle }
             try StartFailure.catching { try directory.commitConversion(claims: converter.claims(.chosen(origin))) }

@@ -50,6 +50,7 @@ extension Startup {
         }
         let identity = Identity(member: own, name: converter.name, cluster: cluster, configuration: unknown.configuration.encode())
         let snapshot = try StartFailure.catching { try FirstSnapshot(of: identity, at: base, state, in: directory.files) }
+        let loadableBytes = converter.fit().loadableBytes
         var chain = SnapshotChain()
         while !chain.isAtEnd {
             guard case .snapshot(let piece)? = await fetch(.snapshot(base.index, offset: chain.offset), from: source.member) else {
@@ -57,7 +58,7 @@ extension Startup {
             }
             let chunks = chain.follow(piece)
             guard !chunks.isEmpty else { return failure }
-            try converter.checkFits(storeBytes: chain.offset)
+            if chain.offset > loadableBytes { try converter.check(converter.fit(), seen: (0, chain.offset)) }
             try StartFailure.catching { try snapshot.append(chunks) }
             progress.enter("downloading the converted store", bytes: chain.offset)
         }

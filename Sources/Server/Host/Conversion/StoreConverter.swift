@@ -45,19 +45,29 @@ struct StoreConverter: @unchecked Sendable {
         options.name ?? source.membership[source.log.member].flatMap { Configuration.isName($0.name) ? $0.name : nil } ?? "n1"
     }
 
-    /// A member needs room for two versions of its store.
-    func checkFits(storeBytes: Int) throws(StartFailure) {
-        guard storeBytes > options.memory.bytes / 2 else { return }
-        throw .usage(
-            """
-            etcd's data takes more than \(storeBytes >> 20) MiB, which does not fit this member's memory budget of \
-            \(options.memory.bytes >> 20) MiB. Swiftwater keeps the store in memory and needs four times its size: raise the memory \
-            limit or --memory, or delete keys and compact with etcd first. etcd's files are unchanged
-            """)
+    /// `peers`: the other members that have answered.
+    func fit(beside peers: [Hello] = []) -> ConversionFit {
+        let room = ConversionRoom(own: name, quota: options.safeQuota, peers: peers) { source.membership[$0.from]?.isLearner == false }
+        return ConversionFit(room, memory: options.memory)
+    }
+
+    /// Surveys the whole database, so that a refusal names all the memory that is needed. `seen`: what a load has found so far.
+    func check(_ fit: ConversionFit, keepsHistory: Bool = false, seen: (used: Int, peak: Int) = (0, 0)) throws(StartFailure) {
+        progress.enter("measuring etcd's database")
+        let survey = try StartFailure.catching { try EtcdSurvey(BoltFile(source.databasePath)) }
+        let peak = max(seen.peak, survey.peakBytes, keepsHistory ? survey.usedBytes + survey.historyBytes : 0)
+        let used = try isOwnBackup() ? 0 : seen.used > 0 ? seen.used : survey.usedBytes
+        if let refusal = fit.refusal(usedBytes: used, peakBytes: peak) { throw .usage(refusal + ". etcd's files are unchanged") }
+    }
+
+    /// A full store's own snapshot must restore with the same settings, or its keys could never be deleted.
+    private func isOwnBackup() throws(StartFailure) -> Bool {
+        try StartFailure.catching { try source.isRestored && EtcdSurvey.isNative(BoltFile(source.databasePath)) }
     }
 
     @concurrent
     func restoreClaim() async throws(StartFailure) -> RestoreClaim {
+        try check(fit(), keepsHistory: true)
         progress.enter("reading the restored snapshot")
         let digest = try StartFailure.catching { try source.digest() }
         return RestoreClaim(digest: digest.value, revision: digest.revision)
@@ -65,14 +75,14 @@ struct StoreConverter: @unchecked Sendable {
 
     @concurrent
     func convert(
-        as basis: Basis, _ configuration: Configuration, cluster: ClusterID, into directory: DataDirectory
+        as basis: Basis, _ configuration: Configuration, cluster: ClusterID, beside peers: [Hello] = [], into directory: DataDirectory
     ) async throws(StartFailure) {
         let isShared = if case .restored = basis { true } else { false }
         let nowMs = isShared ? 0 : wallMilliseconds()
         let base = isShared ? copy.end : LogPosition(index: copy.end.index.next, term: source.log.term.next)
         let identity = Identity(member: source.log.member, name: name, cluster: cluster, configuration: configuration.encode())
         try StartFailure.catching {
-            var keyspace = try load(quota: isShared ? 0 : min(options.ownQuota, options.memory.quota), nowMs: nowMs)
+            var keyspace = try loadChecked(fit(beside: peers), keepsHistory: isShared, nowMs: nowMs)
             keyspace.endReplay(at: base.index)
             // Members that were restored from different snapshots see each other as forks.
             var succession = Succession(after: base.index.previous)
@@ -107,11 +117,29 @@ struct StoreConverter: @unchecked Sendable {
         }
     }
 
-    private func load(quota: Int, nowMs: UInt64) throws -> Keyspace {
-        var size = 0
+    private func loadChecked(_ fit: ConversionFit, keepsHistory: Bool, nowMs: UInt64) throws -> Keyspace {
+        var peak = 0
+        do {
+            let keyspace = try load(quota: keepsHistory ? 0 : fit.room.quota, nowMs: nowMs) { storeBytes in
+                peak = max(peak, storeBytes)
+                return peak <= fit.loadableBytes
+            }
+            let used = keyspace.space.usedBytes
+            if fit.refusal(usedBytes: used, peakBytes: 0) != nil { try check(fit, seen: (used, 0)) }
+            if peak >= fit.room.quota {
+                log.notice("etcd's data exceeds the quota with its history, of which the oldest part is compacted")
+            }
+            return keyspace
+        } catch is EtcdFileError where peak > fit.loadableBytes {
+            try check(fit, keepsHistory: keepsHistory, seen: (0, peak))
+            preconditionFailure("a store that cannot be loaded is refused")
+        }
+    }
+
+    /// Stops when `fits` returns false for the store's size so far.
+    private func load(quota: Int, nowMs: UInt64, fits: (Int) -> Bool) throws -> Keyspace {
         func note(storeBytes: Int) throws(EtcdFileError) {
-            size = max(size, storeBytes)
-            do { try checkFits(storeBytes: size) } catch { throw EtcdFileError("\(error)", code: .diskError) }
+            guard fits(storeBytes) else { throw EtcdFileError("etcd's data does not fit in memory", code: .diskError) }
         }
         var file = try EtcdFile(BoltFile(source.databasePath), quota: quota, nowMs: nowMs) { (step) throws(EtcdFileError) in
             try note(storeBytes: step.storeBytes)
@@ -122,13 +150,8 @@ struct StoreConverter: @unchecked Sendable {
         swap(&keyspace, &file.keyspace)
         let settings = LogReplay.Settings(electionTimeout: options.electionTimeout) { Password.hash($0, as: .bcrypt) }
         try source.replay(onto: &keyspace, settings) { (index, space) throws(EtcdFileError) in
-            try note(storeBytes: space.usedBytes + space.historyBytes)
+            try note(storeBytes: space.storeBytes)
             progress.enter("replaying etcd's log: entry \(index) of \(source.log.lastIndex)")
-        }
-        if size >= min(options.ownQuota, options.memory.quota) {
-            log.warning(
-                "etcd's data exceeds the quota: old history is compacted, and writes may be refused. Raise --memory or --quota",
-                metadata: ["store_bytes": "\(size)", "quota_bytes": "\(options.ownQuota)"])
         }
         return keyspace
     }

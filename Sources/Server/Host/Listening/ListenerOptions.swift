@@ -34,7 +34,9 @@ public struct ListenerOptions: Sendable {
 }
 
 extension MemberOptions {
-    var credentialStores: [CredentialStore] { [credentials, listeners.peerCredentials, listeners.dialCredentials].compactMap { $0 } }
+    public var credentialStores: [CredentialStore] {
+        [credentials, listeners.peerCredentials, listeners.dialCredentials].compactMap { $0 }
+    }
 
     /// Where clients reach a member that has a peer listener. Empty on a shared port.
     public func clientURLs(at host: String) -> [String] {

@@ -69,7 +69,7 @@ extension Cluster {
     /// Has the leader add or remove a member, for a client that may ask any member.
     public func askLeader(_ call: Call, _ request: Wire.ChangeRequest, removes: Bool, then: @escaping Changed) {
         // The leader will see this member's certificate, not the client's: so the client is judged here, by the present roles.
-        call.store.freeze(call, .linearizable, for: .administer) { [self] _, _ in
+        call.store.authorize(call, for: .administer) { [self] in
             if isLeader { return removes ? remove(call, request, then: then) : add(call, request, then: then) }
             guard let leader = leader.flatMap({ configuration[$0] }) else { return call.fail(.noLeader) }
             let path = MethodPath(removes ? Wire.Path.clusterRemoveServer : Wire.Path.clusterAddServer)

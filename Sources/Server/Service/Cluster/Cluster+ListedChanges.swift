@@ -27,7 +27,7 @@ extension Cluster {
         if rules.checksQuorum, let risk = engine.node.quorumRisk(of: change, settleTime: rules.settleTime, now: loop.now) {
             return retry(risk)
         }
-        call.store.freeze(call, .linearizable, for: .administer) { [self] _, _ in
+        call.store.authorize(call, for: .administer) { [self] in
             submit(change, for: call) { status, configuration in
                 if let configuration { return then(configuration) }
                 if status.reason == .notLeader { retry(.noLeader) } else { call.fail(Status(membership: status)) }

@@ -2,8 +2,6 @@ import Base
 import EventLoop
 import GRPC
 import Logging
-import Node
-import Replica
 import Wire
 
 /// The answer to Backup: one moment of the store, encoded on libuv's pool a piece at a time and sent as fast as the client
@@ -21,7 +19,6 @@ final class BackupStream {
     private let impatience: EventLoop.Timer
     private let shuttle = Shuttle()
     private let log: Logger
-    private let memory: BackupMemory
     private var progress: ProgressLog
     private var bytesSent = 0
     /// The pool is using the shuttle.
@@ -31,7 +28,6 @@ final class BackupStream {
 
     init(_ call: Call, _ source: any BackupSource, _ encode: @escaping Backups.Encode, log: Logger) {
         (self.log, progress) = (log, ProgressLog(log))
-        memory = BackupMemory(budget: call.store.options.memory.bytes, written: call.store.engine.node.replica.bytesWritten)
         (self.call, self.encode, loop) = (call, encode, call.store.loop)
         shuttle.source = source
         impatience = EventLoop.Timer(loop) { call.fail(Status(.resourceExhausted, "nothing was read for \(Self.patience) seconds")) }
@@ -70,8 +66,7 @@ final class BackupStream {
         return ProgressLog.text("sending a backup", bytes: bytesSent, of: nil) + ", \(piece.keys) of \(piece.totalKeys) keys"
     }
 
-    func review() {
-        guard !call.isClosed, memory.isExhausted(written: call.store.engine.node.replica.bytesWritten) else { return }
+    func cancelForMemory() {
         let reason = "backup cancelled: the values overwritten since it began do not fit in --memory. Read it faster, or raise --memory"
         log.warning("\(reason)")
         call.fail(Status(.resourceExhausted, reason))

@@ -50,9 +50,6 @@ public final class Backups {
         }
     }
 
-    /// Called several times a second.
-    func review() { for stream in streams { stream.review() } }
-
     private func makeRoom(for call: Call) -> Bool {
         let limit = call.store.ledger.limit(.backups)
         for stream in streams where streams.count >= limit { stream.giveWay() }
@@ -63,7 +60,7 @@ public final class Backups {
     /// A call that still waits for its version of the store costs nothing, and holds no place.
     private func begin(_ call: Call, _ freshness: Freshness, as format: Format, _ encode: @escaping Encode) {
         let store = call.store
-        store.freeze(call, freshness, for: .inspect) { [self] keyspace, _ in
+        store.freeze(call, freshness, for: .inspect) { [self] keyspace, version, _ in
             guard call.hold(.backups) else { return call.fail(store.ledger.refusal(.backups)) }
             // Its term may be out of the log by now, when a snapshot has just been installed.
             guard let content = store.engine.node.replica.encoder(of: keyspace, chunkBytes: Self.pieceBytes) else {
@@ -79,6 +76,7 @@ public final class Backups {
                 source = NativeBackup(encoder, hasSum: format == .nativeWithSum)
             }
             let stream = BackupStream(call, source, encode, log: log)
+            store.versions.whenTooOld(version, stream.cancelForMemory)
             streams.append(stream)
             call.whenEnded { [self] in streams.removeAll { $0 === stream } }
         }

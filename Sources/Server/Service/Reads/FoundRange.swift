@@ -25,18 +25,6 @@ public final class FoundRange: @unchecked Sendable {
         Task.detached(priority: .background) { [page] in withExtendedLifetime(page) {} }
     }
 
-    static func search(_ keyspace: FrozenKeyspace, _ query: RangeQuery) -> Result<FoundRange, OperationFailure> {
-        do throws(OperationFailure) {
-            let page = try keyspace.find(query)
-            let found = FoundRange(page: page, revision: keyspace.revision, copiedBytes: keyspace.copiedBytes(of: page, for: query))
-            // gRPC counts a message's bytes in 32 bits.
-            guard found.size < Int(UInt32.max) - 1_000 else { throw OperationFailure(operation: 0, reason: .resultTooLarge) }
-            return .success(found)
-        } catch {
-            return .failure(error)
-        }
-    }
-
     public var isTaken: Bool { taken == page.entries.count }
 
     /// The next entries, of about so many bytes.

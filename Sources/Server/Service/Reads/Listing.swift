@@ -5,8 +5,11 @@ import Node
 import Replica
 
 /// One version of the store, handed out in slices as the client reads and the loop has time.
+///
+/// It holds only the keys that are still to be sent, so it needs no history, and writes to other keys cost it nothing.
 public final class Listing {
-    public enum Content: Sendable { case names, entries, entriesWithValues, count }
+    /// `entries` tell the size of each value without counting it, and `entriesAlone` have empty values.
+    public enum Content: Sendable { case names, entries, entriesAlone, entriesWithValues, count }
 
     /// Holds what `Content` asks for. The first slice may be empty, and so may the last. A count has one slice.
     public struct Slice {
@@ -22,27 +25,38 @@ public final class Listing {
         public var isEmpty: Bool { names.isEmpty && entries.isEmpty }
     }
 
-    private static let sliceKeys = 2_000
-    private static let sliceBytes = 128 << 10
+    fileprivate static let sliceKeys = 2_000
+    fileprivate static let sliceBytes = 128 << 10
 
     private let call: Call
+    private let version: RequestID
     private let content: Content
     private let each: (Slice) -> Void
-    private var keyspace: FrozenKeyspace?
-    private var scan: KeyScan
+    /// Nil once the call has ended.
+    private var source: RangeSource?
     private var slice: Slice
     private var isScheduled = false
 
-    init(_ call: Call, _ keyspace: FrozenKeyspace, _ scan: KeyScan, _ content: Content, age: LocalAge?, each: @escaping (Slice) -> Void) {
-        (self.call, self.keyspace, self.scan, self.content, self.each) = (call, keyspace.narrowed(to: scan), scan, content, each)
-        slice = Slice(revision: scan.revision == 0 ? keyspace.revision : scan.revision, age: age)
+    /// `version`: the request that froze the source.
+    init(_ call: Call, _ source: RangeSource, of version: RequestID, _ content: Content, first: Slice, each: @escaping (Slice) -> Void) {
+        (self.call, self.source, self.version, self.content, slice, self.each) = (call, source, version, content, first, each)
     }
 
-    func begin() {
-        call.exchange.countUnsent(keyspace?.ownBytes ?? 0)
-        call.store.pinned.add(listing: call, written: call.store.engine.node.replica.bytesWritten)
+    /// `isOneMessage`: the slices are parts of a single message, within which a client looks for no status.
+    func begin(isOneMessage: Bool = false) {
+        switch source {
+        case .version(let keyspace, let scan):
+            call.exchange.countUnsent(keyspace.ownBytes)
+            call.store.versions.narrow(version, to: scan)
+        case .found(let found): call.exchange.countUnsent(found.heldBytes)
+        case nil: break
+        }
+        call.store.versions.whenTooOld(version) { [self] in
+            if isOneMessage, !slice.isFirst { call.exchange.interrupt() }
+            call.fail(call.readTooSlow)
+        }
         // After a slow reader this may be the last holder of every key.
-        call.whenEnded { [self] in if let keyspace = keyspace.take() { call.store.loop.letGo(of: keyspace) } }
+        call.whenEnded { [self] in if let source = source.take() { call.store.loop.letGo(of: source) } }
         call.exchange.onWritable = { self.schedule() }
         schedule()
     }
@@ -56,17 +70,42 @@ public final class Listing {
     private func step() {
         isScheduled = false
         defer { schedule() }
-        guard let keyspace, !call.isClosed, call.exchange.hasRoom else { return }
-        let (keys, bytes) = (Self.sliceKeys, Self.sliceBytes)
-        switch content {
-        case .names: slice.names = keyspace.keys(&scan, maxKeys: keys, maxBytes: bytes, maxLooked: keys)
-        case .count: slice.count += keyspace.count(&scan, maxLooked: keys)
-        case .entries, .entriesWithValues:
-            slice.entries = keyspace.entries(&scan, withValues: content != .entries, maxKeys: keys, maxBytes: bytes, maxLooked: keys)
+        guard !call.isClosed, call.exchange.hasRoom else { return }
+        switch source {
+        case .version(let keyspace, let scan): read(keyspace, scan)
+        case .found(let found):
+            slice.entries = Array(found.takeNext(Self.sliceBytes))
+            slice.isLast = found.isTaken
+        case nil: return
         }
-        slice.isLast = scan.isFinished
         guard slice.isLast || !slice.isEmpty || slice.isFirst && content != .count else { return }
         each(slice)
         (slice.names, slice.entries, slice.isFirst) = ([], [], false)
+    }
+
+    private func read(_ keyspace: FrozenKeyspace, _ scan: KeyScan) {
+        var scan = scan
+        switch content {
+        case .names: slice.names = keyspace.keys(&scan, maxKeys: Self.sliceKeys, maxBytes: Self.sliceBytes, maxLooked: Self.sliceKeys)
+        case .count: slice.count += keyspace.count(&scan, maxLooked: Self.sliceKeys)
+        case .entries, .entriesAlone, .entriesWithValues: slice.entries = keyspace.nextSlice(&scan, of: content)
+        }
+        slice.isLast = scan.isFinished
+        guard !scan.isFinished else { return }
+        source = .version(keyspace.narrowed(to: scan), scan)
+        call.store.versions.narrow(version, to: scan)
+    }
+}
+
+extension Listing.Content {
+    init(_ content: RangeQuery.Content) { self = content == .keysAlone ? .entriesAlone : .entriesWithValues }
+}
+
+extension FrozenKeyspace {
+    func nextSlice(_ scan: inout KeyScan, of content: Listing.Content) -> [KeyEntry] {
+        let (keys, bytes) = (Listing.sliceKeys, Listing.sliceBytes)
+        var entries = entries(&scan, withValues: content == .entriesWithValues, maxKeys: keys, maxBytes: bytes, maxLooked: keys)
+        if content == .entriesAlone { for place in entries.indices { entries[place].value = .data(Bytes()) } }
+        return entries
     }
 }

@@ -23,6 +23,11 @@ final class SimulatedMember {
     /// A node cannot be copied; a class can be absent.
     final class Process {
         private let place = UnsafeMutablePointer<Node>.allocate(capacity: 1)
+        var readers: [SlowReader] = []
+        /// Bytes of buffers and the like, and those that frozen versions retained at `checkedRevision`.
+        var otherMemory = 0
+        var retained = 0
+        var checkedRevision: UInt64 = 0
 
         init(_ node: consuming Node) { place.initialize(to: node) }
 
@@ -197,6 +202,7 @@ enum Waiter {
     case writer(revision: UInt64, compacted: UInt64)
     /// A client that reads all keys of long entries.
     case bulkReader
+    case slowReader(isList: Bool)
     /// A holder of a lease, when it asked, and by how much clocks had leapt by then.
     case holder(Int, asked: UInt64, leapt: UInt64)
     /// Somebody who wants to know what a key was.

@@ -61,6 +61,12 @@ extension Plan {
         replicaLimits.leasedKeysPerTurn = 1
     }
 
+    /// The largest quota is 60% of it.
+    mutating func limitMemory() {
+        replicaLimits.memoryBytes = 80 << 10
+        replicaLimits.snapshotPatience = .milliseconds(500)
+    }
+
     /// In one run of twelve every disk is slow for good: each sync takes up to a quarter of a second, also in the calm.
     mutating func drawDisks() {
         var dice = SplitMix64(seed: Stream.limits.seed(of: seed, 1))

@@ -51,6 +51,9 @@ public struct Plan: Sendable {
     /// Whether the members write an archive, which is restored from during the run.
     var hasArchive = false
 
+    /// Whether slow readers and snapshots can exhaust a member's memory budget.
+    var hasLittleMemory: Bool { replicaLimits.memoryBytes < .max }
+
     /// Within this time of the calm's beginning a leader leads and a new write has succeeded.
     public var liveness: Interval { .seconds(syncsTake.map { $0 > .milliseconds(500) ? 11 : 7 } ?? 5) }
 

@@ -1,4 +1,5 @@
 public import Base
+import Consensus
 import Keyspace
 import Replica
 
@@ -56,11 +57,14 @@ public struct Recipe: Sendable, Equatable {
             return plan
         }
         var plan = Plan(seed: seed, members: members, groups: groups ?? .all, storm: storm ?? .seconds(120))
+        // Earlier releases do without.
+        plan.parameters.savesWakeups = !seed.isMultiple(of: 5)
         plan.drawDisks()
         plan.drawDamage()
         plan.drawOldCopies()
         plan.hasInstallation = plan.groups.contains(.membership)
         if seed.isMultiple(of: 2), !isOfAppends { plan.addQuotas() }
+        if seed % 4 == 2, !isOfAppends { plan.limitMemory() }
         return plan
     }
 

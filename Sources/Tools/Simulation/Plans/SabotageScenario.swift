@@ -72,7 +72,8 @@ extension Plan {
             replicaLimits.keptLogBytesForOthers = 1 << 40
             workload.transferEvery = 0
         }
-        if sabotage.needsBulk { addQuotas() }
+        if sabotage.needsBulk || sabotage.isOfMemory { addQuotas() }
+        if sabotage.isOfMemory { limitMemory() }
         if sabotage == .longEntryUndoesSnapshot { slowLongEntries = 1 }
         if [.revisionSplit, .progressPassesLarge, .fragmentsEndEarly].contains(sabotage) { replicaLimits.watch.bytesPerTurn = 200 }
         if sabotage.isOfScheduler { addFlood() }
@@ -133,6 +134,8 @@ extension Sabotage {
         [.ownQuotaDecidesApply, .readPassesLongEntry, .longEntryUndoesSnapshot, .revisionSplit, .progressPassesLarge, .fragmentsEndEarly]
             .contains(self)
     }
+
+    fileprivate var isOfMemory: Bool { [.slowReaderKept, .deletionNotCounted, .shortMemoryCompacts].contains(self) }
 
     fileprivate var isOfArchive: Bool { [.uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime].contains(self) }
 

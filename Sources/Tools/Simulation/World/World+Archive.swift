@@ -105,10 +105,12 @@ extension World {
         }
     }
 
-    func give(_ result: Answer.Result, toArchiverOf member: SimulatedMember, _ lane: Archiver.Lane) {
+    func give(_ answer: Answer, toArchiverOf member: SimulatedMember, _ lane: Archiver.Lane) {
         guard let archive else { return }
         advanceArchiver(of: member, archive) { own, process in
-            own.archiver.answer(lane, with: result, process.node.replica, own.times, at: moment(of: member))
+            // Only `SlowReader`s are held against the memory budget here.
+            process.node.replica.releaseVersion(answer.id)
+            own.archiver.answer(lane, with: answer.result, process.node.replica, own.times, at: moment(of: member))
         }
     }
 

@@ -25,7 +25,7 @@ extension World {
         guard member.life == .down else { return }
         let recovery: Recovery
         // Without one, the running member replays the whole log, as after `--force-new-cluster`.
-        let restorer = member.incarnation % 3 == 0 ? nil : Restorer(recording: plan.history)
+        let restorer = member.incarnation % 3 == 0 ? nil : Restorer(recording: plan.history, memoryBytes: plan.replicaLimits.memoryBytes)
         do throws(RecoveryFailure) {
             recovery = try Storage.recover(from: member.disk, limits: plan.storageLimits, replayer: restorer)
         } catch {
@@ -159,12 +159,14 @@ extension World {
         member.input.turn.now = own
         member.input.turn.wallMs = member.clock.wallMs(at: now)
         statistics.steps += 1
+        measureMemory(of: member, process)
         process.node.step(&member.input, into: &member.effects)
         let glance = process.node.replica.glance()
         if let law = glance.brokenLaw { return report("invariant", "n\(member.number): \(law)") }
         look(at: member, process, glance)
         if let archive { noteForArchive(member, process, archive) }
         obey(member, process)
+        if plan.hasLittleMemory, member.isUp { checkRetention(of: member, process) }
         member.effects.removeAll()
         guard member.isUp else { return }
         arm(member, process)
@@ -240,6 +242,7 @@ extension World {
         case .watcher(let number, let call): give(answer.result, to: watchClients[number], call: call)
         case .contender(let number, let call, let request): give(answer.result, to: contenders[number], call: call, request, member)
         case .writer(let revision, let compacted): give(answer.result, toWriterOf: revision, compacted: compacted, member)
+        case .slowReader(let isList): give(answer, toSlowReaderAt: member, isList: isList)
         case .bulkReader: give(answer.result, toBulkReaderAt: member)
         case .holder(let number, let asked, let leapt): give(answer.result, toHolder: number, asked: asked, leapt: leapt, of: member)
         case .past(let revision, let key): give(answer.result, toReaderOf: key, at: revision, member)
@@ -247,7 +250,7 @@ extension World {
         case .stranger(let number): give(answer.result, toStranger: number, of: member)
         case .flooder: give(answer, toFlooderAt: member)
         case .bystander: give(answer.result, toBystanderAt: member)
-        case .archiver(let lane): give(answer.result, toArchiverOf: member, lane)
+        case .archiver(let lane): give(answer, toArchiverOf: member, lane)
         case .nobody: break
         case nil: report("answers", member, "answered a request twice, or one that nobody made")
         }
@@ -311,7 +314,7 @@ extension World {
             case .errand(let number): errands[number].isAsked = false
             case .stranger(let number): answer(number, .failure(CallFailure("the connection broke", isUndone: false)))
             case .holder(let number, _, _): holders[number].lose()
-            case .session, .watcher, .contender, .writer, .bulkReader, .past, .flooder, .bystander, .archiver, .nobody: break
+            case .session, .watcher, .contender, .writer, .bulkReader, .slowReader, .past, .flooder, .bystander, .archiver, .nobody: break
             }
         }
         for other in members where other.number != member.number {

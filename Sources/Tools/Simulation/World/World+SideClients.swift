@@ -23,7 +23,9 @@ extension World {
         case .holder:
             act(holder: number)
             pause *= 2
-        case .bulk: actInBulk()
+        case .bulk:
+            actInBulk()
+            if plan.hasLittleMemory { actOnMemory() }
         default:
             actOnPast()
             pause *= 4

@@ -2165,7 +2165,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descrip
   (ProtobufCMessageInit) swiftwater__v1__append_entries_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[17] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[18] =
 {
   {
     "cluster",
@@ -2371,6 +2371,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "short_of_memory",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, short_of_memory),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_response__field_indices_by_name[] = {
   14,   /* field[14] = cannot_call */
@@ -2386,6 +2398,7 @@ static const unsigned swiftwater__v1__append_entries_response__field_indices_by_
   7,   /* field[7] = prev_log_index */
   16,   /* field[16] = replaying */
   11,   /* field[11] = round */
+  17,   /* field[17] = short_of_memory */
   12,   /* field[12] = silence_ms */
   5,   /* field[5] = success */
   4,   /* field[4] = term */
@@ -2395,7 +2408,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_response__number_r
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descriptor =
 {
@@ -2405,7 +2418,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descri
   "Swiftwater__V1__AppendEntriesResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesResponse),
-  17,
+  18,
   swiftwater__v1__append_entries_response__field_descriptors,
   swiftwater__v1__append_entries_response__field_indices_by_name,
   2,  swiftwater__v1__append_entries_response__number_ranges,

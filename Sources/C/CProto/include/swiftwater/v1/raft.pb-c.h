@@ -372,10 +372,14 @@ struct  Swiftwater__V1__AppendEntriesResponse
    * The follower has many committed entries to apply, as after a start: as a leader it could not answer yet.
    */
   protobuf_c_boolean replaying;
+  /*
+   * The follower is close to its memory budget, and asks the leader to drop history.
+   */
+  protobuf_c_boolean short_of_memory;
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*

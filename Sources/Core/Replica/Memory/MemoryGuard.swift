@@ -1,0 +1,190 @@
+@_spi(Sabotage) import Base
+import Consensus
+import Keyspace
+import Storage
+
+/// Keeps a member within its memory budget while frozen versions retain what the store replaces (docs/internals/decisions/keyspace.md).
+///
+/// As memory fills, it drops history, repacks the store, hurries the snapshot, ends the slowest readers, and finally delays writes. The process's measured
+/// size decides when, because it includes buffers and the allocator's rounding. The counts in `pins` decide who, and bridge the time
+/// between two measurements.
+struct MemoryGuard: ~Copyable {
+    /// Writes that wait for a snapshot.
+    private struct Delay {
+        /// `growth` and the snapshot's encoded bytes when the delay began.
+        let start: (growth: Int, encoded: Int)
+        var progress: (encoded: Int, at: Instant)
+    }
+
+    /// Delayed writes may still add one byte for this many of the snapshot, so that leases and elections go on.
+    private static let encodedPerWritten = 32
+    /// What deleting a key in a long entry adds to the history and its tombstones, while the key is still in the store.
+    private static let bytesPerDeletion = 200
+    /// Until the memory of an ended reader or of dropped history shows as free.
+    private static let settlingTime = Interval.milliseconds(100)
+    private static let reviewPause = Interval.milliseconds(10)
+
+    var pins = Pins()
+    private(set) var status = MemoryStatus()
+    private(set) var deadline = Instant.never
+    private let bounds: MemoryBounds
+    /// What the process used beyond the counted bytes, when it was last measured. Small keys count more than they take, but it is never
+    /// negative: deleting them needs that difference.
+    private var overhead = 0
+    private var reviewedGrowth = 0
+    /// The snapshots that have a pin.
+    private var snapshots: (encoding: Index, marked: Index) = (0, 0)
+    private var delay: Delay?
+    private var repacker = Repacker()
+    private var endsReadersAt = Instant.zero
+    private var compactsAt = Instant.zero
+
+    init(budget: Int) { bounds = MemoryBounds(budget: budget) }
+
+    private func growth(_ core: borrowing ReplicaCore) -> Int { core.keyspace.bytesWritten + pins.growth }
+    private func countedBytes(_ core: borrowing ReplicaCore) -> Int { core.keyspace.space.storeBytes + pins.totalBytes }
+
+    /// Whether the next entry must wait for the snapshot.
+    func delaysEntries(_ core: borrowing ReplicaCore) -> Bool {
+        guard let delay else { return false }
+        return growth(core) - delay.start.growth >= (delay.progress.encoded - delay.start.encoded) / Self.encodedPerWritten
+    }
+
+    /// A leader proposes no faster than it may apply, or reads would wait behind a long backlog.
+    func delaysProposals(_ core: borrowing ReplicaCore) -> Bool { delay != nil && core.keyspace.appliedIndex < core.raft.lastIndex }
+
+    /// Whether this member asks for history to be dropped.
+    func wantsCompaction(_ core: borrowing ReplicaCore) -> Bool { status.isShort && core.keyspace.pastBytes > bounds.leastGain }
+
+    // MARK: Reviews
+
+    /// Once in each turn. `measured`: see `Turn.memoryInUse`.
+    mutating func step(measured: Int?, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
+        guard measured != nil || delay != nil || core.now >= deadline else { return }
+        follow(snapshotter, &core)
+        if let measured { overhead = max(0, measured - countedBytes(core)) }
+        review(&snapshotter, &core, into: &effects)
+        guard measured != nil else { return }
+        repacker.note(overhead: overhead, isShort: status.isShort, leastGain: 2 * bounds.leastGain)
+        status.repacks = repacker.passes
+    }
+
+    /// After each entry.
+    mutating func noteApplied(
+        _ entry: Entry, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
+    ) {
+        guard !pins.isEmpty || core.keyspace.notesReplacements || entry.isSnapshotMark else { return }
+        pins.noteApplied(&core.keyspace)
+        follow(snapshotter, &core)
+        if abs(growth(core) - reviewedGrowth) >= bounds.stride { review(&snapshotter, &core, into: &effects) }
+    }
+
+    /// A long entry cannot be interrupted, so its memory is freed before it begins. A snapshot of the keys that it deletes is no loss.
+    mutating func makeRoom(
+        forLong entry: Entry, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
+    ) {
+        guard !pins.isEmpty else { return }
+        let deleted = core.keyspace.keysDeleted(by: entry)
+        let needed = deleted * Self.bytesPerDeletion + min(deleted * Pins.leafBytes, (core.keyspace.count - deleted) * Pins.nodeBytesPerKey)
+        guard needed >= bounds.leastGain else { return }
+        if countedBytes(core) + overhead + needed >= bounds.readers {
+            snapshotter.dropMark()
+            abandonSnapshot(&snapshotter, &core)
+        }
+        endReaders(reserving: needed, core, into: &effects)
+    }
+
+    mutating func review(_ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
+        follow(snapshotter, &core)
+        if let held = snapshotter.encoding?.heldBytes { pins.limit(.snapshot(snapshots.encoding), to: held) }
+        endReaders(reserving: 0, core, into: &effects)
+        if countedBytes(core) + overhead >= bounds.readers, pins.bytes(of: .snapshot(snapshots.marked)) >= bounds.leastGain {
+            snapshotter.dropMark()
+            follow(snapshotter, &core)
+        }
+        paceWrites(&snapshotter, &core)
+        status.retainedBytes = pins.totalBytes
+        status.bytesInUse = core.keyspace.space.storeBytes + status.retainedBytes + overhead
+        status.isShort = status.bytesInUse >= bounds.history
+        (core.memoryInUse, core.isShortOfMemory) = (status.bytesInUse, status.isShort)
+        reviewedGrowth = growth(core)
+        deadline = status.isShort && (!pins.isEmpty || wantsCompaction(core)) ? core.now + Self.reviewPause : .never
+    }
+
+    /// Gives a pin to each version that the snapshotter holds. It must be called before an entry changes a version that was just frozen.
+    mutating func follow(_ snapshotter: borrowing Snapshotter, retained: Int = 0, _ core: inout ReplicaCore) {
+        let current = snapshotter.frozenIndexes
+        guard current != snapshots else { return }
+        for index in [snapshots.encoding, snapshots.marked] where index != current.encoding && index != current.marked {
+            pins.remove(.snapshot(index))
+        }
+        for index in [current.encoding, current.marked] where index > 0 { pins.add(.snapshot(index), retained: retained, &core.keyspace) }
+        if current.encoding != snapshots.encoding { delay = nil }
+        snapshots = current
+    }
+
+    // MARK: Steps
+
+    /// A snapshot or a long entry shares the whole store, so nothing could be moved meanwhile.
+    func mayRepack(_ applier: borrowing Applier) -> Bool { repacker.isUnderWay && snapshots.encoding == 0 && applier.longEntry == nil }
+
+    mutating func repack(_ core: inout ReplicaCore) { repacker.step(&core.keyspace) }
+
+    /// Halves the history through the log, so that all members keep the same.
+    mutating func proposeCompaction(_ core: inout ReplicaCore) {
+        if core.limits.sabotage == .shortMemoryCompacts, status.isShort { core.keyspace.ageHistory(to: .max) }
+        guard core.raft.role == .leader, core.now >= compactsAt else { return }
+        compactsAt = core.now + Self.settlingTime
+        guard status.isShort || core.raft.hearsOfShortMemory, core.keyspace.pastBytes > bounds.leastGain, !core.storage.isFull,
+            core.keyspace.middleOfPast > core.keyspace.compactedRevision
+        else { return }
+        status.compactions += 1
+        core.input.proposals.append(Proposal(kind: .compaction, caller: .member, data: Compaction.encode(core.keyspace.middleOfPast)))
+    }
+
+    private mutating func endReaders(reserving reserved: Int, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) {
+        let trustsMeasurement = core.now >= endsReadersAt || countedBytes(core) + overhead + reserved >= bounds.writers
+        // Readers may share what they retain, so ending some may free less than they count. Each round aims twice as high.
+        for round in 0..<Int.bitWidth / 4 where core.limits.sabotage != .slowReaderKept {
+            let retained = pins.totalBytes
+            let excess = core.keyspace.space.storeBytes + retained + reserved + (trustsMeasurement ? overhead : 0) - bounds.readers
+            guard excess > 0 || retained > core.limits.retainedBytes else { return }
+            let readers = pins.readers
+            let sum = readers.reduce(0) { $0 + $1.bytes }
+            let crowding = min(retained, sum) - (readers.first?.bytes ?? 0) - core.limits.retainedBytes
+            var left = max(sum >= bounds.leastGain ? excess : 0, crowding) << round
+            guard left > 0 else { return }
+            for reader in readers where left > 0 {
+                left -= reader.bytes
+                pins.remove(.reader(reader.id))
+                effects.endedReaders.append(reader.id)
+                status.endedReaders += 1
+            }
+            endsReadersAt = core.now + Self.settlingTime
+        }
+    }
+
+    private mutating func paceWrites(_ snapshotter: inout Snapshotter, _ core: inout ReplicaCore) {
+        guard let encoded = snapshotter.encoding?.encodedBytes, countedBytes(core) + overhead >= bounds.writers,
+            pins.bytes(of: .snapshot(snapshots.encoding)) >= bounds.leastGain
+        else { return delay = nil }
+        guard let progress = delay?.progress else {
+            status.delays += 1
+            return delay = Delay(start: (growth(core), encoded), progress: (encoded, core.now))
+        }
+        if encoded > progress.encoded {
+            let now = core.now
+            delay.update { $0.progress = (encoded, now) }
+        } else if core.now - progress.at >= core.limits.snapshotPatience {
+            abandonSnapshot(&snapshotter, &core)
+        }
+    }
+
+    private mutating func abandonSnapshot(_ snapshotter: inout Snapshotter, _ core: inout ReplicaCore) {
+        if snapshots.encoding > 0 {
+            snapshotter.abandon(&core)
+            status.abandonedSnapshots += 1
+        }
+        follow(snapshotter, &core)
+    }
+}

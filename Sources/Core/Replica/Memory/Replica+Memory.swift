@@ -1,0 +1,21 @@
+import Base
+import Keyspace
+
+// A version that answers a `freeze` counts against the member's memory from then on, under the id of that request. Its holder must
+// release it, or let go of it when `ReplicaEffects.endedReaders` names it.
+extension Replica {
+    public var memoryStatus: MemoryStatus { memory.status }
+
+    /// The holder has narrowed its version to these keys.
+    public mutating func narrowVersion(_ id: RequestID, to keys: KeyRange, keepsHistory: Bool) {
+        memory.pins.narrow(.reader(id), to: keys, keepsHistory: keepsHistory)
+    }
+
+    public mutating func releaseVersion(_ id: RequestID) { memory.pins.remove(.reader(id)) }
+
+    package func recordsRetained(by version: FrozenKeyspace) -> [Replacement] { core.keyspace.recordsRetained(by: version) }
+    /// The replaced records that a reader's version counts as retained.
+    package func retainedRecordBytes(of id: RequestID) -> Int { memory.pins.recordBytes(of: .reader(id)) }
+    /// The same for the snapshot that is being encoded.
+    package var retainedRecordBytesOfSnapshot: Int { memory.pins.recordBytes(of: .snapshot(snapshotter.frozenIndexes.encoding)) }
+}

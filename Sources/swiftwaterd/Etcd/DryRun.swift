@@ -1,0 +1,179 @@
+import Base
+import EtcdFiles
+import Glibc
+import Server
+import TLS
+
+/// `etcd --dry-run`: reports what a switch with these settings would refuse and need. It changes nothing, so etcd may be running.
+struct DryRun {
+    private var etcd: EtcdSettings
+    private let environment: [String: String]
+    private let memory: MemoryBudget
+    private var report = DryRunReport()
+
+    init(_ etcd: EtcdSettings, _ environment: [String: String], memory: MemoryBudget) {
+        (self.etcd, self.environment, self.memory) = (etcd, environment, memory)
+    }
+
+    /// Returns false if the switch would fail. `source`: a file or a URL; nil for the member that the settings describe.
+    mutating func run(from source: String?) -> Bool {
+        print("Dry run of a switch to Swiftwater \(softwareVersion). Nothing is changed.")
+        var options = MemberOptions()
+        (options.memory, options.dataDirectory) = (memory, etcd["data-dir"]?.text ?? etcd.text("name") + ".etcd")
+        checkSettings(&options)
+        checkCertificates(options)
+        report.begin("Data")
+        do {
+            let (survey, time) = try find(source, options).survey()
+            checkMemory(survey, options)
+            checkDisk(survey, options)
+            checkPause(survey, readIn: time, options)
+        } catch {
+            report.add(.problem, "\(error)")
+            report.add(.note, "name a snapshot file or a client URL with --dry-run-from; ETCDCTL_CACERT, _CERT, _KEY and _USER apply")
+        }
+        return report.finish()
+    }
+
+    private mutating func checkSettings(_ options: inout MemberOptions) {
+        report.begin("Settings")
+        for value in etcd.removeRefused() { report.add(.problem, "\(value.origin) is not supported: \(value.flag.explanation)") }
+        do {
+            let translation = try Translation(etcd, memory: memory)
+            for line in translation.warnings + translation.notices { report.add(.note, line) }
+            let settings = try Settings(translated: translation.values, environment: environment, supplying: Translation.nativeOnly)
+            let resolved = try Command.resolve(settings)
+            options = resolved.options
+            for line in resolved.warnings + options.listeners.warnings { report.add(.note, line) }
+            if options.certificateProblems.isEmpty { try options.rehearseStart(logFiles: resolved.merged.log.files) }
+        } catch {
+            let lines = (error as? SettingsFailure)?.lines ?? [(error as? EtcdFailure)?.message ?? "\(error)"]
+            for line in lines { report.add(.problem, line) }
+        }
+        if !report.hasProblems { report.add(.fine, "none is refused") }
+    }
+
+    private mutating func checkCertificates(_ options: MemberOptions) {
+        report.begin("Certificates")
+        for problem in options.certificateProblems { report.add(.problem, problem) }
+        var seen = Set<String>()
+        for store in options.credentialStores {
+            guard let path = store.files.certificate, seen.insert(path).inserted, let left = store.current.own?.secondsLeft else {
+                continue
+            }
+            let verdict: DryRunReport.Verdict = left <= 0 ? .problem : left < Certificate.warnedSeconds ? .note : .fine
+            report.add(verdict, left <= 0 ? "\(path) has expired" : "\(path) is valid for \(left / 86_400) more days")
+        }
+        if seen.isEmpty { report.add(.note, report.hasProblems ? "none was checked" : "no certificate files are set") }
+    }
+
+    private mutating func find(_ source: String?, _ options: MemberOptions) throws -> EtcdSource {
+        if let source, !source.contains("://") {
+            report.add(.fine, "reading \(source)")
+            return EtcdSource.stopped(in: source) ?? .file(source)
+        }
+        if source == nil, let stopped = EtcdSource.stopped(in: options.dataDirectory) {
+            report.add(.fine, "reading \(options.dataDirectory)")
+            return stopped
+        }
+        let text = source ?? etcd.urls("advertise-client-urls").first ?? ""
+        guard let url = ListenURL(text) else { throw StartFailure.usage("\(text.quoted) is not a client URL") }
+        report.add(.fine, "reading a snapshot from \(url)")
+        return .running(url, try access(options))
+    }
+
+    /// As etcdctl would connect; without its variables, with the member's own certificate.
+    private func access(_ options: MemberOptions) throws -> EtcdSource.Access {
+        func variable(_ name: String) -> String? { environment[name].flatMap { $0.isEmpty ? nil : $0 } }
+        var access = EtcdSource.Access()
+        access.temporaryFolder = variable("TMPDIR") ?? access.temporaryFolder
+        let own = options.credentials?.files
+        let pair = variable("ETCDCTL_CERT").map { ($0, variable("ETCDCTL_KEY")) } ?? (own?.certificate, own?.key)
+        if let authorities = variable("ETCDCTL_CACERT") ?? etcd["trusted-ca-file"]?.text {
+            access.credentials = try CredentialStore(CredentialFiles(certificate: pair.0, key: pair.1, authorities: authorities))
+        }
+        if let user = variable("ETCDCTL_USER") {
+            let parts = user.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+            access.login = variable("ETCDCTL_PASSWORD").map { (user, $0) } ?? (parts[0], parts.count > 1 ? parts[1] : "")
+        }
+        return access
+    }
+
+    private mutating func checkMemory(_ survey: EtcdSurvey, _ options: MemberOptions) {
+        report.add(.fine, "the store takes \(mebibytes(survey.usedBytes)) (keys: \(survey.keys), leases: \(survey.leaseSeconds.count))")
+        report.begin("Memory")
+        if let refusal = ConversionFit(options).refusal(usedBytes: survey.usedBytes, peakBytes: survey.peakBytes) {
+            return report.add(.problem, refusal)
+        }
+        let needed = ConversionFit.memoryNeeded(usedBytes: survey.usedBytes, peakBytes: survey.peakBytes).bytes
+        let percent = survey.usedBytes * 100 / options.safeQuota
+        report.add(.fine, "each member needs at least \(mebibytes(needed)), and this one has \(mebibytes(options.memory.bytes))")
+        report.add(percent < 80 ? .fine : .note, "the store would use \(percent)% of a quota of \(mebibytes(options.safeQuota))")
+    }
+
+    private func storeBytes(_ survey: EtcdSurvey, _ options: MemberOptions) -> Int {
+        max(survey.usedBytes, min(survey.usedBytes + survey.historyBytes, options.safeQuota))
+    }
+
+    private mutating func checkDisk(_ survey: EtcdSurvey, _ options: MemberOptions) {
+        report.begin("Disk")
+        var (path, space) = (options.dataDirectory, statvfs())
+        while statvfs(path.isEmpty ? "/" : path, &space) != 0, path != "." {
+            path = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
+        }
+        let (free, store) = (Int(clamping: space.f_bavail * space.f_frsize), storeBytes(survey, options))
+        // The first snapshot and a few log segments; in operation, what docs/operate/sizing.md says.
+        let (needed, advised) = (store + (64 << 20), max(3 * store, 1 << 30))
+        report.add(
+            free < needed ? .problem : free < advised ? .note : .fine,
+            "the switch needs \(mebibytes(needed)) beside etcd's files, and running needs \(mebibytes(advised)); "
+                + "\(mebibytes(free)) are free for \(options.dataDirectory)")
+    }
+
+    /// One member reads the database, builds the store and writes it; the others download it; all load it and elect a leader.
+    private mutating func checkPause(_ survey: EtcdSurvey, readIn time: Interval, _ options: MemberOptions) {
+        report.begin("Pause")
+        let copiedBytesPerMs = 50 << 10
+        let work = 4 * time.milliseconds + UInt64(storeBytes(survey, options) / copiedBytesPerMs)
+        let seconds = (work + 2 * options.electionTimeout.milliseconds) / 1_000 + 1
+        report.add(.fine, "about \(seconds) s once all members have started, plus the time that you take to stop and start them")
+        let short = survey.leaseSeconds.filter { $0 <= seconds }
+        if let shortest = short.min() {
+            report.add(
+                .note,
+                "\(short.count) of \(survey.leaseSeconds.count) leases are no longer than that (the shortest: \(shortest) s). "
+                    + "Their TTLs restart, but their holders may give them up, and with them locks or leadership")
+        } else if let shortest = survey.leaseSeconds.min() {
+            report.add(.fine, "the shortest lease lasts \(shortest) s; its holder may give it up if the whole pause is longer")
+        }
+    }
+}
+
+/// Prints the findings as they come.
+private struct DryRunReport {
+    enum Verdict: String {
+        case fine = "ok     "
+        case note = "note   "
+        case problem = "PROBLEM"
+    }
+
+    private var problems = 0
+
+    var hasProblems: Bool { problems > 0 }
+
+    func begin(_ section: String) { print("\n\(section)") }
+
+    mutating func add(_ verdict: Verdict, _ text: String) {
+        if verdict == .problem { problems += 1 }
+        // Paths, and a server's messages, must not control the terminal.
+        let plain = Translation.flagNames.applied(to: text).unicodeScalars.map { $0.properties.generalCategory == .control ? " " : $0 }
+        print("  \(verdict.rawValue)  \(String(String.UnicodeScalarView(plain)))")
+    }
+
+    /// Returns whether all is well.
+    func finish() -> Bool {
+        let count = problems == 1 ? "1 problem" : "\(problems) problems"
+        print(hasProblems ? "\nNot ready: \(count)." : "\nThis member is ready. Repeat the dry run where each of the others runs.")
+        return !hasProblems
+    }
+}

@@ -1,0 +1,124 @@
+import Base
+import Consensus
+import Keyspace
+import Node
+import Testing
+import VirtualDisk
+
+@testable import Replica
+
+@Suite("A member that is short of memory")
+struct MemoryTests {
+    private static let budget = 1 << 20
+    private let cluster = VirtualCluster(3)
+    private let leader: VirtualMember
+
+    /// With 40 keys of 5,000 bytes, and no history.
+    init() {
+        for member in cluster.members {
+            (member.limits.memoryBytes, member.limits.snapshotPause) = (Self.budget, .seconds(60))
+            (member.limits.snapshotWorkBytes, member.limits.snapshotChunkBytes) = (4_096, 4_096)
+            cluster.restart(member.number, losing: .nothing)
+        }
+        leader = cluster.electLeader()
+        cluster.run(for: .seconds(1))
+        _ = result(.setHistory(HistoryChange(bytes: 0)))
+        write("a", 0..<20)
+        write("b", 0..<20)
+    }
+
+    private var status: MemoryStatus { leader.replica!.replica.memoryStatus }
+
+    private func result(_ body: Request.Body) -> Answer.Result? { cluster.answer(to: cluster.ask(leader.number, body), at: leader.number) }
+
+    private func set(_ key: String) -> RequestID {
+        cluster.write(.set(key: Bytes(utf8: key), value: .data(Bytes([UInt8](repeating: 1, count: 5_000)))), at: leader.number)
+    }
+
+    private func write(_ prefix: String, _ numbers: some Sequence<Int>) {
+        for number in numbers { #expect(cluster.answer(to: set("\(prefix)\(number)"), at: leader.number)?.outcome != nil) }
+    }
+
+    private func freeze(_ prefix: Bytes) -> RequestID {
+        let id = cluster.ask(leader.number, .freeze(.local, for: .read(.prefix(prefix))))
+        _ = cluster.answer(to: id, at: leader.number)
+        return id
+    }
+
+    private func measure(_ bytes: Int, at member: VirtualMember? = nil) {
+        (member ?? leader).turn.memoryInUse = bytes
+        cluster.run(for: .milliseconds(60))
+    }
+
+    @Test("A version retains each of its own records once, and no other")
+    func counting() {
+        let reader = freeze("a")
+        write("b", 0..<20)
+        write("a", 20..<25)
+        #expect(leader.replica!.replica.retainedRecordBytes(of: reader) == 0)
+        write("a", [1, 1, 1, 2])
+        #expect(leader.replica!.replica.retainedRecordBytes(of: reader) == 2 * (2 + 5_000 + 192))
+        leader.replica!.replica.narrowVersion(reader, to: .span(from: "a5", before: "b"), keepsHistory: false)
+        write("a", [3, 5])
+        #expect(leader.replica!.replica.retainedRecordBytes(of: reader) == 3 * (2 + 5_000 + 192))
+    }
+
+    @Test("Values that the history holds too count only once it has dropped them")
+    func sharing() {
+        _ = result(.setHistory(HistoryChange(bytes: 1 << 30)))
+        let reader = freeze("a")
+        write("a", [1])
+        #expect(leader.replica!.replica.retainedRecordBytes(of: reader) == 192)
+        _ = result(.setHistory(HistoryChange(bytes: 0)))
+        #expect(leader.replica!.replica.retainedRecordBytes(of: reader) == 2 + 5_000 + 192)
+    }
+
+    @Test("Only the reader that retains the most is ended")
+    func slowestReader() {
+        let (slow, unaffected) = (freeze("a"), freeze("b"))
+        write("a", 0..<15)
+        let recent = freeze("a")
+        write("a", 15..<20)
+        measure(Self.budget / 2)
+        #expect(leader.endedReaders.isEmpty)
+        measure(MemoryBounds(budget: Self.budget).readers + 1_000)
+        #expect(leader.endedReaders == [slow] && ![recent, unaffected].contains(slow))
+    }
+
+    @Test("A follower's shortage makes every member drop the same history")
+    func history() {
+        _ = result(.setHistory(HistoryChange(bytes: 1 << 30)))
+        write("a", 0..<20)
+        let revision = leader.replica!.replica.revision
+        cluster.run(for: .seconds(1))
+        #expect(leader.replica!.replica.compactedRevision == revision - 20)
+        measure(MemoryBounds(budget: Self.budget).history, at: cluster[leader.number % 3 + 1])
+        cluster.run(for: .seconds(1))
+        #expect(cluster.members.map { $0.replica!.replica.compactedRevision } == [revision, revision, revision])
+    }
+
+    @Test("Writes wait for a snapshot, but not for one that hangs", arguments: [false, true])
+    func delay(hangs: Bool) {
+        (leader.isWorkHung, leader.turn.wantsSnapshot) = (true, true)
+        write("c", [0])
+        cluster.run(for: .milliseconds(100))
+        write("b", 0..<10)
+        measure(Self.budget)
+        let delayed = set("b10")
+        #expect(cluster.answer(to: delayed, at: leader.number, within: .seconds(1)) == nil && status.delays == 1)
+        leader.isWorkHung = hangs
+        #expect(cluster.answer(to: delayed, at: leader.number)?.outcome != nil)
+        cluster.run(for: .milliseconds(500))
+        #expect(status.abandonedSnapshots == (hangs ? 1 : 0) && (leader.replica!.replica.view.snapshotIndex > 0) == !hangs)
+    }
+
+    @Test("A conversion goes by the smallest voter")
+    func conversionRoom() {
+        let peers = [(2, "larger-quota=100"), (3, "larger-quota=10"), (4, "other")].map { id, feature in
+            Hello(cluster: 0, from: MemberID(id), to: 0, features: [feature], name: "n\(id)", address: "", configuration: nil, version: "")
+        }
+        let room = ConversionRoom(own: "n1", quota: 1_000, peers: peers) { $0.from != 3 }
+        #expect(room.quota == 100 && room.lacking(ConversionRoom.quota(for: 94)).isEmpty)
+        #expect(room.lacking(ConversionRoom.quota(for: 96)).map(\.name) == ["n2"])
+    }
+}
