@@ -201,8 +201,11 @@ def test_a_user_over_its_quota_slows_itself_alone(world):
         refused = eventually(lambda value=value: burst(value), "a write is refused", pause=0)
         equal({call.code() for call in refused}, {EXHAUSTED})
         set_key(world.caller(1, certificate="ann").kv, b"app/a")
-        time.sleep(max(int(dict(call.trailing_metadata())["retry-after"]) for call in refused))
-        set_key(user.kv, b"runaway/a")
+        true(all(int(dict(call.trailing_metadata())["retry-after"]) > 0 for call in refused), "a refusal names no delay")
+        # Bytes count when their call ends, so only a refusal after the burst names the whole delay.
+        if (last := user.kv.Set.future(kv_pb2.SetRequest(key=b"runaway/a", value={"data": b""}), timeout=PATIENCE)).exception():
+            time.sleep(int(dict(last.trailing_metadata())["retry-after"]))
+            set_key(user.kv, b"runaway/a")
 
 
 def test_the_page_signs_in_and_shows_what_one_may_see(world):
