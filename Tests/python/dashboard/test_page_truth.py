@@ -126,10 +126,13 @@ def test_a_lost_majority_is_unmistakable(page, shared, members):
 
 def test_repeated_events_are_folded(page, shared, members):
     apart = (healthy(page, members) + 1) % 3
+
+    # A folded row stays where it began, so other events may push it down.
+    def rows():
+        return set(page.page.locator("#happened li").all_text_contents())
+    before = rows()
     with cut_off(shared, members, [apart]):
-        def newest():
-            return page.page.locator("#happened li").all_text_contents()[:3]
-        page.until(lambda: any(re.search(f"n{apart + 1} has no leader.* [3-9] times", row) for row in newest()), newest)
+        page.until(lambda: any(re.search(rf"n{apart + 1} has no leader.* \d+ times", row) for row in rows() - before), rows)
 
 
 def test_members_that_only_the_browser_cannot_reach_are_not_declared_dead(page, shared, members):

@@ -58,10 +58,13 @@ def test_request_log_shows_what_was_written(member):
     member.append(items, item="cat")
     member.delete(key)
     member.transact(op_set(key, b"a"), op_append(key, suffix=b"b"))
+
+    def committed(other):
+        """A member may learn of a commit before its own disk has the entry, and the leader adds entries of its own."""
+        found = [entry for entry in log(other, from_index=before + 1) if entry.kind == cluster_pb2.ENTRY_KIND_COMMAND and entry.committed]
+        return found[-4:] if found and found[-1].transaction and found[-1].operations[0].set.key == key else None
     for other in [member, *member.others]:
-        eventually(lambda other=other: other.status().commit_index >= before + 4, f"{other.endpoint} does not follow")
-        entries = log(other, from_index=before + 1)
-        commands = [entry for entry in entries if entry.kind == cluster_pb2.ENTRY_KIND_COMMAND][:4]
+        commands = eventually(lambda other=other: committed(other), f"{other.endpoint} does not follow")
         equal([[operation.WhichOneof("request") for operation in entry.operations] for entry in commands],
               [["set"], ["append"], ["delete"], ["set", "append"]])
         equal([entry.transaction for entry in commands], [False, False, False, True])
