@@ -70,9 +70,9 @@ struct DryRun {
     private mutating func find(_ source: String?, _ options: MemberOptions) throws -> EtcdSource {
         if let source, !source.contains("://") {
             report.add(.fine, "reading \(source)")
-            return EtcdSource.stopped(in: source) ?? .file(source)
+            return try EtcdSource.stopped(in: source) ?? .file(source)
         }
-        if source == nil, let stopped = EtcdSource.stopped(in: options.dataDirectory) {
+        if source == nil, let stopped = try EtcdSource.stopped(in: options.dataDirectory) {
             report.add(.fine, "reading \(options.dataDirectory)")
             return stopped
         }

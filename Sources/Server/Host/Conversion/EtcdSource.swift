@@ -25,9 +25,14 @@ public enum EtcdSource: Sendable {
     }
 
     /// The database in `directory`, unless there is none or etcd has it open.
-    public static func stopped(in directory: String) -> EtcdSource? {
+    public static func stopped(in directory: String) throws(StartFailure) -> EtcdSource? {
         let folder = EtcdFolder(at: directory + "/member")
-        return (try? folder.hasLog() && folder.lock()) == true ? .file(folder.databasePath) : nil
+        do {
+            guard try folder.hasLog(), try folder.lock() else { return nil }
+        } catch {
+            throw .usage("\(error)")
+        }
+        return .file(folder.databasePath)
     }
 
     /// Blocks. Also returns how long reading the database took.
