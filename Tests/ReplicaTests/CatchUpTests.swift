@@ -85,4 +85,46 @@ struct CatchUpTests {
         let installed = cluster.snapshotReplies.count { $0 == .installed } - before
         #expect(installed <= 2, "\(installed) snapshots")
     }
+
+    /// Offers 200 KB a second while a newcomer joins over a slower link. `lastEntries`: how many of 200 writes are taken afterwards.
+    private func outrun(link: Int) -> (isVoter: Bool, snapshots: Int, lastEntries: Int) {
+        let cluster = VirtualCluster(3, newcomers: 1)
+        for member in cluster.members {
+            (member.limits.snapshotLogBytes, member.limits.leastDiskBytes, member.limits.keptEntries) = (20_000, 0, 5)
+            (member.limits.keptLogBytesForOthers, member.limits.pacedBytesPerSecond) = (150_000, 20_000)
+            cluster.restart(member.number, losing: .nothing)
+        }
+        let leader = cluster.electLeader()
+        var written = 0
+        func write(rounds: Int, until isDone: () -> Bool = { false }) {
+            for _ in 0..<rounds where !isDone() {
+                for _ in 0..<4 where leader.replica!.replica.inFlight.count < 8 {
+                    let value = Value.data(Bytes(repeatElement(7, count: 1_000)))
+                    cluster.write(.set(key: Bytes(utf8: "key \(written % 100)"), value: value), at: leader.number)
+                    written += 1
+                }
+                cluster.run(for: .milliseconds(20))
+            }
+        }
+        func isVoter() -> Bool { leader.replica!.replica.configuration[cluster[4].id]?.isVoter == true }
+        write(rounds: 100)
+        cluster.bytesPerSecond[4] = link
+        cluster.ask(leader.number, .changeMembers(.add(.init(id: 4, name: "n4", address: "h:4"))), deadline: .never)
+        write(rounds: 2_000, until: isVoter)
+        let (snapshots, before) = (cluster.snapshotReplies.count { $0 == .installed }, written)
+        write(rounds: 50)
+        return (isVoter(), snapshots, written - before)
+    }
+
+    @Test("writers that outrun a newcomer are slowed until it votes, so one snapshot is enough")
+    func pacedWriters() {
+        let result = outrun(link: 120_000)
+        #expect(result.isVoter && result.snapshots == 1 && result.lastEntries >= 190, "\(result)")
+    }
+
+    @Test("writers stop waiting for a newcomer that is too slow even for their least rate")
+    func hopelessNewcomer() {
+        let result = outrun(link: 8_000)
+        #expect(!result.isVoter && result.lastEntries >= 190, "\(result)")
+    }
 }

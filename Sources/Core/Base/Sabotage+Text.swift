@@ -22,7 +22,7 @@ extension Sabotage {
         case .lateCompletion: 19
         case .olderSnapshotInstalled, .longEntryUndoesSnapshot: 20
         case .snapshotDropsLog, .gapAfterRestart, .uncommittedReplayed: 21
-        case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept: 22
+        case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept, .snapshotOutrun, .sharingNotInSnapshot: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
         case .pledgeIgnored: 33
         case .minorityFounds: 35
@@ -40,7 +40,7 @@ extension Sabotage {
         case .entriesFromOlderTerm: 34
         case .commitMinusOne, .electMinusOne, .learnerCounts: 35
         case .acknowledgeBeforeDurable, .acknowledgeUnverified, .ownCopyNotDurable, .logNotSynced, .sentBeforeSync: 36
-        case .backUpTooFew: 37
+        case .backUpTooFew, .heartbeatUnanswered: 37
         case .fullDiskDecidesApply, .fullDiskCompacts, .ownQuotaDecidesApply, .shortMemoryCompacts: 38
         case .slowReaderKept, .deletionNotCounted: 48
         case .forwardRetried, .forwardsNotSplit: 39
@@ -160,6 +160,9 @@ extension Sabotage {
         case .retentionDropsBase: "retention removes every old base, also the one that the oldest kept point starts from"
         case .lateEntriesOnTime: "a member that was down or cut off dates entries by when it applied them"
         case .watchersNotByClient: "a client gets one turn at the history for each of its watches"
+        case .snapshotOutrun: "a leader neither slows writers nor keeps more log for a member that catches up from a snapshot"
+        case .sharingNotInSnapshot: "a snapshot does not record which values the history shares with a mass deletion"
+        case .heartbeatUnanswered: "a follower takes every heartbeat for the announcement of a commit, and does not answer it"
         case .logNotKept: "the log is cut behind a snapshot though a member that catches up still needs it"
         case .forwardsNotSplit: "all writes that waited for a leader are forwarded in one oversized call"
         case .clockDecidesApply: "an entry that is old by this member's wall clock is not applied"
@@ -276,6 +279,7 @@ extension Sabotage {
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
         case .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen: "Swiftwater itself"
         case .slowReaderKept, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
+        case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"
         }
     }

@@ -48,6 +48,7 @@
     case ownCopyNotDurable = "own-copy-not-durable"
     case singleNotDurable = "single-not-durable"
     case lateCompletion = "late-completion"
+    case heartbeatUnanswered = "heartbeat-unanswered"
     case backUpTooFew = "back-up-too-few"
     case lossIgnored = "loss-ignored"
 
@@ -86,6 +87,8 @@
     case snapshotNotCut = "snapshot-not-cut"
     case logCutBeforeSnapshot = "log-cut-before-snapshot"
     case logNotKept = "log-not-kept"
+    case snapshotOutrun = "snapshot-outrun"
+    case sharingNotInSnapshot = "sharing-not-in-snapshot"
     case answersNotInSnapshot = "answers-not-in-snapshot"
     case historyNotInSnapshot = "history-not-in-snapshot"
     case staleConfigurationInSnapshot = "stale-configuration-in-snapshot"

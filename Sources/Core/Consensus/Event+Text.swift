@@ -45,6 +45,8 @@ extension Event {
         case .removed(let at): "is removed from the cluster by \(at)"
         case .tookLeave(let peer): "takes leave of \(name(peer))"
         case .compacted(let through): "cuts its log up to \(through)"
+        case .pacingWrites(let peer): "paces writes until \(name(peer)) has caught up"
+        case .tooSlowToCatchUp(let peer): "stops pacing writes for \(name(peer)), which is too slow"
         case .sendingSnapshot(let to, let index): "sends \(name(to)) its snapshot of \(index)"
         case .installed(let index, let term): "installs a snapshot of \(index)@\(term)"
         case .transferStarted(let to): "hands over to \(name(to))"

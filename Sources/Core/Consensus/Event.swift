@@ -59,6 +59,9 @@ public enum Event: Sendable, Equatable {
     /// The log begins behind this entry now.
     case compacted(through: Index)
     case sendingSnapshot(to: MemberID, index: Index)
+    /// Fast writers wait for a member that is catching up from a snapshot.
+    case pacingWrites(for: MemberID)
+    case tooSlowToCatchUp(MemberID)
     /// A snapshot from another member has taken the place of what was applied here.
     case installed(index: Index, term: Term)
     case transferStarted(to: MemberID)

@@ -84,7 +84,7 @@ extension Node {
         turn.snapshotReads.append(
             SnapshotRead(
                 id: number, index: transfer.send.index, offset: transfer.next,
-                count: min(limits.pieceBytes, transfer.send.length - transfer.next)))
+                count: min(limits.pieceBytes, transfer.send.length - transfer.next), recipient: transfer.send.to))
     }
 
     /// What was read; without bytes when the file is gone.

@@ -39,6 +39,7 @@ public struct Replica: ~Copyable {
     var snapshotter = Snapshotter()
     var installer = SnapshotInstaller()
     var sender = SnapshotSender()
+    var catchUp = CatchUpPace()
     var memory: MemoryGuard
 
     var storageEvents: [StorageEvent] = []
@@ -94,6 +95,7 @@ public struct Replica: ~Copyable {
         sender.settle(&turn.snapshotsSent, &scrubber, &core)
         for read in turn.snapshotReads {
             core.storage.readSnapshot(request: read.id, index: read.index, offset: read.offset, count: read.count)
+            catchUp.noteDelivery(of: read.count, to: read.recipient, core)
         }
         turn.snapshotReads.clear()
         installer.take(&turn.snapshotChunks, room, &snapshotter, &core, into: &effects)
@@ -147,7 +149,7 @@ public struct Replica: ~Copyable {
     private func findDeadline() -> Instant {
         if watchers.hasMore || installer.hasUndecodedPiece || leases.isFilling || memory.mayRepack(applier) { return core.now }
         var next = min(core.raft.deadline, watchers.deadline)
-        next = min(next, writes.deadline(isSynced: mayPropose, core))
+        next = min(next, writes.deadline(proposingAt: proposesAt, core))
         next = min(next, reads.deadline(awaitsLongEntry: applier.longEntry != nil, core))
         next = min(next, forwarder.deadline(core))
         next = min(next, memory.delaysEntries(core) ? .never : applier.deadline(core), memory.deadline)

@@ -46,6 +46,8 @@ struct ReplicaCore: ~Copyable {
     var lagsByHungDisk: Bool { raft.isStalled && raft.isDiskHung }
     /// Bytes of the newest snapshot's content; 0 when there is none.
     var snapshotBytes: Int { storage.snapshot?.length ?? 0 }
+    /// How long another member may need to load that snapshot.
+    var restartTime: Interval { .seconds(UInt64(snapshotBytes / limits.restartBytesPerSecond)) }
     /// Disk space of the newest snapshot, the log after it, and the log that is kept for members that lag.
     var keptBytes: Int { snapshotBytes + max(storage.logBytesSinceSnapshot, storage.neededLogBytes) }
 

@@ -71,6 +71,13 @@ public struct ReplicaLimits: Sendable {
     /// A member that catches up, from a snapshot or without one, keeps the log from where it is, up to so many bytes or the
     /// size of the snapshot; with more than that it is sent a snapshot.
     public var keptLogBytesForOthers = 512 << 20
+    /// A member that was sent a snapshot keeps this many times as much.
+    public var keptLogFactorAfterSnapshot = 4
+    /// See `CatchUpPace`: the rate that writers always get, and for how long they may save it up.
+    public var pacedBytesPerSecond = 8 << 20
+    public var pacedBurst = Interval.milliseconds(500)
+    /// Writers do not wait for a member that has taken nothing for this long.
+    public var deliveryPatience = Interval.seconds(2)
     /// A silent member may be restarting. The log is kept for as long as loading the snapshot takes at this rate.
     public var restartBytesPerSecond = 20 << 20
     /// Payload of one chunk of a snapshot at most.

@@ -90,6 +90,10 @@ final class EventLog {
                 "the disk is full: this member accepts no writes and falls behind; it resumes automatically when space is freed")
         case .spaceReturned:
             log.notice("the disk has space again")
+        case .pacingWrites(let peer):
+            log.notice("\(name(of: peer)) is still catching up from a snapshot: writes are slowed if they would outrun it")
+        case .tooSlowToCatchUp(let peer):
+            log.warning("\(name(of: peer)) cannot catch up at this rate of writes, and needs another snapshot: check its network and disk")
         case .snapshotLacksSpace(let index):
             log.warning(
                 "the disk has no space for a snapshot, so the log keeps growing. Free some space; the member will retry",

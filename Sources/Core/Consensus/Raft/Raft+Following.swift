@@ -49,7 +49,8 @@ extension Raft {
 
     /// A reply would tell the leader nothing new, and it has just had one. Its regular heartbeats are still answered.
     private func onlyAnnouncesCommit(_ request: AppendEntries) -> Bool {
-        parameters.savesWakeups && request.entries.isEmpty && request.leaderCommit > following.leaderCommit
+        if sabotage == .heartbeatUnanswered { return request.entries.isEmpty }
+        return parameters.savesWakeups && request.entries.isEmpty && request.leaderCommit > following.leaderCommit
             && request.round <= following.round && following.acknowledged > 0 && promised <= following.acknowledged
             && (now - following.repliedAt).nanoseconds < parameters.heartbeatInterval.nanoseconds / 2
     }

@@ -38,6 +38,14 @@ extension Raft {
         return limit
     }
 
+    /// The same for one member.
+    public func compactionLimit(for member: MemberID, allowing restart: Interval) -> Index? {
+        peer(member).flatMap { lastEntry(of: peers[$0], restart) }
+    }
+
+    /// Nil unless this member leads the other.
+    public func matchIndex(of member: MemberID) -> Index? { role == .leader ? peer(member).map { peers[$0].match } : nil }
+
     /// Nil for one that needs a snapshot in any case, and for one that has been silent for too long to wait for.
     private func lastEntry(of peer: Progress, _ restart: Interval) -> Index? {
         if peer.mode == .snapshot { return peer.transfer?.index }

@@ -27,7 +27,7 @@ extension History {
     }
 
     /// Writes the head of the next piece, or the next change. Releases a piece after its last change.
-    mutating func write(_ walk: inout Walk, into writer: inout ByteWriter) {
+    mutating func write(_ walk: inout Walk, flags: PastChange.Flags, into writer: inout ByteWriter) {
         let piece = pieces[walk.piece]
         guard let offset = walk.offset else {
             walk.offset = 0
@@ -52,7 +52,7 @@ extension History {
         let known = knownLength(of: change)
         writer.write(known > 0 ? Code.continuation : Code.change)
         if known > 0 { writer.writeVarint(UInt64(known)) }
-        change.encode(into: &writer)
+        change.encode(flags: flags, into: &writer)
         piece.chunk.withCell(of: change, at: offset) { cell in
             guard known > 0 else { return writer.write(cell) }
             let valueStart = Int(change.keyLength)

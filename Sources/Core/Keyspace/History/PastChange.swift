@@ -101,8 +101,8 @@ struct PastChange: BitwiseCopyable {
 // In a snapshot.
 extension PastChange {
     /// Up to the key.
-    func encode(into writer: inout ByteWriter) {
-        writer.write(flags.intersection(.inSnapshots).rawValue)
+    func encode(flags recorded: Flags, into writer: inout ByteWriter) {
+        writer.write(flags.intersection(recorded).rawValue)
         for number in [revision, revision - since, UInt64(keyLength)] { writer.writeVarint(number) }
         guard flags.contains(.existed) else { return }
         for number in [since - created, version, lease, UInt64(valueLength), UInt64(items)] { writer.writeVarint(number) }

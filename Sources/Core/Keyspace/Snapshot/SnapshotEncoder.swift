@@ -24,6 +24,7 @@ public struct SnapshotEncoder: Sendable {
     private var lease: UInt64 = 0
     private var history: History
     private var walk: History.Walk
+    private var changeFlags = PastChange.Flags.inSnapshots
     private let chunkBytes: Int
     private var stage = SnapshotFormat.ChunkKind.head
     /// Of the chunk that is being written; `stage` may be further.
@@ -70,6 +71,7 @@ public struct SnapshotEncoder: Sendable {
         leases = frozen.contents.leases
         history = sabotage == .historyNotInSnapshot ? History() : frozen.contents.history
         walk = history.start
+        if sabotage == .sharingNotInSnapshot { changeFlags.remove(.isShared) }
         self.chunkBytes = chunkBytes
         var head = SnapshotHead(
             frozen.contents, term: term, configurationIndex: configurationIndex, configuration: configuration)
@@ -144,13 +146,13 @@ public struct SnapshotEncoder: Sendable {
         case .history:
             while let bound = history.bound(of: walk) {
                 guard bound > room(writer) else {
-                    history.write(&walk, into: &writer)
+                    history.write(&walk, flags: changeFlags, into: &writer)
                     changesGiven += 1
                     continue
                 }
                 guard writer.count == payloadStart else { return }
                 var whole = ByteWriter(capacity: bound)
-                history.write(&walk, into: &whole)
+                history.write(&walk, flags: changeFlags, into: &whole)
                 changesGiven += 1
                 large = whole.finish()
                 return

@@ -81,6 +81,10 @@ extension Replica {
     private mutating func snapshotIsDurable(_ index: Index, into effects: inout ReplicaEffects) {
         if installer.planReload(of: index, core, into: &effects) { return }
         if !snapshotter.noteDurable(index, &core) { finishInstalling(index, into: &effects) }
+        if !core.storage.isFull, let cut = core.input.compactThrough {
+            let bytes = snapshotter.keptLogBytesForOthers(times: core.limits.keptLogFactorAfterSnapshot, core)
+            core.input.compactThrough = min(cut, catchUp.retain(upTo: bytes, core, into: &effects) ?? cut)
+        }
         scrubber.noteNewSnapshot(core, into: &effects)
         sender.removeOldSnapshots(&core)
     }

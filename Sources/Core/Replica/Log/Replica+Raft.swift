@@ -5,11 +5,12 @@ import Storage
 
 // One step of Raft, and obedience to its effects, in their order (house law: the order is part of the algorithm).
 extension Replica {
-    var mayPropose: Bool { logWriter.isSynced && !memory.delaysProposals(core) }
+    var proposesAt: Instant { logWriter.isSynced && !memory.delaysProposals(core) ? catchUp.writableAt : .never }
 
     mutating func advanceRaft(into effects: inout ReplicaEffects) {
         reads.beginRound(&core)
-        let proposing = mayPropose ? writes.propose(&core) : 0
+        let proposing = core.now >= proposesAt ? writes.propose(&core) : 0
+        catchUp.noteProposals(core)
         features.raiseLevel(&core)
         if applier.longEntry == nil { features.proposeSettings(&core) }
         let ending = leases.proposeEnds(reads, &core)
@@ -42,6 +43,7 @@ extension Replica {
             diskReads.read(.load(load.token), from: load.from, through: load.through, maxBytes: load.maxBytes, &core)
         }
         sender.send(&core, into: &effects)
+        catchUp.follow(core)
         if let index = core.raftEffects.compacted {
             core.storage.compact(through: index)
             core.firstIndex = core.storage.firstIndex

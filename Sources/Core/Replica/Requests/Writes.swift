@@ -35,9 +35,9 @@ struct Writes: ~Copyable {
     /// When this process first knew a leader.
     private var firstLeaderAt: Instant?
 
-    func deadline(isSynced: Bool, _ core: borrowing ReplicaCore) -> Instant {
+    func deadline(proposingAt earliest: Instant, _ core: borrowing ReplicaCore) -> Instant {
         let next = refusals.isEmpty ? doubtExpiry : min(doubtExpiry, refusals[0].request.expiry)
-        return !gathered.isEmpty && isSynced ? min(next, max(core.now, writableAt(core))) : next
+        return gathered.isEmpty ? next : min(next, max(core.now, earliest, writableAt(core)))
     }
 
     /// A new store begins at revision 1 once its feature level is raised, so its first writes wait for that. An absent member holds

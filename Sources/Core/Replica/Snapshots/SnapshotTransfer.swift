@@ -58,8 +58,10 @@ public struct SnapshotRead: Sendable {
     public var index: Index
     public var offset: Int
     public var count: Int
+    public var recipient: MemberID
 
-    public init(id: UInt64, index: Index, offset: Int, count: Int) {
+    public init(id: UInt64, index: Index, offset: Int, count: Int, recipient: MemberID) {
+        self.recipient = recipient
         self.id = id
         self.index = index
         self.offset = offset

@@ -39,8 +39,8 @@ extension Snapshotter {
     func logWorthGivingBack(_ core: borrowing ReplicaCore) -> Bool { core.storage.logBytesSinceSnapshot > core.storage.usualSegmentBytes }
 
     /// The log that is kept for members that lag. A member with a hung disk lags for ever, and must not fill this disk.
-    func keptLogBytesForOthers(_ core: borrowing ReplicaCore) -> Int {
-        min(max(core.limits.keptLogBytesForOthers, core.snapshotBytes), (core.storage.diskRoomBytes ?? .max) / 4)
+    func keptLogBytesForOthers(times factor: Int = 1, _ core: borrowing ReplicaCore) -> Int {
+        min(factor * max(core.limits.keptLogBytesForOthers, core.snapshotBytes), (core.storage.diskRoomBytes ?? .max) / 4)
     }
 
     /// Whether the log is so long that this member begins a snapshot without waiting for a mark: it is alone, its disk is smaller

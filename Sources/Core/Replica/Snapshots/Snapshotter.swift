@@ -214,9 +214,8 @@ struct Snapshotter: ~Copyable {
         let kept = keepsEntries ? min(point.index.rawValue, UInt64(core.limits.keptEntries)) : 0
         let budget = budget(core)
         var through = max(Index(point.index.rawValue - kept), core.storage.firstIndex(ofLast: budget.kept).previous)
-        let restart = Interval.seconds(UInt64(core.snapshotBytes / core.limits.restartBytesPerSecond))
-        if let limit = core.raft.compactionLimit(allowing: restart), core.storage.logBytes(from: limit.next) < keptLogBytesForOthers(core),
-            core.limits.sabotage != .logNotKept
+        if let limit = core.raft.compactionLimit(allowing: core.restartTime),
+            core.storage.logBytes(from: limit.next) < keptLogBytesForOthers(core), core.limits.sabotage != .logNotKept
         {
             through = min(through, limit)
         }

@@ -26,7 +26,7 @@ extension Sabotage {
         case .changeWithoutTrial: scenario.removalBesideHungDisk()
         case .absenceMeansRemoval: scenario.lostAddition()
         case .olderSnapshotInstalled: scenario.overtakenSnapshots()
-        case .logNotKept: scenario.slowNewcomer()
+        case .logNotKept, .snapshotOutrun: scenario.slowNewcomer()
         case .unknownEntryTaken:
             for at in stride(from: 1_000, to: scenario.end / 1_000 * 1_000, by: 1_000) {
                 scenario.add(at, .foreignEntry(scenario.member()))

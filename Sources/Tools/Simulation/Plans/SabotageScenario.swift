@@ -65,12 +65,17 @@ extension Plan {
             // At this rate the log outgrows a small bound during each snapshot's transfer, and a follower never catches up.
             replicaLimits.keptLogBytesForOthers = 1 << 40
         }
-        if sabotage == .logNotKept {
+        if sabotage == .logNotKept || sabotage == .snapshotOutrun {
             checksCatchUp = true
             replicaLimits.snapshotLogBytes = 1 << 40
             replicaLimits.keptEntries = 0
             replicaLimits.keptLogBytesForOthers = 1 << 40
             workload.transferEvery = 0
+        }
+        if sabotage == .snapshotOutrun {
+            // More log is written during one transfer than is kept for a follower that merely lags.
+            (replicaLimits.keptLogBytesForOthers, replicaLimits.keptLogFactorAfterSnapshot) = (0, 64)
+            workload.rate = 60
         }
         if sabotage.needsBulk || sabotage.isOfMemory { addQuotas() }
         if sabotage.isOfMemory { limitMemory() }
@@ -132,7 +137,7 @@ extension Sabotage {
     /// Whether it shows only with a full store, long entries or large revisions.
     fileprivate var needsBulk: Bool {
         [.ownQuotaDecidesApply, .readPassesLongEntry, .longEntryUndoesSnapshot, .revisionSplit, .progressPassesLarge, .fragmentsEndEarly]
-            .contains(self)
+            .contains(self) || self == .sharingNotInSnapshot
     }
 
     fileprivate var isOfMemory: Bool { [.slowReaderKept, .deletionNotCounted, .shortMemoryCompacts].contains(self) }
@@ -166,6 +171,7 @@ extension Sabotage {
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
         case _ where isOfInstallation: .milliseconds(1)
+        case .snapshotOutrun: .seconds(30)
         case _ where isOfArchive: .seconds(30)
         default: .seconds(isOfScheduler ? 8 : 120)
         }

@@ -108,6 +108,7 @@ extension ReplicaLimits {
         limits.leastDiskBytes = 0
         limits.leastKeptLogBytes = 16 << 10
         limits.keptLogBytesForOthers = [16 << 10, 1 << 40][Int(random.next(below: 2))]
+        (limits.pacedBytesPerSecond, limits.pacedBurst) = (16 << 10, .milliseconds(5))
         limits.keptEntries = [0, 20, 300][Int(random.next(below: 3))]
         limits.snapshotChunkBytes = [64, 1 << 10][Int(random.next(below: 2))]
         limits.snapshotWorkBytes = [256, 4 << 10][Int(random.next(below: 2))]
