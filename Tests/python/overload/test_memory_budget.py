@@ -161,8 +161,10 @@ def test_full_members_stay_within_their_budget(memory, size):
             take_snapshots(cluster)
             check("snapshots")
             first, second, third = cluster.stores
+            # At this speed a follower may lag too far for a linearizable read.
+            everything = rpc.RangeRequest(**first.all(), serializable=True)
             readers = [first.maintenance.Snapshot(rpc.SnapshotRequest(), timeout=900),
-                       *(store.kv.RangeStream(rpc.RangeRequest(**store.all()), timeout=900) for store in (first, second, third))]
+                       *(store.kv.RangeStream(everything, timeout=900) for store in (first, second, third))]
             with concurrent.futures.ThreadPoolExecutor(len(readers)) as pool:
                 check(f"slow readers that finished: {list(pool.map(read_slowly, readers, [load] * len(readers)))}")
             replace_a_follower(cluster)
@@ -170,6 +172,7 @@ def test_full_members_stay_within_their_budget(memory, size):
         for member in cluster.members:
             member.wait_until_ready(600)
             print("     ", member.name, *(line.split("_total")[1] for line in metrics(member).splitlines() if "steps_total{" in line))
+            eventually(lambda member=member: count(cluster.store(member), b""), "it has caught up", seconds=600, ignoring=grpc.RpcError)
         load.verify(first)
         equal(len({store.maintenance.HashKV(rpc.HashKVRequest(), timeout=300).hash for store in cluster.stores}), 1)
         true(sum(len(part.blob) for part in second.maintenance.Snapshot(rpc.SnapshotRequest())) > load.keys * size, "a whole backup")
