@@ -14,7 +14,7 @@ struct RevertArguments: ParsableCommand {
         discussion: """
               swiftwater revert /config/ --to '10m ago'
               swiftwater revert /config/ /flags/ --to 4711 --from s3://backups/prod
-              swiftwater revert --exact /registry/namespaces/shop --to 4711
+              swiftwater revert --kubernetes-namespace shop --to '1h ago' --from s3://backups/prod
 
             Shows what would change, and asks. Deleted keys come back, changed keys get their old values, and keys that were created \
             since are deleted. Each is an ordinary write with a new revision, which watchers see. The old state comes from the \
@@ -22,9 +22,17 @@ struct RevertArguments: ParsableCommand {
 
             A key that changes after the preview is left alone and reported, and the exit status is 2. A key whose lease has ended is \
             left alone, unless you pass --without-leases. If a revert is interrupted, run the command that it prints to finish it.
+
+            A Kubernetes object that exists under another UID is never overwritten. If a controller regenerated it, it is deleted and \
+            restored. A volume claim is left alone, and other objects need --replace-recreated.
             """)
 
-    @Argument(help: ArgumentHelp("Revert the keys that start with one of these prefixes.", valueName: "prefix")) var prefixes: [String]
+    @Argument(help: ArgumentHelp("Revert the keys that start with one of these prefixes.", valueName: "prefix")) var prefixes: [String] = []
+    @Option(help: ArgumentHelp("Bring back this namespace with all its objects. Objects created since are kept.", valueName: "NAME"))
+    var kubernetesNamespace: String?
+    @Option(help: ArgumentHelp("kube-apiserver's --etcd-prefix (default: /registry).", valueName: "PREFIX")) var kubernetesPrefix: String?
+    @Flag(help: "Delete Kubernetes objects that were created again under the same name, and restore the old ones.")
+    var replaceRecreated = false
     @Flag(help: "Take each argument as one key, not as a prefix.") var exact = false
     @Option(help: ArgumentHelp("A revision, an RFC 3339 time with a zone, or a duration like '10m ago'.", valueName: "TIME|REVISION"))
     var to: String
@@ -47,7 +55,9 @@ extension RevertArguments: Tool {
         guard target != .revision(0) else { throw UsageError("--to: revisions start at 1") }
         guard from != nil || !access.isUsed else { throw UsageError("--archive-key-file and --timeline require --from") }
         guard !exact || !isPrefix else { throw UsageError("use --exact or --prefix, not both") }
-        let scope = try RevertScope(prefixes, isExact: exact)
+        let layout = KubernetesLayout(prefix: kubernetesPrefix ?? KubernetesLayout.defaultPrefix)
+        let rules = KubernetesRevert(layout: layout, namespace: kubernetesNamespace, replacesRecreated: replaceRecreated)
+        let scope = try RevertScope(prefixes, isExact: exact, rules)
         let isJSON = connection.output == .json
         guard !isJSON || yes || dryRun else { throw UsageError("--output json requires --yes or --dry-run") }
         let client = try program.client(connection)
@@ -56,22 +66,26 @@ extension RevertArguments: Tool {
             let source = try RevertSource(scope, client)
             let past =
                 if let from { try source.read(archive: from, at: target, access, in: program) } else { try source.readHistory(at: target) }
-            let plan = try client.waiting { [withoutLeases] () async throws(ClientError) in
-                try await RevertPlan(of: scope.ranges, to: past.entries, detaches: withoutLeases, client)
+            var plan = try client.waiting { [withoutLeases] () async throws(ClientError) in
+                try await RevertPlan(of: past.ranges, to: past.entries, detaches: withoutLeases, layout, client)
             }
-            let refusal = blocking { await plan.refusal(by: client, source.status) }
+            try rules.check(past, plan)
+            plan.obey(rules)
+            let refusal = blocking { [plan] in await plan.refusal(by: client, source.status) }
             let report = RevertReport(scope: scope, past: past, plan: plan, isJSON: isJSON)
             StatusLine.makeWay()
             if let refusal {
                 _ = writeAll(report.preview(isComplete: dryRun).output)
                 throw refusal
             }
-            if dryRun || plan.changes.isEmpty { return report.preview(isComplete: dryRun) }
+            if dryRun { return report.preview(isComplete: true) }
+            if plan.changes.isEmpty { return report.preview(isComplete: false).failing(with: report.needOfFlag) }
             if !isJSON { _ = writeAll(report.preview(isComplete: false).output) }
             guard yes || isConfirmed(plan.changes.count) else {
                 throw Failure("nothing was changed", hint: isatty(STDIN_FILENO) == 1 ? nil : "to revert without being asked, pass --yes")
             }
-            return report.result(RevertWriter(client, detaches: withoutLeases).write(plan.changes), rerun: rerun(scope, past, connection))
+            return report.result(
+                RevertWriter(client, detaches: withoutLeases, rules).write(plan.changes), rerun: rerun(scope, past, connection))
         } catch {
             return error.printed
         }
@@ -92,10 +106,11 @@ extension RevertArguments: Tool {
             ("--ca", connection.authorities), ("--cert", connection.certificate), ("--key", connection.key), ("--from", from),
             ("--user", connection.user.map { String($0.prefix { $0 != ":" }) }),
             ("--timeline", past.isFromArchive ? past.timeline?.description : nil),
-            ("--archive-key-file", access.archiveKeyFile),
+            ("--archive-key-file", access.archiveKeyFile), ("--kubernetes-namespace", kubernetesNamespace),
+            ("--kubernetes-prefix", kubernetesPrefix),
         ]
         for case (let name, let value?) in options { words += [name, value] }
-        words += (withoutLeases ? ["--without-leases"] : []) + scope.arguments
+        words += (withoutLeases ? ["--without-leases"] : []) + (replaceRecreated ? ["--replace-recreated"] : []) + scope.arguments
         return words.map(Quoting.shellWord).joined(separator: " ")
     }
 }

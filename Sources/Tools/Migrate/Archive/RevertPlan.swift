@@ -7,20 +7,38 @@ import Wire
 /// The writes that turn the present keys of some ranges into earlier ones.
 struct RevertPlan: Sendable {
     struct Change: Sendable {
-        enum Kind: String, CaseIterable { case restore, overwrite, delete }
+        enum Kind: String, CaseIterable { case restore, overwrite, replace, delete }
 
         let key: Bytes
         /// Nil: the key did not exist.
         let value: Value?
         var lease: UInt64
         /// The key's present revision, 0 if it does not exist. The write happens only while this holds.
-        let modified: UInt64
+        var modified: UInt64
         /// Only its lease differs.
         var hasSameValue = false
         /// What the present key counts against the quota.
         var presentBytes = 0
+        /// The revision that created the earlier key.
+        var created: UInt64 = 0
+        var pastObject: KubernetesObject?
+        var presentObject: KubernetesObject?
+        /// The key holds another Kubernetes object of the same name, which must be deleted first.
+        var isOtherObject = false
 
-        var kind: Kind { value == nil ? .delete : modified == 0 ? .restore : .overwrite }
+        init(_ key: Bytes, from now: KeyEntry?, to old: KeyEntry?, _ layout: KubernetesLayout) {
+            (self.key, value, lease, modified, created) = (key, old?.value, old?.lease ?? 0, now?.modified ?? 0, old?.created ?? 0)
+            (hasSameValue, presentBytes) = (old?.value == now?.value, Self.bytes(key, now?.value, lease: now?.lease ?? 0))
+            guard key.hasPrefix(layout.root), !hasSameValue else { return }
+            (pastObject, presentObject) = (KubernetesObject(value), KubernetesObject(now?.value))
+            if let pastObject, let presentObject {
+                isOtherObject = pastObject.uid != presentObject.uid
+            } else if let now, [value, now.value].contains(where: KubernetesObject.isEncrypted) {
+                isOtherObject = now.created != created
+            }
+        }
+
+        var kind: Kind { value == nil ? .delete : modified == 0 ? .restore : isOtherObject ? .replace : .overwrite }
         var growth: Int { Self.bytes(key, value, lease: lease) - presentBytes }
 
         func operation(value: Value?, lease: UInt64) -> Operation {
@@ -36,19 +54,21 @@ struct RevertPlan: Sendable {
     /// Keys that had a lease that has ended. They are among `changes`, without a lease, if `detaches`.
     private(set) var orphans: [Bytes] = []
     let detaches: Bool
+    private(set) var leftAlone: [(key: Bytes, reason: KubernetesRevert.Reason)] = []
 
     /// `ranges` and `past` are in key order.
-    init(of ranges: [KeyRange], to past: [KeyEntry], detaches: Bool, _ client: Client) async throws(ClientError) {
+    init(of ranges: [KeyRange], to past: [KeyEntry], detaches: Bool, _ layout: KubernetesLayout, _ client: Client) async throws(ClientError)
+    {
         self.detaches = detaches
         let state = Mutex((unseen: past[...], differences: [Change]()))
         for keys in ranges {
             try await client.eachEntry(Wire.RangeRequest(keys)) { present in
-                state.withLock { $0.differences += Self.differences(from: present, to: &$0.unseen) }
+                state.withLock { $0.differences += Self.differences(from: present, to: &$0.unseen, layout) }
                 return true
             }
         }
         let differences = state.withLock {
-            $0.differences + $0.unseen.map { Change(key: $0.key, value: $0.value, lease: $0.lease, modified: 0) }
+            $0.differences + $0.unseen.map { Change($0.key, from: nil, to: $0, layout) }
         }
         var alive: [UInt64: Bool] = [0: true]
         let leases = Array(Set(differences.map(\.lease)).subtracting([0]))
@@ -67,20 +87,19 @@ struct RevertPlan: Sendable {
         }
     }
 
+    mutating func obey(_ rules: KubernetesRevert) { leftAlone = rules.review(&changes) }
+
     /// Takes from `past` what stands before or among `present`.
-    private static func differences(from present: [KeyEntry], to past: inout ArraySlice<KeyEntry>) -> [Change] {
+    private static func differences(from present: [KeyEntry], to past: inout ArraySlice<KeyEntry>, _ layout: KubernetesLayout) -> [Change] {
         var changes: [Change] = []
         for now in present {
             while let old = past.first, old.key < now.key {
-                changes.append(Change(key: old.key, value: old.value, lease: old.lease, modified: 0))
+                changes.append(Change(old.key, from: nil, to: old, layout))
                 past.removeFirst()
             }
             let old = past.first?.key == now.key ? past.removeFirst() : nil
             guard old?.value != now.value || old?.lease != now.lease else { continue }
-            changes.append(
-                Change(
-                    key: now.key.compacted(), value: old?.value, lease: old?.lease ?? 0, modified: now.modified,
-                    hasSameValue: old?.value == now.value, presentBytes: Change.bytes(now.key, now.value, lease: now.lease)))
+            changes.append(Change(now.key.compacted(), from: now, to: old, layout))
         }
         return changes
     }

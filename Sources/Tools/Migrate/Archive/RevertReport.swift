@@ -18,6 +18,14 @@ struct RevertReport {
 
     private func keys(_ kind: RevertPlan.Change.Kind) -> [Bytes] { plan.changes.filter { $0.kind == kind }.map(\.key) }
 
+    private func keys(left reason: KubernetesRevert.Reason) -> [Bytes] { plan.leftAlone.filter { $0.reason == reason }.map(\.key) }
+
+    var needOfFlag: Failure? {
+        let count = keys(left: .recreated).count
+        return count == 0
+            ? nil : Failure("\(countedKeys(count)) with another UID left alone", hint: "to replace such objects, add --replace-recreated")
+    }
+
     /// `isComplete`: lists every key.
     func preview(isComplete: Bool) -> Printed {
         guard !isJSON else { return Printed(line: json(RevertWriter.Outcome()).text) }
@@ -26,9 +34,14 @@ struct RevertReport {
         lines.append(plan.changes.isEmpty ? "nothing to change: \(scope) at \(point)" : "to put \(scope) back to \(point):")
         lines += list(keys(.restore), "+", "to restore", isComplete)
         lines += list(keys(.overwrite), "~", "to overwrite", isComplete)
+        lines += list(keys(.replace), "±", "to delete and restore, under another UID now", isComplete)
         lines += list(keys(.delete), "-", "to delete, created since", isComplete)
+        for reason in KubernetesRevert.Reason.allCases {
+            lines += list(keys(left: reason), "!", reason.heading, isComplete || reason == .claim)
+        }
         let fate = plan.detaches ? "restored without a lease" : "left alone (--without-leases restores them)"
-        return Printed(lines: lines + list(plan.orphans, "!", "whose lease has ended, \(fate)", isComplete))
+        return Printed(
+            lines: lines + list(plan.orphans, "!", "whose lease has ended, \(fate)", isComplete) + scope.kubernetes.warnings(plan))
     }
 
     func result(_ outcome: RevertWriter.Outcome, rerun: String) -> Printed {
@@ -36,13 +49,12 @@ struct RevertReport {
             list(outcome.conflicts, "!", "changed after the preview, left alone", true)
             + list(outcome.orphans, "!", "whose lease ended after the preview, left alone", true)
             + ["reverted \(countedKeys(outcome.written))"]
-        var printed = isJSON ? Printed(line: json(outcome).text) : Printed(lines: lines)
+        let printed = isJSON ? Printed(line: json(outcome).text) : Printed(lines: lines)
         var failure = outcome.failure.map { Failure($0.message, hint: "to finish, run: \(rerun)", code: $0.code) }
         if failure == nil, !outcome.conflicts.isEmpty {
             failure = Failure("\(countedKeys(outcome.conflicts.count)) changed after the preview", hint: "for a new preview, run: \(rerun)")
         }
-        if let failure { (printed.errors, printed.code) = (failure.printed.errors, failure.code) }
-        return printed
+        return printed.failing(with: failure ?? needOfFlag)
     }
 
     private func list(_ keys: [Bytes], _ sign: String, _ heading: String, _ isComplete: Bool) -> [String] {
@@ -54,16 +66,24 @@ struct RevertReport {
     }
 
     private func json(_ outcome: RevertWriter.Outcome) -> JSONText {
-        let lists =
+        let lists: [(String, [Bytes])] =
             RevertPlan.Change.Kind.allCases.map { ($0.rawValue, keys($0)) }
+            + KubernetesRevert.Reason.allCases.map { ($0.rawValue, keys(left: $0)) }
             + [("lease_ended", plan.orphans + outcome.orphans), ("changed_meanwhile", outcome.conflicts)]
         var fields: [(String, any JSONValue)] = [
-            ("prefix", scope.words[0]), ("prefixes", scope.words), ("exact", scope.isExact),
+            ("prefix", scope.words.first), ("kubernetes_namespace", scope.kubernetes.namespace), ("prefixes", scope.words),
+            ("exact", scope.isExact),
             ("source", past.isFromArchive ? "archive" : "history"), ("cluster_id", "\(past.cluster)"),
             ("timeline", past.timeline?.description), ("revision", past.revision), ("time", past.timeMs.map(WallTime.text)),
-            ("warnings", past.warnings), ("written", outcome.written),
+            ("warnings", past.warnings + scope.kubernetes.warnings(plan)), ("written", outcome.written),
         ]
         for (name, keys) in lists { fields.append((name, keys.map(ResultPrinter.json))) }
         return .of(fields)
+    }
+}
+
+extension Printed {
+    func failing(with failure: Failure?) -> Printed {
+        failure.map { Printed(output: output, errors: $0.printed.errors, code: $0.code) } ?? self
     }
 }

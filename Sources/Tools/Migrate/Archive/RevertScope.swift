@@ -3,13 +3,22 @@ import Keyspace
 
 /// The keys that a revert covers.
 struct RevertScope: Sendable, CustomStringConvertible {
-    /// As they were given. Never empty.
+    /// As they were given. Empty for a namespace.
     let words: [String]
     let isExact: Bool
     /// Disjoint, and in key order.
-    let ranges: [KeyRange]
+    private let named: [KeyRange]
+    let kubernetes: KubernetesRevert
 
-    init(_ words: [String], isExact: Bool) throws(UsageError) {
+    init(_ words: [String], isExact: Bool, _ kubernetes: KubernetesRevert) throws(UsageError) {
+        if let name = kubernetes.namespace {
+            guard words.isEmpty, !isExact else { throw UsageError("--kubernetes-namespace takes no prefixes and no --exact") }
+            guard (1...63).contains(name.count), name.allSatisfy({ $0.isASCII && ($0.isLowercase || $0.isNumber || $0 == "-") }) else {
+                throw UsageError("'\(name)' is not a namespace's name: use lower-case letters, digits and hyphens")
+            }
+        } else if words.isEmpty {
+            throw UsageError("give a prefix to revert, or --kubernetes-namespace NAME", hint: "try: swiftwater revert --help")
+        }
         guard !words.contains("") || words.count == 1 && !isExact else {
             throw UsageError(isExact ? "--exact: the key is empty" : "an empty prefix means the whole store, so it must be the only one")
         }
@@ -17,13 +26,23 @@ struct RevertScope: Sendable, CustomStringConvertible {
         guard words.count == 1 || !words.contains(where: { $0.lowercased() == "ago" }) else {
             throw UsageError("'ago' is among the prefixes", hint: "put the time in quotes: --to '10 minutes ago'")
         }
-        (self.words, self.isExact) = (words, isExact)
-        ranges = words.map { Bytes(utf8: $0) }.sorted().reduce(into: []) { ranges, key in
+        (self.words, self.isExact, self.kubernetes) = (words, isExact, kubernetes)
+        named = words.map { Bytes(utf8: $0) }.sorted().reduce(into: []) { ranges, key in
             if ranges.last?.contains(key) != true { ranges.append(isExact ? .key(key) : .prefix(key)) }
         }
     }
 
-    var description: String { words == [""] ? "the whole store" : words.map { Quoting.word(Bytes(utf8: $0)) }.joined(separator: ", ") }
+    /// Disjoint, and in key order. `then` and `now` find the first key of a range.
+    func ranges(then: (KeyRange) throws(Failure) -> Bytes?, now: (KeyRange) throws(Failure) -> Bytes?) throws(Failure) -> [KeyRange] {
+        guard let name = kubernetes.namespace, let key = kubernetes.namespaceKey else { return named }
+        let prefixes = try kubernetes.layout.prefixes(of: name, first: then) + kubernetes.layout.prefixes(of: name, first: now)
+        return Set(prefixes + [key]).sorted().map { $0 == key ? .key(key) : .prefix($0) }
+    }
+
+    var description: String {
+        if let name = kubernetes.namespace { return "namespace \(name)" }
+        return words == [""] ? "the whole store" : words.map { Quoting.word(Bytes(utf8: $0)) }.joined(separator: ", ")
+    }
 
     /// The end of a command line.
     var arguments: [String] { (isExact ? ["--exact"] : []) + (words.contains { $0.hasPrefix("-") } ? ["--"] : []) + words }

@@ -17,6 +17,8 @@ struct PastKeys: Sendable {
     var timeMs: UInt64?
     var isFromArchive = false
     var warnings: [String] = []
+    /// The keys that were looked at.
+    var ranges: [KeyRange] = []
 }
 
 /// Reads the past of a running cluster, from its history or from an archive.
@@ -51,7 +53,8 @@ struct RevertSource {
             (past.revision, past.timeMs) = (found, ms)
         }
         do {
-            for keys in scope.ranges {
+            past.ranges = try scope.ranges(then: firstKey(at: past.revision), now: firstKey(at: 0))
+            for keys in past.ranges {
                 past.entries += try client.waiting { [revision = past.revision] () async throws(ClientError) in
                     try await client.entries(of: keys, at: revision).entries
                 }
@@ -86,11 +89,24 @@ struct RevertSource {
             if !isOwn { past.warnings = found.warnings }
         }
         let store = keyspace.frozen()
-        for keys in scope.ranges {
+        func first(of keys: KeyRange) throws(Failure) -> Bytes? {
+            var scan = KeyScan(keys)
+            return store.keys(&scan, maxKeys: 1, maxBytes: .max).first
+        }
+        past.ranges = try scope.ranges(then: first, now: firstKey(at: 0))
+        for keys in past.ranges {
             var scan = KeyScan(keys)
             while !scan.isFinished { past.entries += store.entries(&scan, maxKeys: 10_000, maxBytes: .max) }
         }
         return past
+    }
+
+    private func firstKey(at revision: UInt64) -> (KeyRange) throws(Failure) -> Bytes? {
+        { keys throws(Failure) in
+            try client.waiting { () async throws(ClientError) in
+                try await client.entries(of: keys, limit: 1, withValues: false, at: revision).entries.first?.key
+            }
+        }
     }
 
     /// The ID alone does not tell: a copy keeps it, and clusters that were founded with the same flags share it.

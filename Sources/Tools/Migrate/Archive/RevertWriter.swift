@@ -18,11 +18,16 @@ struct RevertWriter: Sendable {
     private enum Fate: Sendable { case written, conflict, orphan, failed(ClientError) }
 
     private static let atOnce = (writes: 200, bytes: 4 << 20)
+    /// A controller may regenerate an object between its deletion and its restoration.
+    private static let mostReplacements = 10
 
     private let client: Client
     private let detaches: Bool
+    private let kubernetes: KubernetesRevert
 
-    init(_ client: Client, detaches: Bool) { (self.client, self.detaches) = (client, detaches) }
+    init(_ client: Client, detaches: Bool, _ kubernetes: KubernetesRevert) {
+        (self.client, self.detaches, self.kubernetes) = (client, detaches, kubernetes)
+    }
 
     func write(_ changes: [RevertPlan.Change]) -> Outcome {
         let interruption = BatchWriter.Interruption()
@@ -32,8 +37,9 @@ struct RevertWriter: Sendable {
             interrupts.end()
             bar.clear()
         }
-        // Writes that free space come first, so that a full store can be reverted.
-        var (outcome, rest) = (Outcome(), (changes.filter { $0.growth <= 0 } + changes.filter { $0.growth > 0 })[...])
+        // Writes that free space come first, so that a full store can be reverted. A namespace has an order of its own.
+        let isOrdered = kubernetes.namespace != nil
+        var (outcome, rest) = (Outcome(), (isOrdered ? changes : changes.filter { $0.growth <= 0 } + changes.filter { $0.growth > 0 })[...])
         while !rest.isEmpty, outcome.failure == nil {
             guard !interruption.isRequested else {
                 outcome.failure = Failure("interrupted", code: .noAnswer)
@@ -41,14 +47,14 @@ struct RevertWriter: Sendable {
             }
             var bytes = 0
             let grows = rest[rest.startIndex].growth > 0
-            let group = rest.prefix(Self.atOnce.writes).prefix { change in
+            let group = rest.prefix(isOrdered ? 1 : Self.atOnce.writes).prefix { change in
                 defer { bytes += change.key.count + (change.value?.size ?? 0) }
                 return bytes < Self.atOnce.bytes && (change.growth > 0) == grows
             }
             rest.removeFirst(group.count)
             let fates = blocking {
                 var fates: [Fate] = []
-                for task in group.map({ change in Task { await write(change, interruption) } }) { fates.append(await task.value) }
+                for task in group.map({ change in Task { await make(change, interruption) } }) { fates.append(await task.value) }
                 return fates
             }
             for (change, fate) in zip(group, fates) {
@@ -64,10 +70,28 @@ struct RevertWriter: Sendable {
         return outcome
     }
 
-    private func write(_ change: RevertPlan.Change, _ interruption: BatchWriter.Interruption) async -> Fate {
+    private func make(_ planned: RevertPlan.Change, _ interruption: BatchWriter.Interruption) async -> Fate {
+        var change = planned
+        for _ in 0..<Self.mostReplacements {
+            var fate = await write(change.kind == .replace ? nil : change.value, of: change, interruption)
+            if change.kind == .replace, case .written = fate {
+                change.modified = 0
+                fate = await write(change.value, of: change, interruption)
+            }
+            guard case .conflict = fate, change.pastObject != nil, planned.kind != .overwrite else { return fate }
+            let present: KeyEntry?
+            do { present = try await client.entries(of: .key(change.key)).entries.first } catch { return .failed(error) }
+            // The garbage collector may have been first to delete it.
+            guard present.map({ kubernetes.mayReplace($0, with: change) }) ?? true else { break }
+            (change.modified, change.isOtherObject) = (present?.modified ?? 0, true)
+        }
+        return .conflict
+    }
+
+    private func write(_ value: Value?, of change: RevertPlan.Change, _ interruption: BatchWriter.Interruption) async -> Fate {
         var lease = change.lease
         while true {
-            let operation = change.operation(value: change.value, lease: lease)
+            let operation = change.operation(value: value, lease: lease)
             do throws(ClientError) {
                 let isUnchanged = Condition(.key(change.key), .equal, .modified(change.modified))
                 return try await client.transact(if: [isUnchanged], then: [operation]).succeeded ? .written : .conflict

@@ -1,0 +1,81 @@
+"""The rules for reverting Kubernetes' objects, on keys written as kube-apiserver does. test_kubernetes_on_call has the real one."""
+
+import json
+
+import pytest
+from etcd import rpc_pb2 as rpc
+from expect import equal
+from sized import Sized
+
+pytestmark = pytest.mark.suite(seconds=10)
+
+
+class Registry(Sized):
+    def put(self, path, uid, owner=None, **metadata):
+        references = [{"uid": owner, "controller": True}] if owner else []
+        body = {"data": {f'"uid\\{n}': "}]," for n in range(100)}, "metadata": {"uid": uid, "ownerReferences": references, **metadata}}
+        return self.stores[0].put(f"registry/{path}".encode(), json.dumps(body).encode())
+
+    def objects(self):
+        """Their UIDs, in the order of creation."""
+        pairs = self.stores[0].kv.Range(rpc.RangeRequest(**self.stores[0].all()), timeout=60).kvs
+        return [json.loads(pair.value)["metadata"]["uid"] for pair in sorted(pairs, key=lambda pair: pair.create_revision)]
+
+    def revert(self, revision, *words, **options):
+        return self.json("revert", "--kubernetes-namespace", "shop", "--to", revision, "--yes", *words, **options)
+
+
+@pytest.fixture
+def registry():
+    with Registry(1) as registry:
+        registry.put("namespaces/shop", "ns")
+        yield registry
+
+
+def test_only_the_namespace_returns_claims_and_owners_first(registry):
+    for path in ["namespaces/shop2", "pods/shop2/a", "a.io/shop/other/x", "clusterroles/shop", "events/shop/e", "health"]:
+        registry.put(path, path)
+    registry.put("pods/shop/adopted", "pod", owner="cat")
+    registry.put("a.io/cats/shop/tom", "cat")
+    registry.put("services/specs/shop/web", "service")
+    revision = registry.put("persistentvolumeclaims/shop/data", "claim")
+    registry.cli("del", "--prefix", "/registry/")
+    assert "contents of volumes" in registry.revert(revision)["warnings"][0]
+    equal(registry.objects(), ["claim", "cat", "pod", "service", "ns"])
+    equal(registry.revert(revision)["written"], 0)
+
+
+def test_objects_under_another_uid_are_replaced_or_left_but_never_overwritten(registry):
+    def deploy(mark):
+        registry.put("serviceaccounts/shop/default", f"account{mark}")
+        registry.put("deployments/shop/web", f"web{mark}")
+        registry.put("replicasets/shop/web", f"replicas{mark}", owner=f"web{mark}")
+        registry.put("statefulsets/shop/db", f"db{mark}")
+        return registry.put("persistentvolumeclaims/shop/data", f"claim{mark}", owner=f"db{mark}")
+    revision = deploy(1)
+    deploy(2)
+    registry.put("configmaps/shop/new", "new")
+    report = registry.revert(revision, status=2)
+    equal([report[name] for name in ("recreated", "volume_claims")],
+          [["/registry/deployments/shop/web"], ["/registry/persistentvolumeclaims/shop/data"]])
+    equal(registry.objects(), ["ns", "web2", "replicas2", "db2", "claim2", "new", "account1"])
+    registry.cli("revert", "/registry/deployments/", "--to", revision, "--yes", status=2)
+    registry.revert(revision, "--replace-recreated")
+    equal(registry.objects(), ["ns", "db2", "claim2", "new", "account1", "web1", "replicas1"])
+
+
+def test_an_encrypted_object_is_told_from_another_by_its_creation(registry):
+    store = registry.stores[0]
+    revision = store.put_all([b"registry/secrets/shop/changed", b"registry/secrets/shop/recreated"], b"k8s:enc:aescbc:v1:old")
+    store.delete(b"registry/secrets/shop/recreated")
+    store.put_all([b"registry/secrets/shop/changed", b"registry/secrets/shop/recreated"], b"k8s:enc:aescbc:v1:new")
+    report = registry.revert(revision, status=2)
+    equal((report["overwrite"], report["recreated"]), (["/registry/secrets/shop/changed"], ["/registry/secrets/shop/recreated"]))
+
+
+def test_a_namespace_that_would_be_deleted_again_is_refused(registry):
+    marked = registry.put("namespaces/shop", "ns", deletionTimestamp="2026-01-01T00:00:00Z")
+    for revision, reason in [(1, "did not exist"), (marked, "already being deleted"), (marked - 1, "still deleting")]:
+        assert reason in registry.try_cli("revert", "--kubernetes-namespace", "shop", "--to", revision, "--yes", status=2).stderr
+    for words in (["--kubernetes-namespace", ""], ["--kubernetes-namespace", "shop", "/a/"], []):
+        registry.cli("revert", "--to", 2, *words, status=64)
