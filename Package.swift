@@ -145,7 +145,7 @@ let package = Package(
                 "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "EventLoop", "TLS",
                 "GRPC", "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", deque, logging,
             ]),
-        busyRoom("API/Native", ["Base", "Keyspace", "Watch", "GRPC", "Wire", "Server"]),
+        busyRoom("API/Native", ["Base", "Keyspace", "Watch", "EventLoop", "GRPC", "Wire", "Server"]),
         busyRoom("API/Etcd", ["Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "GRPC", "Wire", "Server", deque]),
         .target(
             name: "Gateway",
@@ -160,7 +160,7 @@ let package = Package(
             "Tools",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
-                "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", "Server", "Client", "CEdit", histogram, argumentParser,
+                "HTTP", "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", "Server", "Client", "CEdit", histogram, argumentParser,
             ], exclude: ["Client", "ClientCompat", "Simulation"]),
         .executableTarget(
             name: "swiftwaterd",

@@ -266,6 +266,7 @@ struct Command: ParsableCommand {
         options.heartbeatInterval = heartbeat.interval
         options.electionTimeout = electionTimeout.interval
         options.watchProgressInterval = watchProgressInterval.interval
+        (options.slow.request, options.slow.apply) = (log.slowRequest.interval, log.slowApply.interval)
         options.enableFaults = enableFaults
         options.readyzRequiresVoter = readyzRequiresVoter
         options.isInsecure = insecure

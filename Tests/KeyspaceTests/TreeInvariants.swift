@@ -27,6 +27,8 @@ extension OrderedMap {
         let heads = keys.map { key in key.withUnsafeBytes { Node.head($0, skip: node.prefix.count) } }
         #expect(heads == node.heads, "heads", sourceLocation: at)
         #expect(node.records.lineages.isEmpty || node.records.lineages.count == node.records.count, "lineages", sourceLocation: at)
+        let bytes = node.records.map(\.cell.count) + node.children.map(\.cellBytes)
+        #expect(node.cellBytes == bytes.reduce(0, +), "bytes under a node", sourceLocation: at)
         guard !node.isLeaf else {
             #expect(node.separators.isEmpty, sourceLocation: at)
             depths.append(depth)

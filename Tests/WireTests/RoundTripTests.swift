@@ -20,8 +20,8 @@ struct RoundTripTests {
             }
         }
         // Every message of every call.
-        // Except three empty messages of the Auth service, and FinalizeUpgrade's two. ChangeMembers shares AddServer's response.
-        #expect(types.count == 2 * (Wire.Path.all.count + Wire.Path.faults.count) - 6)
+        // Except seven empty messages: of the Auth service, FinalizeUpgrade and the quotas. ChangeMembers shares AddServer's response.
+        #expect(types.count == 2 * (Wire.Path.all.count + Wire.Path.faults.count) - 8)
     }
 
     @Test("What goes out in pieces is what would go out whole, and no piece is large but an entry's own")

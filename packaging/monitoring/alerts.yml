@@ -133,6 +133,14 @@ groups:
         annotations:
           summary: 'The cluster {{ $labels.job }} has reached its quota, and refuses writes that grow the store.'
 
+      - alert: SwiftwaterPrefixQuotaAlmostFull
+        expr: max by (job, prefix, resource) (swiftwater_prefix_quota_used / (swiftwater_prefix_quota_limit > 0)) > 0.8
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The prefix {{ $labels.prefix }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.resource }}.'
+
       - alert: SwiftwaterDiskDamaged
         expr: swiftwater_disk_damage_found_total > 0 or swiftwater_disk_repairing == 1
         labels:

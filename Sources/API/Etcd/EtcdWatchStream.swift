@@ -37,7 +37,7 @@ final class EtcdWatchStream {
     private var exchange: any Exchange { call.exchange }
 
     init(_ call: Call, progressInterval: Interval) {
-        (self.call, self.progressInterval, output, needsLeader) = (call, progressInterval, EtcdWatchOutput(call.exchange), call.needsLeader)
+        (self.call, self.progressInterval, output, needsLeader) = (call, progressInterval, EtcdWatchOutput(call), call.needsLeader)
         call.countAsLongLived()
         call.whenEnded(drop)
         exchange.onWritable = advance
@@ -101,7 +101,7 @@ final class EtcdWatchStream {
         guard wanted.id == 0 || watches[wanted.id] == nil else { return refuse("mvcc: duplicate watch ID provided on the WatchStream") }
         guard store.featureLevel >= .history else { return refuse(Failure.pastUnknown.message) }
         let watch = EtcdWatch(self, id: wanted.id == 0 ? freeID() : wanted.id, keys, wanted)
-        guard let listener = try? store.watches.add(watch, to: keys, for: call.flow) else {
+        guard let listener = try? store.watches.add(watch, to: keys, for: call) else {
             return refuse(EtcdStatus.tooManyRequests.message)
         }
         (watch.feed.id, watches[watch.id], response.id) = (listener, watch, watch.id)

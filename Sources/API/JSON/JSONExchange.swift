@@ -21,6 +21,9 @@ final class JSONExchange: Exchange {
     /// Runs once, when the status is decided, with about the bytes of the response.
     var onStatus: ((Reply, _ bytes: Int) -> Void)?
     var bodyBytes = 0
+    /// Runs once, when the handler is done, with about the bytes of the response.
+    var onEnd: ((StatusCode, _ bytes: Int) -> Void)?
+    private var response: (code: StatusCode, bytes: Int) = (.cancelled, 0)
     /// Set to false to stop a listing whose page is full.
     var takesMore = true
 
@@ -66,6 +69,7 @@ final class JSONExchange: Exchange {
         (isClosed, self.onCancel, onMessage, onHalfClose, writer.onWritable) = (true, nil, nil, nil, nil)
         cancelDeadline()
         onStatus.take()?(.clientHasGone, 0)
+        onEnd.take()?(response.code, response.bytes)
         onCancel?()
     }
 
@@ -76,6 +80,7 @@ final class JSONExchange: Exchange {
         guard !isClosed, !writer.hasBegun else { return }
         cancelDeadline()
         onStatus.take()?(reply, length ?? size)
+        response = (reply.code, length ?? 0)
         writer.begin(reply.status, reply.fields + Self.securityFields + (permission ?? []), length: length)
     }
 
@@ -129,6 +134,7 @@ final class JSONExchange: Exchange {
         if isStream { writer.append(Self.resultLine.start) }
         writer.append(.message(method.answer, length: length), holding: 0)
         missingBytes = length
+        response.bytes += length
     }
 
     private func append(_ part: ResponseWriter.Part, length: Int, holding bytes: Int) {

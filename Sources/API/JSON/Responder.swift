@@ -38,11 +38,13 @@ final class Responder {
             }
             if ![.probe, .signIn, .page].contains(visit.clearance) { exchange.http.vouchForConnection() }
             if let reply = route.refusal(of: asked.method) { return exchange.respond(reply) }
-            exchange.http.readBody { self.run(route, exchange, visit, $0) }
+            exchange.http.readBody { self.run(route, exchange, visit, $0, since: start) }
         }
     }
 
-    private func run(_ route: Route, _ exchange: JSONExchange, _ visit: Visit, _ body: Result<Bytes, HTTPCall.BodyRefusal>) {
+    private func run(
+        _ route: Route, _ exchange: JSONExchange, _ visit: Visit, _ body: Result<Bytes, HTTPCall.BodyRefusal>, since start: Instant
+    ) {
         switch body {
         case .failure(.noRoom): exchange.refuse(store.ledger.refusal(.inbound))
         case .failure(.tooLarge(let limit)):
@@ -58,9 +60,16 @@ final class Responder {
             let patience = route.patience.map { body.count > GatewayLimits.loopBytes ? GatewayLimits.bulkPatience : $0 }
             let deadline = patience.map { Loop.now + $0 } ?? .never
             if let patience = route.patience { exchange.expire(after: patience, on: store.loop) }
+            let record = CallRecord()
+            if let name = route.name {
+                record.open(route: name, visit, bytes: body.count)
+                exchange.onEnd = { [telemetry = services.telemetry, address = exchange.http.client.address] code, bytes in
+                    telemetry.end(record, sent: UInt64(bytes), from: address, code, start..<Loop.now)
+                }
+            }
             let call = Call(
                 store, exchange, caller: visit.caller, visit: visit, flow: exchange.http.client.flow, deadline: deadline,
-                dialect: route.dialect)
+                dialect: route.dialect, record: record)
             call.attempt { try route.handler(call, body) }
         }
     }

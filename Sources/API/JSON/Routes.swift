@@ -69,9 +69,14 @@ struct Routes {
         add("POST", "/v1/cluster/remove-server", for: .administer, ClusterAPI.removeServer)
         add("POST", "/v1/cluster/set-history", for: .administer, HistoryAPI.set)
         add("POST", "/v1/cluster/finalize-upgrade", for: .administer, ClusterAPI.finalizeUpgrade)
+        add("POST", "/v1/cluster/set-quota", for: .administer, LoadAPI.setQuota)
+        add("GET", "/v1/cluster/quotas", for: .data) { call, _ in LoadAPI.quotas(call) }
+        add("POST", "/v1/cluster/top", for: .polledLog, LoadAPI.top)
         add("GET", "/v1/cluster/log", for: .polledLog) { call, _ in try ClusterAPI.log(call) }
         add("GET", "/v1/cluster/status", for: .user) { call, _ in
-            call.respond(telemetry.report().fields + ["tls": call.store.options.credentials != nil])
+            let options = call.store.options
+            let peerTLS = options.listeners.peers.first?.isSecure
+            call.respond(telemetry.report().fields + ["tls": options.credentials != nil, "peer_tls": peerTLS])
         }
         add("GET", "/admin/status", for: .user) { call, _ in call.respond(telemetry.report().adminFields) }
         let events = EventsAPI(telemetry)

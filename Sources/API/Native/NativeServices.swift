@@ -1,4 +1,5 @@
 import Base
+import EventLoop
 import GRPC
 import Keyspace
 import Server
@@ -13,6 +14,7 @@ public enum NativeServices {
         KVService.register(on: methods)
         registerLeases(on: methods)
         registerCluster(on: methods)
+        registerUsage(on: methods)
         registerAuth(on: methods)
         methods.unary(Wire.Path.mirrorFollow, maxMessageBytes: maxMirrorBytes) { call, message throws(Wire.DecodeFailure) in
             call.store.mirror(call, try call.codec.decodeMirrorBatch(message)) { call.reply(call.codec.encodeFollowResponse(revision: $0)) }
@@ -77,6 +79,26 @@ public enum NativeServices {
         }
         methods.unary(Wire.Path.clusterRemoveServer) { call, message throws(Wire.DecodeFailure) in
             call.store.cluster.remove(call, try call.codec.decodeRemoval(message)) { call.reply(call.codec.encode($0)) }
+        }
+    }
+
+    private static func registerUsage(on methods: Methods) {
+        methods.unary(Wire.Path.clusterUsage) { call, message throws(Wire.DecodeFailure) in
+            let (prefix, limit) = try call.codec.decodeUsageRequest(message)
+            call.store.folders(call, under: prefix, limit: limit) { call.send(call.codec.encode($0)) }
+        }
+        methods.unary(Wire.Path.clusterSetQuota) { call, message throws(Wire.DecodeFailure) in
+            call.store.setQuota(call, try call.codec.decodePrefixQuota(message)) { call.reply(Bytes()) }
+        }
+        methods.unary(Wire.Path.clusterListQuotas) { call, message throws(Wire.DecodeFailure) in
+            try call.codec.decodeListQuotasRequest(message)
+            call.store.quotas(call) { call.reply(call.codec.encode(quotas: $0)) }
+        }
+        methods.unary(Wire.Path.clusterTop) { call, message throws(Wire.DecodeFailure) in
+            let seconds = try call.codec.decodeTopRequest(message)
+            call.postpone {
+                if !call.isClosed { call.reply(call.codec.encode(LoadReport(of: call.store.load.periods(within: seconds, at: Loop.now)))) }
+            }
         }
     }
 

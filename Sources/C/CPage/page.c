@@ -93,11 +93,20 @@ static const page_file files[] = {
     {"processes.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/processes.js"
     , 0}},
+    {"quotas.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/quotas.js"
+    , 0}},
+    {"relay.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/relay.js"
+    , 0}},
     {"ring.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/ring.js"
     , 0}},
     {"route.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/route.js"
+    , 0}},
+    {"secret.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/secret.js"
     , 0}},
     {"sides.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/sides.js"
@@ -107,6 +116,9 @@ static const page_file files[] = {
     , 0}},
     {"style.css", (const unsigned char[]){
 #embed "../../API/Dashboard/page/style.css"
+    , 0}},
+    {"top.js", (const unsigned char[]){
+#embed "../../API/Dashboard/page/top.js"
     , 0}},
     {"users.js", (const unsigned char[]){
 #embed "../../API/Dashboard/page/users.js"

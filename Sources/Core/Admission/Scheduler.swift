@@ -18,7 +18,7 @@ public struct Scheduler: Sendable {
         let session: Session?
         let bytes: Int
         let isForwarded: Bool
-        let since: Instant
+        public let since: Instant
 
         public init(_ id: RequestID, flow: Flow, session: Session? = nil, bytes: Int = 0, isForwarded: Bool = false, since: Instant) {
             (self.id, self.flow, self.session, self.bytes, self.since) = (id, flow, session, bytes, since)

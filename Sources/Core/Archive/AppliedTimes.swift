@@ -67,6 +67,12 @@ public struct AppliedTimes: Sendable {
         return wallMs <= knownMs ? revision : nil
     }
 
+    /// When the entry was committed. Nil if this member has not applied it yet, applied it late, or has forgotten the time.
+    public func commitMs(of index: Index) -> UInt64? {
+        guard index > marks.first?.index ?? .last, let mark = mark(covering: index), mark.earliestMs == .max else { return nil }
+        return mark.wallMs
+    }
+
     /// By when the entry had been applied.
     func wallMs(of index: Index) -> UInt64? { mark(covering: index)?.wallMs }
 

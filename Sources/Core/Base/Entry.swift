@@ -32,6 +32,8 @@ public struct Entry: Sendable, Equatable {
         public static let auth = Kind(rawValue: 11)
         /// The store's quota and the other settings that decide what later entries do.
         public static let settings = Kind(rawValue: 12)
+        /// The quota of a prefix is set or removed.
+        public static let prefixQuota = Kind(rawValue: 13)
     }
 
     public let term: Term

@@ -18,6 +18,8 @@ public enum ErrorReason: String, Sendable, CaseIterable {
     case diskFull
     /// The store is at its quota.
     case noSpace
+    /// A prefix is at its quota.
+    case overPrefixQuota
     case requestTooLarge, tooManyOperations
 
     // See `AuthRefusal`.

@@ -50,6 +50,8 @@ public struct FeatureLevel: Number {
     public static let guardedDirectories: FeatureLevel = 20
     /// The default quota is 60% of memory. The history shares the values of a mass deletion instead of copying them.
     public static let largerQuotas = guardedDirectories
+    /// A prefix may have a quota.
+    public static let prefixQuotas = guardedDirectories
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
@@ -75,6 +77,7 @@ extension Entry {
         case (.command, 6): .allowances
         case (.settings, ...1), (.mirror, 2): .quotas
         case (.auth, 2): .reservations
+        case (.prefixQuota, ...1): .prefixQuotas
         default: nil
         }
     }

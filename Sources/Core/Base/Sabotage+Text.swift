@@ -42,6 +42,7 @@ extension Sabotage {
         case .acknowledgeBeforeDurable, .acknowledgeUnverified, .ownCopyNotDurable, .logNotSynced, .sentBeforeSync: 36
         case .backUpTooFew, .heartbeatUnanswered: 37
         case .fullDiskDecidesApply, .fullDiskCompacts, .ownQuotaDecidesApply, .shortMemoryCompacts: 38
+        case .quotasNotInSnapshot, .quotaOnlyBeforeLog: 38
         case .slowReaderKept, .deletionNotCounted: 48
         case .forwardRetried, .forwardsNotSplit: 39
         case .campaignsDoNotWait: 42
@@ -189,6 +190,8 @@ extension Sabotage {
         case .lockOrderedByWrite: "a lock's queue is ordered by each key's last write, so a repeated call loses its place"
         case .lockWaiterForgotten: "a waiter for a lock stops watching when its member loses the leader"
         case .longEntryUndoesSnapshot: "a long entry's copy replaces a newer store that a snapshot has brought meanwhile"
+        case .quotasNotInSnapshot: "a snapshot leaves out the quotas of prefixes"
+        case .quotaOnlyBeforeLog: "only the leader checks the quota of a prefix, before the writes ahead in its log are applied"
         case .slowReaderKept: "a slow list keeps its version of the store when memory is short"
         case .deletionNotCounted: "the keys of a mass deletion do not count as retained by the versions that still hold them"
         case .shortMemoryCompacts: "a member that is short of memory drops history on its own, not through the log"
@@ -280,6 +283,7 @@ extension Sabotage {
         case .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen: "Swiftwater itself"
         case .slowReaderKept, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
         case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
+        case .quotasNotInSnapshot, .quotaOnlyBeforeLog: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"
         }
     }

@@ -147,6 +147,10 @@
     case deletionNotCounted = "deletion-not-counted"
     case shortMemoryCompacts = "short-memory-compacts"
 
+    // Prefix quotas
+    case quotasNotInSnapshot = "quotas-not-in-snapshot"
+    case quotaOnlyBeforeLog = "quota-only-before-log"
+
     // The scheduler
     case noReservedShare = "no-reserved-share"
     case firstComeFirstServed = "first-come-first-served"

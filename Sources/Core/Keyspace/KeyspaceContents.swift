@@ -12,6 +12,7 @@ struct KeyspaceContents: Sendable {
     var leases = LeaseTable()
     var auth = AuthTable()
     var settings = StoreSettings()
+    var quotas = QuotaTable()
     /// Of the command that is being applied. No part of the state.
     var ceilings = Ceilings()
     /// See `Keyspace.isMirror`.

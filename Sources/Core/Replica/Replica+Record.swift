@@ -20,6 +20,8 @@ package struct StepRecord: Sendable {
         package var earliest: UInt64
         /// Where `StepRecord.changes` has what it did to keys.
         package var changes: Range<Int>
+        /// The rule that the entry set or removed.
+        package var quota: PrefixQuota?
 
         package init(index: Index, term: Term, digest: UInt64, revision: UInt64, earliest: UInt64, changes: Range<Int>) {
             (self.index, self.term, self.digest, self.revision) = (index, term, digest, revision)
@@ -38,6 +40,7 @@ package struct StepRecord: Sendable {
             Applied(
                 index: entry.index, term: entry.term, digest: keyspace.digested ?? 0, revision: keyspace.revision,
                 earliest: keyspace.compactedRevision, changes: first..<changes.count))
+        if entry.kind == .prefixQuota { applied[applied.count - 1].quota = try? PrefixQuota(decoding: entry.data) }
     }
 
     package mutating func removeAll() {

@@ -48,6 +48,10 @@ public enum Wire {
         public static let clusterSetHistory = "/swiftwater.v1.Cluster/SetHistory"
         public static let clusterFinalizeUpgrade = "/swiftwater.v1.Cluster/FinalizeUpgrade"
         public static let clusterRevisionAt = "/swiftwater.v1.Cluster/RevisionAt"
+        public static let clusterUsage = "/swiftwater.v1.Cluster/Usage"
+        public static let clusterSetQuota = "/swiftwater.v1.Cluster/SetQuota"
+        public static let clusterListQuotas = "/swiftwater.v1.Cluster/ListQuotas"
+        public static let clusterTop = "/swiftwater.v1.Cluster/Top"
 
         public static let raftHello = "/swiftwater.v1.Raft/Hello"
         public static let raftRequestVote = "/swiftwater.v1.Raft/RequestVote"
@@ -77,6 +81,7 @@ public enum Wire {
             authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,
+            clusterUsage, clusterSetQuota, clusterListQuotas, clusterTop,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
             raftReadIndex, raftFetch, raftChangeMembers,
         ]

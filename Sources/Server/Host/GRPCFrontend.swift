@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Consensus
 import EventLoop
@@ -26,34 +27,51 @@ final class GRPCFrontend {
         (self.server, self.health, self.store, self.tracer, self.log) = (server, health, store, tracer, log)
     }
 
-    func serve(_ methods: Methods) {
+    func serve(_ methods: Methods, _ telemetry: Telemetry) {
         server.gate = { [unowned self] in admits($0, to: methods) }
         server.peerGate = MemberCalls(store: store).refusal
         server.onCallEnd = { [gate = store.gate] call, status in
             if let visit = call.visit { gate.end(visit, outcome: status.countedCode.name, bytes: call.movedBytes) }
         }
-        server.onCallMeasured = tracer?.trace
+        server.onCallMeasured = { [tracer] call, code, time in
+            tracer?.trace(call, code, time)
+            guard let record = call.record, record.isOpen else { return }
+            let received = record.counts[.bytesIn]
+            telemetry.end(record, sent: call.movedBytes - min(call.movedBytes, received), from: call.peerAddress, code, time)
+        }
         for (path, method) in methods.all { register(MethodPath(path), method) }
         server.unknownMethod = .noSuchMethod
         updateHealth()
     }
 
     private func register(_ path: MethodPath, _ method: Methods.Method) {
-        let dialect = method.dialect
+        let (dialect, name) = (method.dialect, LoadName(path.bytes))
         switch method.handler {
         case .unary(let handle):
             server.register(path, maxMessageBytes: method.maxMessageBytes) { [self] stream, message in
-                let call = call(on: stream, dialect)
+                let call = call(on: stream, name, dialect)
+                call.record.counts[.bytesIn] = stream.movedBytes
                 do throws(Wire.DecodeFailure) { try handle(call, message) } catch { call.fail(error) }
             }
         case .stream(let handle):
-            server.register(stream: path, maxMessageBytes: method.maxMessageBytes) { [self] in handle(call(on: $0, dialect)) }
+            server.register(stream: path, maxMessageBytes: method.maxMessageBytes) { [self] in
+                let call = call(on: $0, name, dialect)
+                call.record.isStream = true
+                handle(call)
+            }
         }
     }
 
-    private func call(on stream: ServerCall, _ dialect: Dialect) -> Call {
-        let deadline = stream.deadline ?? .never
-        let call = Call(store, stream, caller: stream.caller, visit: stream.visit, flow: stream.flow, deadline: deadline, dialect: dialect)
+    private func call(on stream: ServerCall, _ method: LoadName, _ dialect: Dialect) -> Call {
+        let (deadline, visit, record) = (stream.deadline ?? .never, stream.visit, stream.record ?? CallRecord())
+        if stream.companion == nil { stream.companion = record }
+        let certified = stream.certifiedCaller
+        record.open(method, clientKey: visit?.tenant ?? (certified == .anonymous ? stream.flow : stream.flow.of(user: certified)).tenant) {
+            let name = visit?.name ?? stream.certificate?.user ?? Bytes()
+            return name.isEmpty ? Bytes(utf8: String(stream.peerAddress.withoutPort)) : name
+        }
+        let call = Call(
+            store, stream, caller: stream.caller, visit: visit, flow: stream.flow, deadline: deadline, dialect: dialect, record: record)
         if let tracer { call.traceparent = tracer.context(of: stream)?.traceparent }
         return call
     }
@@ -100,4 +118,8 @@ final class GRPCFrontend {
             health.set(service, serves ? .serving : .notServing)
         }
     }
+}
+
+extension ServerCall {
+    fileprivate var record: CallRecord? { companion.map { unsafeDowncast($0, to: CallRecord.self) } }
 }

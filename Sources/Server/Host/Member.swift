@@ -71,7 +71,7 @@ public actor Member {
         self.onFailure = onFailure
         let methods = Methods()
         apis(methods, store)
-        grpc.serve(methods)
+        grpc.serve(methods, telemetry)
         http?.serve(Services(store: store, methods: methods, telemetry: telemetry, faults: peers.faults))
         timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
         turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }

@@ -46,6 +46,7 @@ public struct MemberOptions: Sendable {
     public var electionTimeout = Interval.milliseconds(500)
     /// How often an idle etcd watch that asked for progress notifications gets one.
     public var watchProgressInterval = Interval.seconds(600)
+    public var slow = SlowThresholds()
     public var replicaLimits = ReplicaLimits()
     /// Who this member is to others, and whom it believes. Nil: there is no TLS.
     public var credentials: CredentialStore?

@@ -18,6 +18,7 @@ public final class Call {
     public let visit: Visit?
     public var dialect: Dialect
     var traceparent: String?
+    let record: CallRecord
     /// Most calls need none, so it is made on demand.
     private var cleanup: Cleanup?
 
@@ -28,9 +29,12 @@ public final class Call {
     }
 
     /// `flow`: the connection's. A signed-in user replaces its tenant.
-    public init(_ store: Store, _ exchange: any Exchange, caller: Caller, visit: Visit?, flow: Flow, deadline: Instant, dialect: Dialect) {
+    public init(
+        _ store: Store, _ exchange: any Exchange, caller: Caller, visit: Visit?, flow: Flow, deadline: Instant, dialect: Dialect,
+        record: CallRecord = CallRecord()
+    ) {
         (self.store, self.exchange, self.caller, self.visit) = (store, exchange, caller, visit)
-        (self.deadline, self.dialect) = (deadline, dialect)
+        (self.deadline, self.dialect, self.record) = (deadline, dialect, record)
         self.flow = Flow(tenant: visit?.tenant ?? flow.tenant, connection: flow.connection)
         traceparent = visit?.trace?.traceparent
     }
@@ -80,6 +84,7 @@ public final class Call {
 
     /// Marks a call that lasts as long as its client likes. Its token stays valid meanwhile.
     public func countAsLongLived() {
+        record.isUntimed = true
         exchange.countAsLongLived()
         store.gate.keepToken(of: self)
     }

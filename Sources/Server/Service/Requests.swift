@@ -1,6 +1,7 @@
 import Admission
 import Base
 import Consensus
+import EventLoop
 import Keyspace
 import Node
 import Replica
@@ -35,6 +36,8 @@ final class Requests {
     private(set) var refusals: [RefusalReason: UInt64] = [:]
     /// Of traced requests, which the node may forward to the leader.
     private(set) var traceparents: [RequestID: String] = [:]
+    /// The work whose answers are being given: a turn, or a long entry.
+    var step = Instant.zero..<Instant.zero
 
     init(_ engine: Engine) { self.engine = engine }
 
@@ -49,8 +52,9 @@ final class Requests {
         case .propose: (kind, counts.writes) = (.write, counts.writes + 1)
         case .read, .freeze: (kind, counts.reads) = (.read, counts.reads + 1)
         case .lease: kind = .lease
-        default: kind = nil
+        default: (kind, call.record.isUntimed) = (nil, true)
         }
+        call.record.noteSubmitted(at: call.store.loop.turnTime, isWrite: kind == .write)
         var request = Request(id: expect(waiter, kind: kind), deadline: call.deadline, caller: call.caller, body: body)
         request.flow = call.flow
         adjust(&request)
@@ -64,6 +68,7 @@ final class Requests {
     ) {
         var request = Request(id: expect(.answer(call, then)), deadline: call?.deadline ?? .never, caller: .member, body: body)
         request.flow = call?.flow ?? .member
+        if let call { call.record.noteSubmitted(at: call.store.loop.turnTime, isWrite: false) }
         adjust(&request)
         engine.input.turn.requests.append(request)
     }
@@ -88,9 +93,11 @@ final class Requests {
         switch waiter {
         case .answer(let call, let then):
             call?.noteAnswered(answer.id)
+            call?.record.note(answer, isWrite: kind == .write, step: step)
             then(answer)
         case .outcome(let call, let inTransaction, let then):
             call.noteAnswered(answer.id)
+            call.record.note(answer, isWrite: kind == .write, step: step)
             guard case .outcome(let outcome) = answer.result else { return _ = call.value(of: answer.result.outcome) }
             if case .failed(let failed) = outcome.result { return call.fail(failed, inTransaction: inTransaction) }
             if !call.isClosed { then(outcome) }

@@ -18,6 +18,7 @@ extension Store {
     ) {
         if case .transaction(let transaction) = command { call.exchange.noteDecodedRequest(bytes: transaction.stepBytes) }
         call.exchange.countRequest()
+        call.record.note(reading: command)
         let waiter = Requests.Waiter.answer(call) { answer in
             guard case .outcome(let outcome) = answer.result else { return _ = call.value(of: answer.result.outcome) }
             if case .failed(let failed) = outcome.result, !(mayBeLong && failed.isTooMuch) {
@@ -83,6 +84,7 @@ extension Store {
             switch result {
             case .failure(let failure): call.fail(failure)
             case .success(let (source, summary)):
+                call.record.note(summary)
                 pagedLists.note(summary.page, of: query, current: summary.revision)
                 let first = Listing.Slice(revision: summary.revision, age: nil)
                 Listing(call, source, of: version, .init(query.content), first: first) { each(summary, $0) }.begin(
@@ -152,6 +154,7 @@ extension Store {
     func freeze(
         _ call: Call, _ freshness: Freshness, for right: Right, then: @escaping (FrozenKeyspace, _ version: RequestID, LocalAge?) -> Void
     ) {
+        if case .read(let keys) = right { call.record.note(keys) } else if right == .inspect { call.record.isUntimed = true }
         let waiter = Requests.Waiter.answer(call) { [loop, versions] answer in
             guard let keyspace = call.value(of: answer.result.frozen) else { return }
             let version = answer.id

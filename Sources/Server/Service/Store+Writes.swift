@@ -20,6 +20,7 @@ extension Store {
         if let id, id.sessionID == 0 || id.sequence == 0 {
             return call.fail(Failure(.invalidArgument, "a request_id needs a session_id from OpenSession and a sequence of at least 1"))
         }
+        call.record.note(command == nil ? Command.subject(ofEncoded: encoded) : command?.subject)
         let body = Request.Body.write(encoded, session: id?.sessionID ?? 0, sequence: id?.sequence ?? 0, awaited: id?.lowestAwaited ?? 0)
         requests.submit(body, for: call, .outcome(call, inTransaction: command?.isTransaction == true, then)) { request in
             if let command { request.command = command }

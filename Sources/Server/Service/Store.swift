@@ -26,6 +26,7 @@ public final class Store {
     public let leases = Leases()
     public let locks = Locks()
     public let backups: Backups
+    public let load: LoadMeter
     public internal(set) var isStopping = false
     let engine: Engine
     let requests: Requests
@@ -44,7 +45,8 @@ public final class Store {
             loop, engine, requests, audit: audit, keepsClientsFromRaft: options.credentials != nil || options.listeners.hasPeerListener)
         accounts = Accounts(engine, gate, Passwords(loop, workers, scheme: options.passwordHash))
         cluster = Cluster(loop, engine, options: options)
-        watches = Watches(engine, ledger)
+        load = LoadMeter(now: loop.now)
+        watches = Watches(engine, ledger, load)
         spaceAlarm = SpaceAlarm(engine, requests)
         backups = Backups(log: log)
         versions = FrozenVersions(engine)

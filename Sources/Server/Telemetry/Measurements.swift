@@ -47,6 +47,8 @@ public struct Measurements: Sendable {
     public var retainedBytes: Int
     public var memorySteps: [(name: String, count: Int)]
     public var admission: AdmissionStatistics
+    public var slowRequests: Int
+    public var quotas: QuotaSurvey
     /// Nil without traces.
     public var spans: (exported: Int, dropped: Int)?
 }

@@ -9,6 +9,7 @@ enum RefusalReason: String, CaseIterable {
     case overloaded
     case diskFull = "disk_full"
     case noSpace = "no_space"
+    case prefixQuota = "prefix_quota"
     /// A value or a request is too large.
     case limit
     /// The member stops, was removed, or waits for an upgrade of others.
@@ -18,6 +19,7 @@ enum RefusalReason: String, CaseIterable {
         switch result {
         case .failed(let failure): self.init(failure)
         case .outcome(let outcome) where outcome.isOutOfSpace: self = .noSpace
+        case .outcome(let outcome) where outcome.isOverPrefixQuota: self = .prefixQuota
         default: return nil
         }
     }
@@ -30,6 +32,7 @@ enum RefusalReason: String, CaseIterable {
         case _ where failure.isOverload: self = .overloaded
         case .diskFull: self = .diskFull
         case .noSpace: self = .noSpace
+        case .overPrefixQuota: self = .prefixQuota
         case _ where failure.code == .resourceExhausted: self = .limit
         case _ where failure.code == .unavailable && failure.notApplied: self = .unavailable
         default: return nil

@@ -26,6 +26,8 @@ public final class Telemetry {
     private let events: EventLog
     private var catchUps: CatchUpLog
     private var space: SpaceLog
+    private var slow: SlowLog
+    private var longEntrySince: Instant?
     private var commits = CommitTimer()
     private var applies = Durations()
     private var applied: Index
@@ -37,7 +39,7 @@ public final class Telemetry {
         (self.store, self.peers, self.server, self.disk, self.tracer) = (store, peers, server, disk, tracer)
         (engine, loop, damages) = (store.engine, store.loop, wasDamaged ? 1 : 0)
         (tap, events, applied) = (EventTap(loop), EventLog(store, log: log), engine.node.replica.appliedIndex)
-        (catchUps, space) = (CatchUpLog(log), SpaceLog(log))
+        (catchUps, space, slow) = (CatchUpLog(log), SpaceLog(log), SlowLog(store.options.slow, log: log))
         // Events are built for the log, or for those who watch.
         tap.onChange = { [engine, events] isWatched in
             engine.node.replica.isWatched = isWatched || log.logLevel <= .error
@@ -54,14 +56,18 @@ public final class Telemetry {
     /// The node reads no clock itself, so applying is timed with the whole step.
     func didStep(since start: Instant) {
         commits.turn(leading: engine.node.replica.role == .leader ? engine.node.replica.term : nil, engine.node.replica.logEnds, at: start)
+        let (now, isLong) = (loop.now, engine.node.replica.isApplyingLongEntry)
+        store.requests.step = (isLong ? start : longEntrySince ?? start)..<now
+        longEntrySince = isLong ? longEntrySince ?? start : nil
         guard engine.node.replica.appliedIndex != applied else { return }
         applied = engine.node.replica.appliedIndex
-        applies.note(loop.now - start)
+        applies.note(now - start)
     }
 
     /// The effects of the turn that began at `start` are obeyed.
     func note(_ effects: borrowing NodeEffects, since start: Instant) {
         waiting.turn(store.requests.timed, start)
+        slow.noteDisk(syncingSince: disk.syncingSince, at: start)
         if tap.isWatched { effects.group.send.forEach(tap.sent) }
         for note in effects.notes { events.note(note) }
         for event in effects.group.events {
@@ -75,6 +81,16 @@ public final class Telemetry {
     func logChanges() {
         catchUps.review(engine)
         space.review(store)
+        store.load.advance(to: loop.now)
+    }
+
+    /// A client's call has ended.
+    public func end(_ record: CallRecord, sent: UInt64, from address: @autoclosure () -> String, _ code: StatusCode, _ time: Range<Instant>)
+    {
+        guard exchange(&record.isOpen, with: false), !record.isStream else { return }
+        record.counts[.bytesOut] = sent
+        store.load.count(record, time: time.upperBound - time.lowerBound)
+        if slow.isSlow(record, time: time.upperBound - time.lowerBound) { slow.note(record, from: address(), code, time) }
     }
 
     // MARK: Requests over HTTP
@@ -109,7 +125,7 @@ public final class Telemetry {
             size: store.reportedSize, activity: engine.node.replica.storeActivity, authRevision: engine.node.replica.auth.revision,
             store: engine.node.replica.storeCounts, sessions: engine.node.replica.sessionCount, memoryBudget: store.options.memory.bytes,
             retainedBytes: memory.retainedBytes, memorySteps: memory.steps, admission: engine.node.admission,
-            spans: tracer?.exporter.counts)
+            slowRequests: slow.count, quotas: engine.node.replica.quotaSurvey, spans: tracer?.exporter.counts)
     }
 
     /// How this member sees itself and the others, at one moment.

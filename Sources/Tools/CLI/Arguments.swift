@@ -27,6 +27,7 @@ struct Arguments {
     /// The options that every command of the shell's command line takes.
     static let connectionOptions: [CommandReference.Option] = [
         .init(name: "--endpoints", value: "H:P,…", meaning: "member addresses or URLs (default: $SWIFTWATER_ENDPOINTS, or 127.0.0.1:7401)"),
+        .init(name: Etcdctl.flag, value: nil, meaning: "use $ETCDCTL_ENDPOINTS, with etcdctl's credentials"),
         .init(name: "--timeout", value: "5s", meaning: "how long to keep retrying; a bare number is seconds"),
         .init(name: "--output", value: "text|json", meaning: "output format (also -w)"),
         .init(name: "--ca", value: "FILE", meaning: "trusted certificate authorities; enables TLS (also --cacert, $SWIFTWATER_CA)"),
@@ -92,6 +93,7 @@ struct Arguments {
         let typed = String(decoding: parts[0], as: UTF8.self)
         guard let option = Habits.option(typed, among: known) else { throw unknownOption(typed) }
         let name = option.name
+        if name == Etcdctl.flag { return _ = try connection.read(name, parts.count == 2 ? Bytes(parts[1]).keyword : "true") }
         guard let value = option.value else { return try readFlag(name, parts.count == 2 ? Bytes(parts[1]) : "true") }
         let text: Bytes
         if parts.count == 2 {
@@ -204,7 +206,9 @@ extension Grammar.Connection {
         let parts = words.first?.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init) ?? [""]
         guard let option = Habits.option(parts[0], among: Arguments.connectionOptions) else { return false }
         words.removeFirst()
-        guard let value = parts.count == 2 ? parts[1] : words.popFirst() else { throw UsageError("\(parts[0]) needs a value") }
+        guard let value = parts.count == 2 ? parts[1] : option.value == nil ? "true" : words.popFirst() else {
+            throw UsageError("\(parts[0]) needs a value")
+        }
         return try read(option.name, value)
     }
 
@@ -224,6 +228,9 @@ extension Grammar.Connection {
                 throw UsageError("--output must be text or json, not '\(value)'")
             }
             output = format
+        case Etcdctl.flag:
+            guard let isOn = Bool(value) else { throw UsageError("\(name) takes no value") }
+            takesEtcdctlEndpoints = isOn
         case "--ca": authorities = value
         case "--cert": certificate = value
         case "--key": key = value
@@ -241,6 +248,7 @@ extension Grammar.Connection {
             endpoints: other.endpoints ?? endpoints, needsTLS: other.endpoints == nil ? needsTLS : other.needsTLS,
             timeout: other.timeout ?? timeout, output: other.output ?? output,
             certificate: other.certificate ?? certificate, key: other.key ?? key, authorities: other.authorities ?? authorities,
-            user: other.user ?? user, password: other.password ?? password)
+            user: other.user ?? user, password: other.password ?? password,
+            takesEtcdctlEndpoints: other.takesEtcdctlEndpoints || takesEtcdctlEndpoints)
     }
 }

@@ -2,10 +2,12 @@ import Base
 import Client
 
 /// Members as a user names them: `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`, with commas between.
-struct EndpointList {
+struct EndpointList: Equatable, Sendable {
     let endpoints: [Endpoint]
     /// A URL says `https`, so nothing may be sent in the clear.
     let needsTLS: Bool
+    /// Every URL says `http`.
+    let isPlain: Bool
 
     /// `option` names the source of `text` in an error.
     init(_ text: String, of option: String) throws(UsageError) {
@@ -22,6 +24,7 @@ struct EndpointList {
             throw UsageError("\(option): a URL must start with http:// or https://, not \(other)://")
         }
         needsTLS = schemes.contains("https")
+        isPlain = !needsTLS && schemes.count == addresses.count
         do { endpoints = try Endpoint.list(addresses.joined(separator: ",")) } catch { throw UsageError("\(option): \(error)") }
     }
 }

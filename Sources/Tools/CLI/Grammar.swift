@@ -23,6 +23,8 @@ struct Grammar: Sendable {
         var user: String?
         var password: String?
         var token: String?
+        /// `--etcdctl-endpoints`
+        var takesEtcdctlEndpoints = false
     }
 
     enum Command: Equatable, Sendable {
@@ -30,6 +32,7 @@ struct Grammar: Sendable {
         /// `transaction` without operations: they come from standard input.
         case transactionFromInput
         case help(about: String?)
+        case connect(EndpointList)
         case exit
     }
 
@@ -116,6 +119,13 @@ struct Grammar: Sendable {
             return .request(try transaction(try Self.operations(arguments.words)))
         case "du":
             return .request(.du(try UsageOrder(arguments)))
+        case "quota":
+            return .request(.quota(try QuotaOrder(arguments)))
+        case "connect":
+            // Also as `change address HOST PORT`.
+            try arguments.expect(1...2)
+            let words = arguments.words.map { String(decoding: $0.array, as: UTF8.self) }
+            return .connect(try EndpointList(words.joined(separator: UInt16(words.last ?? "") == nil ? "," : ":"), of: name))
         case "upgrade":
             guard arguments.words.map(\.keyword) == ["finalize"] else { throw Self.wrongCount(name, "expected the subcommand finalize") }
             return .request(.finalizeUpgrade)

@@ -12,6 +12,7 @@ public struct Program: Sendable {
     static let environmentVariable = "SWIFTWATER_ENDPOINTS"
 
     let environment: @Sendable (String) -> String?
+    var etcdctl: Etcdctl { Etcdctl(program: self) }
 
     public init(
         environment: @escaping @Sendable (String) -> String? = { getenv($0).map { String(cString: $0) } }
@@ -53,6 +54,7 @@ public struct Program: Sendable {
             "lab report": LabReportArguments.self, "auth": AuthArguments.self, "user": UserArguments.self, "role": RoleArguments.self,
             "login": LoginArguments.self, "logout": LogoutArguments.self, "whoami": WhoAmIArguments.self, "export": ExportArguments.self,
             "archive": ArchiveArguments.self, "revert": RevertArguments.self, "etcd-snapshot": EtcdSnapshotArguments.self,
+            "top": TopArguments.self, "dashboard": DashboardArguments.self,
         ]
     }
 
@@ -110,24 +112,39 @@ public struct Program: Sendable {
         case .print(let lines):
             return Printed(lines: lines)
         case .prompt(var connection):
-            if let failure = try signIn(&connection) { return failure }
-            let client = try client(connection)
-            let code = Prompt(client: client, style: connection.output == .json ? .json : .prompt).run()
-            blocking { await client.close() }
-            return Printed(code: code)
+            try etcdctl.resolve(&connection)
+            return try prompt(connection)
         case .one(let command, var connection):
-            if let failure = try signIn(&connection) { return failure }
-            return try one(command, connection)
+            try etcdctl.resolve(&connection)
+            let printed = if let failure = try signIn(&connection) { failure } else { try one(command, connection) }
+            return etcdctl.addingHint(to: printed, of: connection)
         case .tool(let name, let words, let connection):
             return try Self.tools[name]!.run(words, in: self, connection)
         }
+    }
+
+    private func prompt(_ given: Grammar.Connection) throws(UsageError) -> Printed {
+        var connection = given
+        // Asked for once, however often the prompt connects.
+        if let login = try given.login() { (connection.user, connection.password) = (login.user, login.password) }
+        if let failure = try signIn(&connection) { return failure }
+        var prompt = Prompt(client: try client(connection), style: connection.output == .json ? .json : .prompt)
+        prompt.hint = etcdctl.hint(for: connection)
+        prompt.connect = { [connection] list throws(UsageError) in
+            var next = connection
+            (next.endpoints, next.needsTLS, next.token) = (list.endpoints, list.needsTLS, nil)
+            if let failure = try signIn(&next) { throw UsageError(String(failure.errors.dropLast())) }
+            return try client(next)
+        }
+        defer { blocking { [prompt] in await prompt.client.close() } }
+        return Printed(code: prompt.run())
     }
 
     private func one(_ command: Grammar.Command, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
         switch command {
         case .help(let name):
             return Printed(lines: try help(about: name))
-        case .exit:
+        case .exit, .connect:
             return Printed()
         case .transactionFromInput:
             let skipped = [UInt8](repeating: 10, count: TextReader.standardInput.lineNumber)
@@ -185,13 +202,20 @@ public struct Program: Sendable {
 
     /// Nil: without TLS.
     func credentials(_ connection: Grammar.Connection) throws(UsageError) -> CredentialStore? {
-        let certificate = connection.certificate ?? environment("SWIFTWATER_CERT")
-        let key = connection.key ?? environment("SWIFTWATER_KEY")
-        guard let authorities = connection.authorities ?? environment("SWIFTWATER_CA") else {
+        var certificate = connection.certificate ?? environment("SWIFTWATER_CERT")
+        var key = connection.key ?? environment("SWIFTWATER_KEY")
+        let borrowed = try etcdctl.file("CACERT", for: connection)
+        guard let authorities = connection.authorities ?? environment("SWIFTWATER_CA") ?? borrowed else {
             guard certificate == nil else { throw UsageError("--cert requires --ca to verify the server") }
             let needsTLS = connection.endpoints == nil ? try environmentEndpoints()?.needsTLS == true : connection.needsTLS
-            guard !needsTLS else { throw UsageError("https:// needs --ca: the authority that signed the members' certificates") }
+            guard !needsTLS else {
+                throw UsageError(
+                    "https:// needs --ca: the authority that signed the members' certificates", hint: etcdctl.hint(for: connection))
+            }
             return nil
+        }
+        if certificate == nil, key == nil {
+            (certificate, key) = (try etcdctl.file("CERT", for: connection), try etcdctl.file("KEY", for: connection))
         }
         guard (certificate == nil) == (key == nil) else { throw UsageError("--cert and --key must be used together") }
         do {
@@ -234,9 +258,10 @@ extension Tool {
             words[place] = name.lowercased() + words[place].dropFirst(name.count)
         }
         guard let arguments = try read(rearranged(words)) else { return Printed(lines: help) }
+        try program.etcdctl.resolve(&connection)
         if !arguments.signsInItself, let failure = try program.signIn(&connection) { return failure }
         return try StatusLine.during(showsActivity ? configuration.commandName : nil) { () throws(UsageError) in
-            try arguments.run(in: program, connection)
+            program.etcdctl.addingHint(to: try arguments.run(in: program, connection), of: connection)
         }
     }
 }

@@ -26,6 +26,7 @@ enum Request: Equatable, Sendable {
     /// Keys with their values, or how many there are.
     case range(Wire.RangeRequest)
     case du(UsageOrder)
+    case quota(QuotaOrder)
     case lock(LockOrder)
     case status
     case members

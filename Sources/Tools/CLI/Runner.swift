@@ -67,6 +67,7 @@ struct Runner: Sendable {
             case .lease(let order): return try await run(order)
             case .range(let request): return try await range(request)
             case .du(let order): return try await usage(order)
+            case .quota(let order): return try await run(order)
             case .lock(let order): return try await lock(order)
             case .status:
                 return ClusterPrinter(style).status(await client.statusOfAll())

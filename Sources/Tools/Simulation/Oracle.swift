@@ -19,6 +19,7 @@ struct Oracle {
     var indexOfRevision: [Int] = []
     var chronicle = Chronicle()
     var lockQueue = LockRecord()
+    var quotas = QuotaModel()
     /// By term: who led it.
     var leaders: [UInt64: Int] = [:]
     /// By term and candidate, the members that granted it a vote, or a pre-vote.

@@ -82,6 +82,8 @@ extension EtcdFlag {
 
     private static let log = [
         convert("log-level", .text, ["log-level"], "debug, info, warn, error, panic or fatal.", "info"),
+        convert("warning-unary-request-duration", .duration, ["slow-request"], "Log requests that take this long.", "300ms"),
+        convert("warning-apply-duration", .duration, ["slow-apply"], "Log requests that take this long in the store.", "100ms"),
         convert("log-format", .choice(["json", "console"]), ["log-format"], "Layout of log lines.", "json"),
         convert("log-outputs", .list, ["log-outputs"], "stderr, stdout, systemd/journal or files. Default: stderr"),
         convert("log-output", .list, [], "etcd 3.4's name for --log-outputs."),
@@ -128,7 +130,7 @@ extension EtcdFlag {
             noEquivalent,
             [
                 "feature-gates": .list, "pre-vote": .bool, "initial-election-tick-advance": .bool, "downgrade-check-time": .duration,
-                "warning-apply-duration": .duration, "warning-unary-request-duration": .duration, "logger": .text,
+                "logger": .text,
                 "log-package-levels": .text, "enable-pprof": .bool, "bcrypt-cost": .unsigned, "next-cluster-version-compatible": .bool,
                 "experimental-enable-lease-checkpoint": .bool, "experimental-enable-lease-checkpoint-persist": .bool,
             ]),

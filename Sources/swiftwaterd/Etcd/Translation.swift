@@ -130,6 +130,10 @@ struct Translation {
         if let interval = GoSyntax.nanoseconds(etcd.text("watch-progress-notify-interval")), interval > 0 {
             set("watch-progress-interval", Self.duration(Interval(nanoseconds: UInt64(interval))))
         }
+        for (flag, setting) in [("warning-unary-request-duration", "slow-request"), ("warning-apply-duration", "slow-apply")] {
+            guard etcd[flag] != nil, let time = GoSyntax.nanoseconds(etcd.text(flag)), time > 0 else { continue }
+            set(setting, Self.duration(.milliseconds(UInt64(time) / 1_000_000)))
+        }
     }
 
     // MARK: Security

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Base
 import Glibc
 import Logging
 import Server
@@ -12,6 +13,12 @@ struct LogFlags: ParsableArguments {
 
     @Option(help: ArgumentHelp("stderr, stdout, systemd/journal, or a file to append to.", valueName: "output,…"))
     var logOutputs = "stderr"
+
+    @Option(help: ArgumentHelp("Log requests that take this long; 0 for all.", valueName: "time"))
+    var slowRequest = Threshold(SlowThresholds().request)
+
+    @Option(help: ArgumentHelp("Also log writes that take this long to apply, and reads that take this long to answer.", valueName: "time"))
+    var slowApply = Threshold(SlowThresholds().apply)
 
     var files: [String] { logOutputs.listItems.filter { !["stderr", "stdout", "systemd/journal"].contains($0) } }
 
@@ -37,4 +44,18 @@ struct LogFlags: ParsableArguments {
         if outputs.isEmpty { outputs = [.plain(STDERR_FILENO)] }
         return MemberLog(member: member, style: logFormat, level: logLevel, outputs: outputs, flagNames: invocation.flagNames)
     }
+}
+
+/// A `Duration`, or 0.
+struct Threshold: ExpressibleByArgument, CustomStringConvertible {
+    let interval: Interval
+
+    init(_ interval: Interval) { self.interval = interval }
+
+    init?(argument: String) {
+        guard let interval = ["0", "0ms", "0s"].contains(argument) ? .zero : Duration(argument: argument)?.interval else { return nil }
+        self.init(interval)
+    }
+
+    var description: String { Duration(interval: interval).description }
 }

@@ -13,8 +13,9 @@ NETWORK = re.compile(r"Failed to load resource: (net::ERR|the server responded w
                      r"|ERR_(CONNECTION|INCOMPLETE|EMPTY)")
 SCREENS = {"desktop": {"width": 1440, "height": 900}, "phone": {"width": 390, "height": 844}}
 
-# The grid of log entries is the only thing that may scroll sideways.
-OUT_OF_REACH = """() => [...document.querySelectorAll(':is(nav a, button, input, select, td, .panel):not(#logs *)')]
+# Only the grid of log entries and the tables of Top may scroll sideways.
+OUT_OF_REACH = """() => [...document.querySelectorAll(
+  ':is(nav a, button, input, select, td, .panel):not(#logs *, #view-top table *)')]
   .filter((node) => node.getBoundingClientRect().right > innerWidth).map((node) => node.outerHTML.slice(0, 80))"""
 
 

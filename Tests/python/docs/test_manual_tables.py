@@ -16,6 +16,8 @@ CONSTANTS = {
     "Member list with URLs": "Configuration+Change.maxBytes",
     "Bytes in a member name": "PeerLocation.maxNameBytes",
     "Peer or client URLs of a member, of up to 512 bytes each": "PeerLocation.maxURLs",
+    "Quotas for prefixes": "PrefixQuota.mostRules",
+    "Prefix of a quota": "PrefixQuota.mostPrefixBytes",
     "Transaction nesting": "Transaction.maxDepth",
     "Lock name in etcd's API": "Locks.longestName",
     "Requests in flight": "ReplicaLimits.maxRequests",

@@ -175,6 +175,14 @@ def test_a_store_that_reaches_its_quota(world):
     world.ends("QuotaAlmostFull")
 
 
+def test_a_prefix_that_reaches_its_quota(world):
+    world.cli("quota", "set", "limited/", "--keys", "1")
+    world.n1.set(b"limited/1", b"v")
+    world.fires("PrefixQuotaAlmostFull", prefix="limited/")
+    world.cli("del", "limited/1")
+    world.ends("PrefixQuotaAlmostFull")
+
+
 def test_an_archive_that_is_away_and_returns_with_a_hole(world):
     archive, away = world.directory / "archive", world.directory / "away"
     world.until(lambda: len(list(archive.glob("*/log/0*"))) > 2 and len(list(archive.glob("*/base/0*"))) > 0, "entries are archived")

@@ -2,6 +2,7 @@
 
 import { $, text } from './dom.js';
 import { url } from './feed.js';
+import { HOME, relay } from './relay.js';
 
 const RETRY_MS = 700;
 
@@ -44,9 +45,10 @@ async function signOut() {
 // Waits until somebody is signed in, where that is needed. Gives what the page may show to them.
 export async function enter() {
   for (;;) {
-    const answer = await fetch('/v1/auth/whoami').catch(() => null);
+    const answer = await fetch(`${HOME}/v1/auth/whoami`).catch(() => null);
     if (answer?.ok) return welcome(await answer.json());
-    await (answer?.status === 401 ? signIn() : new Promise((resolve) => { setTimeout(resolve, RETRY_MS); }));
+    if (relay && answer?.status === 401) text($('#summary'), 'The cluster does not accept the credentials of swiftwater dashboard. Restart that command.');
+    await (answer?.status === 401 && !relay ? signIn() : new Promise((resolve) => { setTimeout(resolve, RETRY_MS); }));
   }
 }
 
@@ -54,6 +56,8 @@ function welcome({ enabled, user, roles, administers, permissions }) {
   $('#account').hidden = !enabled;
   text($('#account span'), user ?? '');
   $('#account button').onclick = signOut;
+  $('#account button').hidden = Boolean(relay);
+  $('#read-only').hidden = !relay?.read_only;
   const prefixes = permissions.filter((keys) => keys.read && keys.prefix).map((keys) => keys.start);
   const readsAll = prefixes.includes('');
   return { administers, readsAll, isRoot: !enabled || roles.includes('root'), roots: readsAll ? [''] : [...new Set(prefixes)] };
@@ -61,5 +65,5 @@ function welcome({ enabled, user, roles, administers, permissions }) {
 
 // When a stream has ended: the token may have.
 export async function leaveIfSignedOut() {
-  if ((await fetch('/v1/auth/whoami').catch(() => null))?.status === 401) location.reload();
+  if ((await fetch(`${HOME}/v1/auth/whoami`).catch(() => null))?.status === 401) location.reload();
 }

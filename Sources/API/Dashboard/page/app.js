@@ -14,8 +14,10 @@ import { LeasesView } from './leases.js';
 import { Load } from './load.js';
 import { LogView } from './log.js';
 import { MembersView } from './members.js';
+import { relay } from './relay.js';
 import { route } from './route.js';
 import { Story } from './story.js';
+import { TopView } from './top.js';
 import { UsersView } from './users.js';
 
 // Words and numbers are drawn this often, and messages in flight at most this often.
@@ -31,11 +33,12 @@ const clock = new Clock(history);
 // A view that the user may not see is never created, so it sends no requests.
 const views = {
   cluster: new ClusterView(history, api, clock, story, new Load(history, feed)),
+  top: may.administers && may.readsAll && new TopView(history, feed, api),
   log: may.administers && may.readsAll && new LogView(history, feed, api),
   keys: new KeysView(history, api, clock, may.roots),
   leases: new LeasesView(api),
   console: new ConsoleView(history, feed, api),
-  lab: may.administers && new LabView(history, feed, api),
+  lab: may.administers && !relay && new LabView(history, feed, api),
   members: may.administers && new MembersView(api),
   users: may.isRoot && new UsersView(api),
 };
@@ -46,7 +49,7 @@ for (const [name, view] of Object.entries(views)) {
   delete views[name];
   $(`nav a[href="#${name}"]`).hidden = true;
 }
-document.body.classList.toggle('looks-on', !may.administers);
+document.body.classList.toggle('looks-on', !may.administers || Boolean(relay?.read_only));
 
 let chosen;
 

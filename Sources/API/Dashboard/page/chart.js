@@ -6,8 +6,6 @@ import { PATIENCE_MS, SAMPLE_MS } from './load.js';
 const MARGIN = { left: 54, right: 6, top: 10, bottom: 20 };
 const TIME_STEPS = [10_000, 15_000, 20_000, 30_000, 60_000, 120_000, 300_000];
 const TIME_LABEL_PX = 80;
-// Samples further apart are not joined: the page knows nothing of the time between.
-const GAP_MS = PATIENCE_MS + SAMPLE_MS;
 
 // At most four round steps from zero that reach `most`.
 function ticks(most) {
@@ -19,8 +17,9 @@ function ticks(most) {
 export class Chart {
   // `field` names the array in a sample that has one value for each of `series`. `least` is the lowest top of the axis.
   // `point` is told the time under the pointer, or null.
-  constructor({ title, field, series, words, least }, point) {
-    Object.assign(this, { field, words, least });
+  constructor({ title, field, series, words, least, stepMs = SAMPLE_MS }, point) {
+    // Samples further apart than `gapMs` are not joined: the page knows nothing of the time between.
+    Object.assign(this, { field, words, least, gapMs: PATIENCE_MS + stepMs });
     this.values = series.map(() => h('b'));
     this.when = h('time');
     this.svg = s('svg', { role: 'img', tabindex: 0, 'aria-label': `${title}. The arrow keys move the readout.` });
@@ -32,7 +31,7 @@ export class Chart {
     this.svg.addEventListener('pointerleave', ({ pointerType }) => { if (pointerType === 'mouse') point(null); });
     this.svg.addEventListener('blur', () => point(null));
     this.svg.addEventListener('keydown', ({ key }) => {
-      const step = { ArrowLeft: -SAMPLE_MS, ArrowRight: SAMPLE_MS }[key];
+      const step = { ArrowLeft: -stepMs, ArrowRight: stepMs }[key];
       if (step) point(Math.min(this.to, Math.max(this.from, this.readAt + step)));
     });
   }
@@ -47,7 +46,7 @@ export class Chart {
       from, to, right: this.svg.clientWidth - MARGIN.right, bottom: this.svg.clientHeight - MARGIN.bottom, ticks: ticks(Math.max(this.least, ...all)),
     });
     const distance = ({ time }) => Math.abs(time - (pointedAt ?? to));
-    const [read] = samples.filter((sample) => distance(sample) < GAP_MS).sort((a, b) => distance(a) - distance(b));
+    const [read] = samples.filter((sample) => distance(sample) < this.gapMs).sort((a, b) => distance(a) - distance(b));
     this.readAt = read?.time ?? pointedAt ?? to;
     const values = read?.[this.field] ?? [];
     for (const [place, node] of this.values.entries()) text(node, values[place] == null ? '–' : this.words(values[place]));
@@ -75,7 +74,7 @@ export class Chart {
     for (const [number, { time, [this.field]: values }] of samples.entries()) {
       if (values[place] === null) continue;
       const before = samples[number - 1];
-      if (before?.[this.field][place] == null || time - before.time > GAP_MS) runs.push([]);
+      if (before?.[this.field][place] == null || time - before.time > this.gapMs) runs.push([]);
       runs.at(-1).push([this.x(time).toFixed(1), this.y(values[place]).toFixed(1)]);
     }
     return s('g', { class: `series-${place}` }, runs.flatMap((run) => (run.length === 1 ? [s('circle', { cx: run[0][0], cy: run[0][1], r: 2 })] : [

@@ -1,6 +1,7 @@
 // Commands in a queue: submitted one after the other, or all as one transaction.
 
 import { $, attribute, h, number } from './dom.js';
+import { MASK, isSecret, masked } from './secret.js';
 import { quoted, shown, typed } from './value.js';
 
 const words = (value) => (value === undefined ? '(nil)' : value.list ? JSON.stringify(value.list) : quoted(value.data));
@@ -90,7 +91,7 @@ export class ConsoleView {
     $('#queue').replaceChildren(...this.queue.map((item) => h('li', {},
       h('div', { class: 'line' }, h('span', {}, h('code', {}, item.label), ' ', h('span', { class: 'quiet' }, `on ${item.member}`)),
         h('button', { class: 'small subtle', 'aria-label': `Remove ${item.label}`, disabled: this.isBusy, onclick: () => this.remove(item) }, 'Remove')),
-      item.result === '' ? null : h('pre', { class: item.state }, item.result))));
+      item.result === '' ? null : masked(item.isSecret, () => h('pre', { class: item.state }, item.result)))));
     const waiting = this.queue.filter(({ state }) => state === 'waits').length;
     $('#queue-note').textContent = waiting ? `${waiting} waiting.` : '';
     attribute($('#submit'), 'disabled', this.isBusy || !waiting);
@@ -128,7 +129,7 @@ export class ConsoleView {
         try {
           const answer = item.command === 'request_log' ? await this.log(item.member)
             : await this.api.kv(kind.api ?? item.command, kind.body(item.given), item.member);
-          this.settle(item, 'good', kind.read(answer));
+          this.succeed(item, answer);
         } catch (error) {
           this.fail(item, error);
         }
@@ -143,7 +144,7 @@ export class ConsoleView {
       try {
         const operations = waiting.map(({ command, given }) => ({ [COMMANDS[command].api ?? command]: COMMANDS[command].body(given) }));
         const { results } = await this.api.kv('transact', { operations }, waiting[0].member);
-        for (const [place, item] of waiting.entries()) this.settle(item, 'good', COMMANDS[item.command].read(Object.values(results[place])[0]));
+        for (const [place, item] of waiting.entries()) this.succeed(item, Object.values(results[place])[0]);
       } catch (error) {
         for (const item of waiting) this.fail(item, error);
       }
@@ -152,6 +153,12 @@ export class ConsoleView {
   }
 
   settle(item, state, result) { Object.assign(item, { state, result }); }
+
+  succeed(item, answer) {
+    const value = answer.value ?? answer.previous;
+    item.isSecret = Boolean(value) && isSecret(item.given.key, value.data);
+    this.settle(item, 'good', COMMANDS[item.command].read(answer));
+  }
 
   fail(item, error) {
     this.settle(item, 'bad', error.notApplied ? error.message : `${error.message} (it may or may not have been applied)`);
@@ -179,12 +186,15 @@ const clip = (line) => (line.length > 40 ? `${line.slice(0, 40)}…` : line);
 
 export const kindOf = (entry) => entry.kind.toLowerCase().replaceAll('_', ' ');
 
+// Of a logged operation or comparison.
+export const holdsSecret = (one) => (one.data ?? one.list ?? one.suffix ?? one.item) !== undefined && isSecret(one.key ?? one.start, one.data);
+
 // An entry in a line.
 export function brief(entry) {
   if (entry.members) return entry.members.map(({ name }) => name).join(', ');
   const lines = (entry.operations ?? []).map((one) => [
     one.operation, one.key === undefined ? '' : shown(one.key),
-    one.data !== undefined ? clip(quoted(one.data)) : one.list ? clip(`[${one.list.map(quoted)}]`) : one.suffix !== undefined ? clip(quoted(one.suffix))
+    holdsSecret(one) ? MASK : one.data !== undefined ? clip(quoted(one.data)) : one.list ? clip(`[${one.list.map(quoted)}]`) : one.suffix !== undefined ? clip(quoted(one.suffix))
       : one.item !== undefined ? clip(quoted(one.item)) : '',
   ].filter(Boolean).join(' '));
   if (entry.compare) lines.unshift('if …');

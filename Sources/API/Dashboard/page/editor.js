@@ -2,6 +2,7 @@
 
 import { $, confirmed, note, number, text } from './dom.js';
 import { preview } from './preview.js';
+import { isSecret, revealButton } from './secret.js';
 import { FORMATS, describe, formatOf, isSame, shown, typed } from './value.js';
 
 const EMPTY = { data: '' };
@@ -52,6 +53,16 @@ export class Editor {
   }
 
   drawPreview() {
+    const { key, value } = this.base;
+    if (!isSame(key, this.revealed)) this.revealed = null;
+    $('#raw').hidden = Boolean(value) && this.revealed === null && isSecret(key, value.data);
+    if ($('#raw').hidden) {
+      $('#preview').replaceChildren(revealButton(() => {
+        this.revealed = key;
+        this.drawPreview();
+      }));
+      return;
+    }
     const { nodes, replacesRaw } = preview(this.base.value ?? EMPTY);
     const scrolled = $('#preview .code')?.scrollTop ?? 0;
     $('#preview').replaceChildren(...nodes);

@@ -1,5 +1,7 @@
 // Listens to every member of the cluster at once. The page came from one of them, and goes on without it.
 
+import { HOME, relay, relayed } from './relay.js';
+
 // A member that said nothing for so long is shown as unreachable: states come every 200 ms.
 const SILENCE_MS = 800;
 const RETRY_MS = 700;
@@ -21,6 +23,9 @@ export function url(announced) {
   return found.origin;
 }
 
+// Null if the member serves no page that this browser could reach.
+export const pageOf = ({ name, http_address: address }) => (relay ? relayed(name) : address ? url(address) : null);
+
 // Other members want to see the browser's certificate, too.
 export const SHOWN = { withCredentials: true };
 
@@ -31,7 +36,7 @@ export class Feed {
     this.sources = new Map(); // by origin
     this.origins = new Map(); // member's name → origin
     this.heard = new Map(); // member's name → when
-    this.open(location.origin);
+    this.open(HOME);
     setInterval(() => this.look(), 100);
     document.addEventListener('visibilitychange', () => {
       clearTimeout(this.leaving);
@@ -51,7 +56,7 @@ export class Feed {
   comeBack() {
     if (this.hasLeft) this.history.listening.add({ time: Date.now(), isOn: true });
     this.hasLeft = false;
-    for (const origin of new Set([location.origin, ...this.origins.values()])) this.open(origin);
+    for (const origin of new Set([HOME, ...this.origins.values()])) this.open(origin);
   }
 
   open(origin) {
@@ -72,7 +77,7 @@ export class Feed {
       this.heard.set(name, now);
       this.history.addState(name, state, now);
       for (const member of state.members) {
-        if (member.http_address && member.name !== name) this.open(url(member.http_address));
+        if (member.name !== name && pageOf(member)) this.open(pageOf(member));
       }
     });
     source.addEventListener('message', (message) => {
@@ -84,7 +89,7 @@ export class Feed {
     source.addEventListener('error', () => {
       source.close();
       if (name) this.silence(name);
-      if (origin === location.origin) this.lost();
+      if (origin === HOME) this.lost();
       setTimeout(() => {
         if (this.sources.get(origin) !== source) return;
         this.sources.delete(origin);
@@ -117,7 +122,7 @@ export class Feed {
   origin(wished) {
     if (wished) return this.origins.get(wished);
     const { alive } = this;
-    return alive.includes(location.origin) ? location.origin : alive[0] ?? location.origin;
+    return alive.includes(HOME) ? HOME : alive[0] ?? HOME;
   }
 
   // Another one, if there is: for a stream that would take one more of the browser's six connections to the first.

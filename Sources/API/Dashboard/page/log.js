@@ -1,7 +1,8 @@
 // The members' logs as a grid: a column an index, a row a member.
 
-import { brief, kindOf } from './console.js';
+import { brief, holdsSecret, kindOf } from './console.js';
 import { $, h, moment, number, termColour, text } from './dom.js';
+import { masked } from './secret.js';
 import { quoted, shown } from './value.js';
 
 const COLUMNS = 24;
@@ -34,7 +35,7 @@ export class LogView {
     for (const name of this.feed.reachable) {
       const state = this.feed.state(name);
       if (this.asked.get(name)) continue;
-      const stamp = `${state.term} ${state.last_log_index} ${state.durable_index} ${this.isHidden}`;
+      const stamp = `${state.term} ${state.last_log_index} ${state.durable_index} ${state.applied_index} ${this.isHidden}`;
       if (this.have.get(name) === stamp) continue;
       this.asked.set(name, true);
       this.fetchTail(name, state, state.has_quorum ? end : state.last_log_index).then((entries) => {
@@ -71,7 +72,7 @@ export class LogView {
     const end = Math.max(0, ...rows.flatMap(({ entries }) => entries.map(({ index }) => index)));
     const begin = Math.max(1, end - COLUMNS + 1);
     const stamp = JSON.stringify([innerWidth, begin, end, this.chosen, rows.map(({ name, state, last, entries }) => [
-      name, Boolean(state), last?.commit_index, entries.at(-1)?.index, entries.at(-1)?.term, entries[0]?.index, entries.length]),
+      name, Boolean(state), last?.commit_index, entries.at(-1)?.index, entries.at(-1)?.term, entries.at(-1)?.committed_at_ms, entries[0]?.index, entries.length]),
       leader?.members.map((member) => [member.match_index, member.next_index])]);
     if (stamp === this.drawn) return;
     this.drawn = stamp;
@@ -93,7 +94,7 @@ export class LogView {
     $('#newest tbody').replaceChildren(...[...entries].reverse().map((entry) => {
       const id = `${name}-${entry.index}`;
       return h('tr', { class: id === this.chosen ? 'chosen' : null, onpointerup: () => this.open(id, name, entry, entry.index <= last.commit_index) },
-        h('td', { class: 'n' }, number(entry.index)), h('td', { class: 'n' }, number(entry.term)), h('td', {}, entry.time_ms ? moment(entry.time_ms) : '–'),
+        h('td', { class: 'n' }, number(entry.index)), h('td', { class: 'n' }, number(entry.term)), h('td', {}, entry.committed_at_ms ? moment(entry.committed_at_ms) : '–'),
         h('td', {}, entry.operations ? h('code', {}, brief(entry)) : h('span', { class: 'quiet' }, `${kindOf(entry)} ${brief(entry)}`)));
     }));
   }
@@ -136,8 +137,8 @@ export class LogView {
     $('#entry').replaceChildren(
       h('h2', {}, `Entry ${number(entry.index)} on ${name}`),
       h('p', {}, `Term ${number(entry.term)}, ${kindOf(entry)}${entry.transaction ? ' (a transaction)' : ''}, `
-        + `${isCommitted ? 'committed' : 'not committed'}, ${number(entry.size)} bytes, proposed at ${moment(entry.time_ms)}.`),
-      ...(lines.length ? [h('pre', {}, lines.join('\n'))] : []));
+        + `${isCommitted ? 'committed' : 'not committed'}${entry.committed_at_ms ? ` at ${moment(entry.committed_at_ms)}` : ''}, ${number(entry.size)} bytes.`),
+      ...(lines.length ? [masked([entry.compare, entry.operations, entry.otherwise].some((all) => all?.some(holdsSecret)), () => h('pre', {}, lines.join('\n')))] : []));
     $('#entry').scrollIntoView({ block: 'nearest' });
   }
 }

@@ -1,7 +1,7 @@
 // Who belongs to the cluster: add, remove.
 
 import { $, confirmed, duration, h, labelCells, listed, note, text } from './dom.js';
-import { url } from './feed.js';
+import { pageOf } from './feed.js';
 
 const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\]):/;
 const shellWord = (word) => (/^[\w.:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
@@ -11,9 +11,18 @@ function joinCommand(address, hasTLS) {
   return ['swiftwaterd --name NAME', '--data-dir DIRECTORY', '--listen HOST:PORT', ...security, `--join ${shellWord(address)}`].join(' \\\n  ');
 }
 
-// With a peer listener, the schemes and certificates are the installer's, which the page does not know.
-function peerJoinCommand(address) {
-  return ['swiftwaterd --name NAME', '--data-dir DIRECTORY', '--listen-client URL --listen-peer URL', `--join ${shellWord(address)}`].join(' \\\n  ');
+// With a peer listener, as under the name etcd, clients and peers have certificates of their own.
+function peerJoinCommand(address, hasTLS, hasPeerTLS) {
+  const scheme = (isSecure) => (isSecure ? 'https' : 'http');
+  return ['swiftwaterd --name NAME', '--data-dir DIRECTORY', `--listen-client ${scheme(hasTLS)}://HOST:2379`,
+    hasTLS && '--ca ca.crt --cert server.crt --key server.key', hasTLS && '--require-client-cert', `--listen-peer ${scheme(hasPeerTLS)}://HOST:2380`,
+    hasPeerTLS && '--peer-ca ca.crt --peer-cert peer.crt --peer-key peer.key', hasPeerTLS && '--require-peer-cert',
+    !(hasTLS && hasPeerTLS) && !LOOPBACK.test(address) && '--insecure', `--join ${shellWord(address)}`].filter(Boolean).join(' \\\n  ');
+}
+
+function unstartedRow({ etcd_id: id, name, peer_urls: urls, learner }) {
+  const cells = [h('span', { class: 'badge', 'data-tone': 'warn' }, 'not started'), urls.join(', '), h('code', {}, id), learner ? 'no' : 'once started', '–', '–', '–', ''];
+  return labelCells($('#configuration'), h('tr', { class: 'gone' }, h('th', { scope: 'row' }, name || '–'), cells.map((cell) => h('td', {}, cell))));
 }
 
 export class MembersView {
@@ -32,26 +41,29 @@ export class MembersView {
   async opened() {
     const status = await this.api.ask('/v1/cluster/status').catch(() => null);
     this.hasTLS = status?.tls ?? this.hasTLS;
+    this.hasPeerTLS = status?.peer_tls;
   }
 
   draw({ members, answering, leader }) {
     this.leader = leader;
     const body = $('#configuration tbody');
-    const stamp = JSON.stringify(members.map(({ name, address, voter, role, tone, state }) => [name, address, voter, role, tone, state?.run_id]));
-    if (stamp !== this.drawn) body.replaceChildren(...members.map((member) => this.row(member, Boolean(leader?.state) && members.length > 1)));
+    const { unstarted = [], members: known = [] } = leader?.state ?? answering[0]?.state ?? {};
+    this.ids = new Map(known.map((member) => [member.name, member.etcd_id]));
+    const stamp = JSON.stringify([unstarted, members.map(({ name, address, voter, role, tone, state }) => [name, address, voter, role, tone, state?.run_id, this.ids.get(name)])]);
+    if (stamp !== this.drawn) body.replaceChildren(...members.map((member) => this.row(member, Boolean(leader?.state) && members.length > 1)), ...unstarted.map(unstartedRow));
     this.drawn = stamp;
     for (const [place, { state }] of members.entries()) text($('.uptime', body.rows[place]), state ? duration(state.uptime_ms) : '–');
     const contact = leader ?? answering[0] ?? members[0];
     const peerAddress = answering.map(({ state }) => state.peer_address).find(Boolean);
-    text($('#join'), peerAddress ? peerJoinCommand(peerAddress) : joinCommand(contact?.address ?? 'HOST:PORT', this.hasTLS));
+    text($('#join'), peerAddress ? peerJoinCommand(peerAddress, this.hasTLS, this.hasPeerTLS) : joinCommand(contact?.address ?? 'HOST:PORT', this.hasTLS));
     $('#join-certificate').hidden = !this.hasTLS || Boolean(peerAddress);
   }
 
   row(member, isRemovable) {
     const { name, address, voter, role, tone, state, last } = member;
     const cells = [
-      h('span', { class: 'badge', 'data-tone': tone }, role), address, voter ? 'yes' : 'no',
-      state?.http_address ? h('a', { href: url(state.http_address) }, state.http_address) : '–', last?.version ?? '–', h('span', { class: 'uptime' }),
+      h('span', { class: 'badge', 'data-tone': tone }, role), address, h('code', {}, this.ids.get(name) ?? '–'), voter ? 'yes' : 'no',
+      state?.http_address && pageOf(state) ? h('a', { href: `${pageOf(state)}/` }, state.http_address) : '–', last?.version ?? '–', h('span', { class: 'uptime' }),
       h('button', { class: 'small danger', disabled: !isRemovable, onclick: () => this.remove(member) }, 'Remove')];
     return labelCells($('#configuration'), h('tr', { class: state ? null : 'gone' }, h('th', { scope: 'row' }, name), cells.map((cell) => h('td', {}, cell))));
   }

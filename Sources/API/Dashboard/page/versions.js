@@ -3,6 +3,7 @@
 import { drawDifference } from './diff.js';
 import { $, arrange, h, moment, note, number, text } from './dom.js';
 import { LeaseView } from './lease.js';
+import { isSecret, masked } from './secret.js';
 import { describe, isSame, shown } from './value.js';
 import { Watch, escaped } from './watch.js';
 
@@ -143,7 +144,8 @@ export class Versions {
     const restore = h('button', {
       type: 'button', class: 'small subtle', 'aria-label': `Restore revision ${revision}`, onclick: () => this.restore(version),
     }, 'Restore');
-    return h('li', {}, h('div', { class: 'line' }, ...head, restore), drawDifference(old, value));
+    return h('li', {}, h('div', { class: 'line' }, ...head, restore),
+      masked([old, value].some((one) => isSecret(this.key, one?.data)), () => drawDifference(old, value) ?? ''));
   }
 
   // Only while the key is as this page shows it: nobody's work is lost.

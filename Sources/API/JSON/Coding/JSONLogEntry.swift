@@ -132,6 +132,7 @@ extension Entry.Kind {
         case .lease: "LEASE"
         case .auth: "AUTH"
         case .settings: "SETTINGS"
+        case .prefixQuota: "PREFIX_QUOTA"
         default: "UNKNOWN"
         }
     }

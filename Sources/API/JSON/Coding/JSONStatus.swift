@@ -49,7 +49,8 @@ extension MemberReport {
             "election_min_ms": electionTimeout.lowerBound.milliseconds,
             "election_max_ms": electionTimeout.upperBound.milliseconds,
             "timer_ms": min(deadlineIn.milliseconds, electionTimeout.upperBound.milliseconds),
-            "members": status.members.map { $0.fields + fields(about: $0) },
+            "members": status.members.map { $0.fields + ["etcd_id": $0.listedID.asInEtcdctl] + fields(about: $0) },
+            "unstarted": status.reservations.map(\.fields),
             "http_address": httpAddress,
             "history": ["age_ms": history.limits.ageMs, "bytes": history.limits.bytes, "bytes_in_use": history.bytes] as JSONObject,
             "archive": status.archive?.fields,
@@ -77,6 +78,14 @@ extension MemberReport {
 
 extension Configuration.Member {
     var fields: JSONObject { ["id": JSONIdentity(id.rawValue), "name": name, "address": address, "voter": isVoter] }
+}
+
+extension Configuration.Reservation {
+    fileprivate var fields: JSONObject { ["etcd_id": id.asInEtcdctl, "name": name, "peer_urls": peerURLs, "learner": isLearner] }
+}
+
+extension MemberID {
+    fileprivate var asInEtcdctl: String { String(rawValue, radix: 16) }
 }
 
 extension Wire.ArchiveStatus {

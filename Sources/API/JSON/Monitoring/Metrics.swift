@@ -146,6 +146,22 @@ struct Metrics {
         page.add("archive_interval_seconds", .gauge, "The time between uploads.", Double(archive.intervalMs) / 1_000)
     }
 
+    /// Only configured prefixes are labels: metrics may need no login, and names of keys can be secret.
+    private mutating func addQuotas() {
+        var series: [(labels: MetricsPage.Labels, limit: Int, used: Int)] = []
+        for use in measured.quotas.measure() {
+            for case (let unit, let limit?, let used) in [
+                ("bytes", use.quota.bytes, use.used.bytes), ("keys", use.quota.keys, use.used.keys),
+            ] {
+                series.append((["prefix": "\(use.quota.prefix)", "resource": unit], limit, used))
+            }
+        }
+        page.add("prefix_quota_limit", .gauge, "The quota of a prefix.", each: series.map { ($0.labels, $0.limit) })
+        page.add(
+            "prefix_quota_used", .gauge, "The use of that quota; with --each, by the fullest folder.",
+            each: series.map { ($0.labels, $0.used) })
+    }
+
     private mutating func addStore() {
         page.add("revision", .gauge, "The store's revision.", report.status.revision)
         page.add("keys", .gauge, "Keys in the store.", measured.store.keys)
@@ -154,6 +170,8 @@ struct Metrics {
         page.add(
             "quota_bytes", .gauge, "Store size at which writes that add data are refused; 0 if there is no quota.", report.status.quotaBytes
         )
+        addQuotas()
+        page.add("slow_requests_total", .counter, "Requests over --slow-request or --slow-apply, logged or not.", measured.slowRequests)
         page.add("memory_budget_bytes", .gauge, "The memory that this member may use.", measured.memoryBudget)
         page.add("retained_bytes", .gauge, "Replaced data that snapshots, lists and backups keep in memory.", measured.retainedBytes)
         page.add(

@@ -14,11 +14,14 @@ enum ClusterAPI {
         }
         // One answer has one disk read's worth.
         call.store.readLog(call, from: Index(first), maxBytes: GatewayLimits.pageBytes) { read, commitIndex in
-            let entries = read.prefix(Int(limit))
-            let bytes = entries.reduce(0) { $0 + 128 + $1.data.count }
+            let entries = read.prefix(Int(limit)).map { (entry: $0, commitMs: call.store.cluster.commitMs(of: $0.index)) }
+            let bytes = entries.reduce(0) { $0 + 128 + $1.entry.data.count }
             call.exchange.countUnsent(bytes)
             call.convert(bytes: bytes) {
-                Reply.json(200, ["entries": JSONOutput.each(entries) { Wire.LogRecord($0, isCommitted: $0.index <= commitIndex).fields }])
+                let records = JSONOutput.each(entries) {
+                    Wire.LogRecord($0.entry, isCommitted: $0.entry.index <= commitIndex).fields + ["committed_at_ms": $0.commitMs]
+                }
+                return Reply.json(200, ["entries": records])
             } then: {
                 call.web.respond($0)
             }

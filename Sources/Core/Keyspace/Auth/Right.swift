@@ -64,7 +64,7 @@ extension Entry.Kind {
             switch self {
             case .command: return try Command(decoding: data, version: version).allRights(isGranted)
             case .openSession, .closeSession: return true
-            case .compaction, .historyLimits: return isGranted(.administer)
+            case .compaction, .historyLimits, .prefixQuota: return isGranted(.administer)
             case .lease:
                 switch try LeaseChange(decoding: data, version: version) {
                 case .grant: return true

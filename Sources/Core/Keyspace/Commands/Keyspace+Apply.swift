@@ -86,6 +86,10 @@ extension Keyspace {
             contents.settings = try Self.read(entry) { entry throws(Command.Failure) in try StoreSettings(decoding: entry.data) }
             contents.enter(entry)
             outcome = Outcome(revision: contents.revision, result: .none)
+        case .prefixQuota:
+            let quota = try Self.read(entry) { entry throws(Command.Failure) in try PrefixQuota(decoding: entry.data) }
+            contents.enter(entry)
+            outcome = contents.apply(quota)
         case .compaction:
             let revision = try Self.read(entry) { entry throws(Command.Failure) in try Compaction.decode(entry.data) }
             contents.enter(entry)
@@ -147,6 +151,7 @@ extension KeyspaceContents {
     fileprivate mutating func applyPlainSet(_ entry: Entry, wantsResult: Bool) -> Outcome? {
         entry.data.withUnsafeBytes { bytes in
             guard let set = PlainSet(bytes, version: entry.version) else { return nil }
+            guard quotas.isEmpty || quotas.scopes(of: entry.data[set.key]).isEmpty else { return nil }
             if let condition = set.condition, !holds(entry.data[condition], for: entry.data[set.key]) { return nil }
             enter(entry)
             revision += 1
@@ -163,7 +168,7 @@ extension KeyspaceContents {
         }
     }
 
-    private func holds(_ condition: Bytes, for key: Bytes) -> Bool {
+    func holds(_ condition: Bytes, for key: Bytes) -> Bool {
         var fields = FieldReader(condition)
         do throws(Command.Failure) {
             return try Condition(from: &fields).holds(for: map.record(for: key))

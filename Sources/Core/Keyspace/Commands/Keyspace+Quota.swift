@@ -40,8 +40,9 @@ extension KeyspaceContents {
     var usedBytes: Int { map.bytes + leases.map.bytes + leases.attached.bytes }
     var isFull: Bool { settings.quota > 0 && usedBytes >= settings.quota }
 
-    /// Fails a command that grew a store that was already full. `changes` are in the map, and not yet in the lease table.
-    func checkGrowth(from before: Int, by changes: [Change]) throws(OperationFailure) {
+    /// Fails a command that grew a full store or prefix. `changes` are in the map, and not yet in the lease table.
+    mutating func checkGrowth(from before: Int, by changes: [Change]) throws(OperationFailure) {
+        if !quotas.isEmpty { try checkPrefixQuotas(after: changes) }
         guard settings.quota > 0, before >= settings.quota else { return }
         var after = usedBytes
         changes.forEachKey { change in
@@ -75,4 +76,7 @@ extension Failure {
 
 extension Outcome {
     public var isOutOfSpace: Bool { if case .failed(let failure) = result { failure.reason == .noSpace } else { false } }
+    public var isOverPrefixQuota: Bool {
+        if case .failed(let failure) = result, case .overPrefixQuota = failure.reason { true } else { false }
+    }
 }

@@ -208,6 +208,8 @@ extension OperationFailure {
         static let auth: UInt8 = 33
         static let overAllowance: UInt8 = 34
         static let noSpace: UInt8 = 35
+        static let overPrefixQuota: UInt8 = 36
+        static let tooManyQuotas: UInt8 = 37
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -250,6 +252,12 @@ extension OperationFailure {
             writer.writeCounted(key)
         case .noSpace:
             writer.write(Code.noSpace)
+        case .overPrefixQuota(let excess):
+            writer.write(Code.overPrefixQuota)
+            writer.writeCounted(excess.prefix)
+            for number in [excess.limit, excess.isOfKeys ? 1 : 0] { writer.writeVarint(number) }
+        case .tooManyQuotas:
+            writer.write(Code.tooManyQuotas)
         case .mirrors:
             writer.write(Code.mirrors)
         case .auth(let refusal):
@@ -297,6 +305,11 @@ extension OperationFailure {
             reason = .keyMissing(try fields.counted())
         case Code.noSpace:
             reason = .noSpace
+        case Code.overPrefixQuota:
+            reason = .overPrefixQuota(
+                QuotaExcess(prefix: try fields.counted(), limit: try fields.number(), isOfKeys: try fields.number() != 0))
+        case Code.tooManyQuotas:
+            reason = .tooManyQuotas
         case Code.mirrors:
             reason = .mirrors
         case Code.auth:

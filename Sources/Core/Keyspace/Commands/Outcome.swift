@@ -118,6 +118,9 @@ public struct OperationFailure: Error, Hashable, Sendable {
         case mirrors
         /// The store is at its quota, and the command would grow it.
         case noSpace
+        indirect case overPrefixQuota(QuotaExcess)
+        /// The store has `PrefixQuota.mostRules` rules already.
+        case tooManyQuotas
         case auth(AuthRefusal)
         /// The entry would cost at least so much, which is more than its `Allowance`. The member that was asked proposes it again.
         case overAllowance(needed: UInt64)
@@ -182,6 +185,9 @@ public struct OperationFailure: Error, Hashable, Sendable {
             return Failure(.alreadyExists, "lease \(id) already exists: choose another id, or omit it")
         case .noSpace:
             return .noSpace
+        case .overPrefixQuota(let excess): return excess.failure
+        case .tooManyQuotas:
+            return Failure(.resourceExhausted, "the store has its limit of \(PrefixQuota.mostRules) quotas: remove one, or use --each")
         case .auth(let refusal):
             return refusal.failure
         case .overAllowance:

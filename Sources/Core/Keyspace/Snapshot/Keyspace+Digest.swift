@@ -50,6 +50,7 @@ extension Keyspace {
         for place in digestedChanges.indices {
             let record = contents.map.record(for: digestedChanges[place].key)
             (digestedChanges[place].now, digestedChanges[place].lease) = (record?.digest ?? 0, record?.lease ?? 0)
+            digestedChanges[place].size = KeySize(record)
             changed ^= digestedChanges[place].before ^ digestedChanges[place].now
         }
         digested? ^= changed
@@ -96,6 +97,8 @@ package struct DigestedChange: Sendable {
     package var leaseBefore: UInt64
     package var now: UInt64
     package var lease: UInt64
+    /// Of the key and its value now.
+    package var size = KeySize()
 
     package init(key: Bytes, before: UInt64, leaseBefore: UInt64, now: UInt64 = 0, lease: UInt64 = 0) {
         (self.key, self.before, self.leaseBefore, self.now, self.lease) = (key, before, leaseBefore, now, lease)

@@ -95,7 +95,8 @@ extension Keyspace {
 
     public mutating func restore(_ auth: AuthTable) { contents.auth = auth }
 
-    public mutating func restoreHistoryLimits(from head: SnapshotHead) {
+    public mutating func restoreLimits(from head: SnapshotHead) {
+        contents.quotas = head.quotas
         guard let past = head.past else { return }
         var history = History(past, head.featureLevel)
         history.raise(to: .newest, at: revision)

@@ -73,6 +73,7 @@ public struct SnapshotDecoder: ~Copyable {
         keyspace.contents.timeMs = head.timeMs
         keyspace.contents.featureLevel = head.featureLevel
         keyspace.contents.settings = head.settings
+        keyspace.contents.quotas = head.quotas
         keyspace.contents.isMirror = head.isMirror
         keyspace.contents.sessions = SessionTable(
             sessions, limits: head.limits, level: head.featureLevel, firstID: head.firstSessionID)

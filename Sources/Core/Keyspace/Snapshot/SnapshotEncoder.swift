@@ -76,6 +76,7 @@ public struct SnapshotEncoder: Sendable {
         var head = SnapshotHead(
             frozen.contents, term: term, configurationIndex: configurationIndex, configuration: configuration)
         if sabotage == .olderRevisionInSnapshot { head.revision -= min(head.revision, 1) }
+        if sabotage == .quotasNotInSnapshot { head.quotas = QuotaTable() }
         head.succession = succession
         self.head = head
     }

@@ -26,6 +26,7 @@ public struct SnapshotHead: Sendable, Equatable {
     /// Nil in a backup, and below `FeatureLevel.successions`.
     public internal(set) var succession: Succession?
     var settings = StoreSettings()
+    var quotas = QuotaTable()
 
     struct Past: Sendable, Equatable {
         var compacted: UInt64
@@ -51,6 +52,7 @@ public struct SnapshotHead: Sendable, Equatable {
         if featureLevel < .quotas { past.update { $0.knowsCompacted = false } }
         isMirror = contents.isMirror
         settings = contents.settings
+        quotas = contents.quotas
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -70,11 +72,12 @@ public struct SnapshotHead: Sendable, Equatable {
             writer.writeVarint(succession == nil ? 0 : 1)
         }
         if let succession { writer.writeCounted(succession.encode()) }
+        if format > 6 { quotas.encode(into: &writer) }
     }
 
     /// Members of the version before read what is said as they say it; so a lower level has the format that it always had.
     var format: Int {
-        if featureLevel >= .quotas { return 6 }
+        if featureLevel >= .quotas { return quotas.isEmpty ? 6 : 7 }
         return succession != nil && past != nil ? 5 : isMirror ? 4 : past != nil ? 3 : featureLevel > .first ? 2 : 1
     }
 
@@ -114,6 +117,7 @@ public struct SnapshotHead: Sendable, Equatable {
             let bytes = try fields.counted()
             do { succession = try Succession(decoding: bytes) } catch { throw .malformed(error) }
         }
+        if format > 6 { quotas = try QuotaTable(from: &fields) }
         // Revisions go on from here, and after a restore far behind it.
         guard configurationIndex <= index, index <= Index.last, revision < 1 << 62 else { throw .tooLong(at: fields.offset) }
     }
@@ -143,7 +147,7 @@ public enum SnapshotFault: Error, Sendable, Equatable, CustomStringConvertible {
 /// | offset | bytes | |
 /// | --- | --- | --- |
 /// | 0 | 4 | `SWsk` |
-/// | 4 | 2 | format: 1; 2 when the head ends with a feature level; 3 when there is a history; 4 when the store follows an etcd, too; 5 when the head ends with a flag for that, and a succession; 6 when it has the store's settings |
+/// | 4 | 2 | format: 1; 2 when the head ends with a feature level; 3 when there is a history; 4 when the store follows an etcd, too; 5 when the head ends with a flag for that, and a succession; 6 when it has the store's settings; 7 when it has quotas of prefixes |
 /// | 6 | 1 | kind: 1 head, 2 sessions, 7 users, 6 leases, 3 keys, 5 history, 4 end |
 /// | 7 | 1 | 1 when the chunk's only record goes on in the next chunk, else 0 |
 /// | 8 | 4 | bytes of payload behind the head |
@@ -153,7 +157,7 @@ public enum SnapshotFault: Error, Sendable, Equatable, CustomStringConvertible {
 /// sessions and leases in order of their ids, keys in byte order, changes in order, and one end, which counts sessions and keys. A snapshot of the same state has
 /// the same bytes on every member.
 public enum SnapshotFormat {
-    public static let version = 6
+    public static let version = 7
     public static let chunkHeadBytes = 16
     /// The payload of the chunks that members write. A chunk is the unit of repair, so it is as small as a disk's block. Members compare
     /// their snapshots: another size needs another `Entry.snapshotMarkVersion`.

@@ -8,7 +8,6 @@ struct MapBuilder {
     private var open = Records()
     /// Of the last leaf that was closed.
     private var last: Record?
-    private var bytes = 0
 
     /// How full a node is made: what is inserted later finds some room. (An array of 55 records just fits a block of 1,792 bytes, one
     /// of 56 gets 2,048.)
@@ -22,7 +21,6 @@ struct MapBuilder {
             if let last { separators.append(Node.separator(last, record)) }
         }
         open.append(record)
-        bytes += record.quotaBytes
     }
 
     private mutating func close() {
@@ -52,7 +50,7 @@ struct MapBuilder {
             nodes = parents
             between = higher
         }
-        return OrderedMap(root: nodes[0], bytes: bytes)
+        return OrderedMap(root: nodes[0])
     }
 
     /// How many of the children that are left the next branch gets: none may have fewer than `Node.least`.

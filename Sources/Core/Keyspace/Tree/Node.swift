@@ -22,6 +22,8 @@ final class Node: @unchecked Sendable {
     @exclusivity(unchecked) var children: [Node] = []
     /// How many records stand under a branch.
     @exclusivity(unchecked) private var recordsBelow = 0
+    /// The bytes of all keys and values in or under this node.
+    @exclusivity(unchecked) var cellBytes = 0
 
     /// The most records of a leaf and children of a branch.
     static let capacity = 64
@@ -36,6 +38,7 @@ final class Node: @unchecked Sendable {
     /// A leaf; the records ascend.
     init(records: Records) {
         self.records = records
+        recount()
         reindex()
     }
 
@@ -71,6 +74,7 @@ final class Node: @unchecked Sendable {
         separators = other.separators
         children = other.children
         recordsBelow = other.recordsBelow
+        cellBytes = other.cellBytes
     }
 
     var isLeaf: Bool { children.isEmpty }
@@ -84,7 +88,10 @@ final class Node: @unchecked Sendable {
     /// Some were added to a branch's leaves, or taken from them.
     func noteRecords(_ difference: Int) { if !isLeaf { recordsBelow += difference } }
 
-    private func recount() { recordsBelow = children.reduce(0) { $0 + $1.recordCount } }
+    private func recount() {
+        recordsBelow = children.reduce(0) { $0 + $1.recordCount }
+        cellBytes = isLeaf ? records.cellBytes(in: records.indices) : children.reduce(0) { $0 + $1.cellBytes }
+    }
 
     /// The first eight bytes behind the first `skip`, so that numbers stand in the order of the bytes; zeros stand
     /// for bytes that are missing.
@@ -240,11 +247,12 @@ extension Node {
         }
     }
 
-    /// A branch has a record more, under the child that it gives back; nil for a leaf.
+    /// Counts a change of `key`. Returns the child that holds it; nil for a leaf.
     @inline(__always)
-    func countInsertion(_ key: UnsafeRawBufferPointer) -> Unmanaged<Node>? {
+    func countChange(of key: UnsafeRawBufferPointer, by growth: KeySize) -> Unmanaged<Node>? {
+        cellBytes += growth.bytes
         if isLeaf { return nil }
-        recordsBelow += 1
+        recordsBelow += growth.keys
         return Unmanaged.passUnretained(children[child(for: key)])
     }
 
@@ -297,6 +305,7 @@ extension Node {
 
     func removeRecord(at: Int) -> Record {
         heads.remove(at: at)
+        cellBytes -= records.cellBytes(in: at..<at + 1)
         return records.remove(at: at)
     }
 
@@ -329,9 +338,9 @@ extension Node {
             right.separators = separators.cut(at: middle, leftSpare: leftSpare, rightSpare: Self.growth)
             separator = separators.removeLast()
             right.children = children.cut(at: middle, leftSpare: leftSpare, rightSpare: Self.growth)
-            right.recount()
-            recount()
         }
+        right.recount()
+        recount()
         right.reindex()
         reindex()
         return Split(separator: separator, right: right)
@@ -363,6 +372,7 @@ extension Node {
             children.append(contentsOf: right.children)
             recordsBelow += right.recordsBelow
         }
+        cellBytes += right.cellBytes
         reindex()
     }
 }

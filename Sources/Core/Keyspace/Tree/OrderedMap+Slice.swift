@@ -3,9 +3,9 @@ import Base
 extension OrderedMap {
     /// A map of only the records from `start` on and before `end` (nil: to the last). It shares the nodes that are wholly inside. O(log n).
     ///
-    /// Only for reading: the nodes at its edges may hold fewer than `Node.least`, its leaves differ in depth, and its `bytes` are 0.
+    /// Only for reading: the nodes at its edges may hold fewer than `Node.least`, and its leaves differ in depth.
     func slice(from start: Bytes, before end: Bytes?) -> OrderedMap {
-        end.map({ start < $0 }) ?? true ? OrderedMap(root: root.slice(from: start, before: end), bytes: 0) : OrderedMap()
+        end.map({ start < $0 }) ?? true ? OrderedMap(root: root.slice(from: start, before: end)) : OrderedMap()
     }
 }
 

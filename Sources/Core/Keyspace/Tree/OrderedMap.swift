@@ -8,7 +8,7 @@ import Base
 struct OrderedMap: Sendable {
     private(set) var root = Node()
     /// What the records count against the quota.
-    private(set) var bytes = 0
+    var bytes: Int { root.cellBytes + count * StoreSpace.bytesPerRecord }
     /// Where the last `update` found or put its key.
     private(set) var lastRoute = Route()
 
@@ -27,7 +27,7 @@ struct OrderedMap: Sendable {
     init() {}
 
     /// A tree whose invariants the caller vouches for.
-    init(root: Node, bytes: Int) { (self.root, self.bytes) = (root, bytes) }
+    init(root: Node) { self.root = root }
 
     var count: Int { root.recordCount }
 
@@ -59,20 +59,15 @@ struct OrderedMap: Sendable {
     mutating func update<E: Error>(
         _ key: Bytes, _ make: (Record?) throws(E) -> Record
     ) throws(E) -> Record? {
-        var (added, route) = (0, Route())
-        let (old, split) = try Self.update(&root, key, &route) { (old) throws(E) in
-            let record = try make(old)
-            added = record.quotaBytes
-            return record
-        }
+        var (growth, route) = (0, Route())
+        let (old, split) = try Self.update(&root, key, &route, &growth, make)
         lastRoute = route
-        bytes += added - (old?.quotaBytes ?? 0)
         if let split { root = Node(separator: split.separator, root, split.right) }
         return old
     }
 
     private static func update<E: Error>(
-        _ node: inout Node, _ key: Bytes, _ route: inout Route, _ make: (Record?) throws(E) -> Record
+        _ node: inout Node, _ key: Bytes, _ route: inout Route, _ growth: inout Int, _ make: (Record?) throws(E) -> Record
     ) throws(E) -> (old: Record?, split: Node.Split?) {
         own(&node)
         if node.isLeaf {
@@ -80,15 +75,21 @@ struct OrderedMap: Sendable {
             route.prepend(at)
             if found {
                 let old = node.records[at]
-                node.records[at] = try make(old)
+                let record = try make(old)
+                growth = record.cell.count - old.cell.count
+                node.cellBytes += growth
+                node.records[at] = record
                 return (old, nil)
             }
             let record = try make(nil)
+            growth = record.cell.count
+            node.cellBytes += growth
             key.withUnsafeBytes { node.insert(record, $0, at: at) }
             return (nil, node.splitIfOver(insertedAt: at))
         }
         let at = node.child(for: key)
-        let (old, split) = try update(&node.children[at], key, &route, make)
+        let (old, split) = try update(&node.children[at], key, &route, &growth, make)
+        node.cellBytes += growth
         route.prepend(at)
         if old == nil { node.noteRecords(1) }
         guard let split else { return (old, nil) }
@@ -96,9 +97,9 @@ struct OrderedMap: Sendable {
         return (old, node.splitIfOver(insertedAt: at + 1))
     }
 
-    /// Puts data under a key, over what stood there. The way down is gone once and counts no reference, and the memory
-    /// of an old value takes the new one when it can; only where a leaf is full, so that nodes above it may have to
-    /// split, is the way gone again. What stood there goes into the history. Gives back the lease that the key was attached to, or 0.
+    /// Puts data under a key, over what stood there. The way down counts no reference, and the memory
+    /// of an old value takes the new one when it can; only where the size changes, or a leaf is full,
+    /// is the way gone again. What stood there goes into the history. Gives back the lease that the key was attached to, or 0.
     @discardableResult
     mutating func set(
         _ key: UnsafeRawBufferPointer, _ data: UnsafeRawBufferPointer, revision: UInt64, timeMs: UInt64 = 0,
@@ -113,11 +114,10 @@ struct OrderedMap: Sendable {
         }
         switch put {
         case .replaced(let lease, let oldSize):
-            bytes += data.count - oldSize
+            if data.count != oldSize { countChange(of: key, by: KeySize(bytes: data.count - oldSize)) }
             return lease
         case .inserted:
-            bytes += key.count + data.count + StoreSpace.bytesPerRecord
-            countInsertion(key)
+            countChange(of: key, by: KeySize(keys: 1, bytes: key.count + data.count))
         case .full:
             let last = history.isOn ? history.add(key, nil, revision: revision, timeMs: timeMs) : 0
             update(Bytes(copying: key)) { _ in Record(key: key, data: data, revision: revision, last: last) }
@@ -158,11 +158,11 @@ struct OrderedMap: Sendable {
         return follow(&root) || edit(key, &context, change)
     }
 
-    /// A key was put into a leaf that had room: the branches above it have a record more.
-    private func countInsertion(_ key: UnsafeRawBufferPointer) {
+    /// Updates the sums from the root down to the leaf into which a key was put.
+    private func countChange(of key: UnsafeRawBufferPointer, by growth: KeySize) {
         var node = Unmanaged.passUnretained(root)
         withExtendedLifetime(root) {
-            while let child = node._withUnsafeGuaranteedRef({ $0.countInsertion(key) }) { node = child }
+            while let child = node._withUnsafeGuaranteedRef({ $0.countChange(of: key, by: growth) }) { node = child }
         }
     }
 
@@ -170,7 +170,6 @@ struct OrderedMap: Sendable {
     @discardableResult
     mutating func remove(_ key: Bytes) -> Record? {
         guard let old = Self.remove(&root, key) else { return nil }
-        bytes -= old.quotaBytes
         // Only here does the tree grow lower.
         while root.children.count == 1 { root = root.children[0] }
         return old
@@ -210,6 +209,7 @@ struct OrderedMap: Sendable {
         let at = node.child(for: key)
         guard let old = remove(&node.children[at], key) else { return nil }
         node.noteRecords(-1)
+        node.cellBytes -= old.cell.count
         if node.children[at].count < Node.least { node.mend(at) }
         return old
     }

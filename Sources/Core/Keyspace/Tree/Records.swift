@@ -26,6 +26,10 @@ struct Records: RandomAccessCollection, Sendable {
         }
     }
 
+    func cellBytes(in places: Range<Int>) -> Int {
+        holdings.withUnsafeBufferPointer { holdings in places.reduce(0) { $0 + holdings[$1].cell.count } }
+    }
+
     func lineage(_ at: Int) -> Lineage { lineages.isEmpty ? .new(holdings[at].modified) : lineages[at] }
 
     private mutating func keep(_ lineage: Lineage, modified: UInt64, _ at: Int) {

@@ -153,6 +153,7 @@ struct Intake: ~Copyable {
     private mutating func startWaiting(in lane: Lane, _ replica: borrowing Replica) {
         for _ in 0..<Self.mostStartsPerTurn {
             guard let ticket = scheduler.next(in: lane, now: now), let job = jobs[ticket.id] else { return }
+            job.queued = job.queued + (now - ticket.since)
             guard now < deadline(of: job) else {
                 failed.append((job, leaderlessSince != nil && job.request.needsLeader ? .noLeader : .tooManyWaiting))
                 continue
@@ -191,6 +192,7 @@ struct Intake: ~Copyable {
         for lane in Lane.onLoop {
             for _ in 0..<Self.mostStartsPerTurn {
                 guard let ticket = scheduler.next(in: lane, now: now), let job = jobs[ticket.id] else { break }
+                job.queued = job.queued + (now - ticket.since)
                 guard now < job.request.deadline, let request = job.postponed.take()?.request else {
                     failed.append((job, .tooManyWaiting))
                     continue
@@ -248,6 +250,7 @@ struct Intake: ~Copyable {
         for place in answers.indices {
             if let job = jobs.removeValue(forKey: answers[place].id) {
                 release(job)
+                answers[place].queued = job.queued
                 if job.write != nil {
                     guard let result = job.write?.answer(after: answers[place].result, at: level) else {
                         jobs[job.request.id] = job

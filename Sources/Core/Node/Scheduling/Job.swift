@@ -14,6 +14,8 @@ final class Job {
     /// Released when the request is answered; for a slot, when its work has ended.
     var held: (lane: Lane, cost: Int)?
     var isCancelled = false
+    /// Its time in all lanes so far.
+    var queued = Interval.zero
     /// The replica has handed it back until a turn has time for it. A write then carries its allowance already.
     var postponed: Postponed?
 

@@ -81,6 +81,9 @@ struct Applier: ~Copyable {
             return nil
         }
         do {
+            if core.limits.sabotage == .quotaOnlyBeforeLog, entry.kind == .command {
+                return try core.keyspace.applyWithoutQuotas(entry, wantsResult: wantsResult)
+            }
             return if core.limits.sabotage == nil { try core.keyspace.apply(entry, wantsResult: wantsResult) } else {
                 try core.keyspace.apply(misread(entry, room, core), wantsResult: wantsResult)
             }

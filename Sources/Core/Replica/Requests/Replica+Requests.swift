@@ -74,6 +74,7 @@ extension Replica {
                 case .leases: .leasesUnknown
                 case .users: .usersUnknown
                 case .quotas: .needsFinalizing("this request")
+                case .prefixQuotas: .needsFinalizing("a quota for a prefix")
                 default: .rangesUnknown
                 }
             return core.answer(request.id, size: request.size, .failed(failure), into: &effects)

@@ -136,6 +136,11 @@ extension Request.Body {
         .propose(Proposal(kind: .mirror, version: batch.version, data: batch.encode()), isForwarded: false)
     }
 
+    /// Answered with an outcome without a result.
+    public static func setQuota(_ quota: PrefixQuota) -> Request.Body {
+        .propose(Proposal(kind: .prefixQuota, data: quota.encode()), isForwarded: false)
+    }
+
     /// Changes how much of the past is kept; answered as `compact` is.
     public static func setHistory(_ change: HistoryChange) -> Request.Body {
         .propose(Proposal(kind: .historyLimits, data: change.encode()), isForwarded: false)
@@ -164,6 +169,8 @@ public struct Answer: Sendable {
     public var result: Result
     /// Of a local read.
     public var age: LocalAge?
+    /// How long the request waited in this member's scheduler.
+    public var queued = Interval.zero
 
     public enum Result: Sendable {
         case outcome(Outcome)

@@ -24,6 +24,10 @@ extension Writes {
                     return Failure(.invalidArgument, "a session's sequence numbers begin at 1")
                 }
                 return try core.keyspace.refusal(encoded: proposal.data, version: proposal.version, limits: core.limits.keyspace)
+                    ?? quotaRefusal(of: proposal, core)
+            case .prefixQuota:
+                _ = try PrefixQuota(decoding: proposal.data)
+                return nil
             case .openSession:
                 _ = try SessionLimits(decoding: proposal.data, version: proposal.version)
                 return nil
@@ -56,5 +60,11 @@ extension Writes {
         } catch {
             return Failure(.invalidArgument, "the command cannot be read: \(error)")
         }
+    }
+
+    /// A new leader may not have applied a deletion that was acknowledged. It leaves the decision to the entry.
+    private func quotaRefusal(of proposal: Proposal, _ core: borrowing ReplicaCore) -> Failure? {
+        guard let refusal = core.keyspace.quotaRefusal(ofEncoded: proposal.data, version: proposal.version) else { return nil }
+        return core.raft.term(at: core.keyspace.appliedIndex) == core.raft.term ? refusal : nil
     }
 }

@@ -58,7 +58,7 @@ extension NativeBucket {
         try file.forEach(in: name) { (key, value) throws(EtcdFileError) in
             var reader = ByteReader(value)
             switch try kind(of: key, file) {
-            case .origin: keyspace.restoreHistoryLimits(from: try decodeOrigin(value, file).content)
+            case .origin: keyspace.restoreLimits(from: try decodeOrigin(value, file).content)
             case .users:
                 guard let saved = try? AuthTable(decoding: value) else { throw damaged(file) }
                 warnings += try restore(saved, file, &keyspace)

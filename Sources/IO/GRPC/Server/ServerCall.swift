@@ -15,6 +15,8 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     /// Who calls, where there is a gate; and what the gate wants to find again. Both stay when the call is closed.
     public var caller = Caller.anonymous
     public var context: AnyObject?
+    /// Stays with this object from one call to the next, so that the handler need not allocate it for each.
+    public var companion: AnyObject?
     /// The connection's flow; the gate may replace its tenant. It stays when the call is closed.
     public var flow = Flow.member
     /// Streams: each request message in turn, lent for the time of the call. Set it before the handler returns.

@@ -20,7 +20,7 @@ public enum Clearance: UInt8, Sendable {
     case administer
     /// `Right.inspect`.
     case backup
-    /// `Right.inspect` for the page, which asks again and again: one line a minute in the audit trail.
+    /// `Right.inspect` for the page and `top`, which ask again and again: one line a minute in the audit trail.
     case polledLog
     /// `Right.root`.
     case root
@@ -71,8 +71,9 @@ extension Clearance {
         ],
         "swiftwater.v1.Lease": [.user: ["KeepAlive"], .data: ["Grant", "Revoke", "TimeToLive", "List"]],
         "swiftwater.v1.Cluster": [
-            .user: ["Status", "OpenSession", "RevisionAt"], .backup: ["Backup", "RequestLog"],
-            .administer: ["AddServer", "RemoveServer", "TransferLeadership", "SetHistory", "FinalizeUpgrade"],
+            .user: ["Status", "OpenSession", "RevisionAt"], .backup: ["Backup", "RequestLog"], .polledLog: ["Top"],
+            .data: ["Usage", "ListQuotas"],
+            .administer: ["AddServer", "RemoveServer", "TransferLeadership", "SetHistory", "FinalizeUpgrade", "SetQuota"],
         ],
         "swiftwater.v1.Auth": [.signIn: ["SignIn", "SignOut"], .user: ["DescribeAuth"], .root: ["ChangeAuth"]],
         "swiftwater.v1.Mirror": [.data: ["Follow"]],

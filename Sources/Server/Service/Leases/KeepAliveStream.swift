@@ -1,6 +1,7 @@
 import Base
 import DequeModule
 import Keyspace
+import Wire
 
 /// A client that keeps leases alive. One HTTP/2 window holds 150,000 keep-alives, so the stream submits only a few at a time.
 final class KeepAliveStream {
@@ -29,6 +30,7 @@ final class KeepAliveStream {
     }
 
     func take(_ lease: UInt64) {
+        call.store.load.count(1, as: .requests, for: call.record)
         unasked.append(lease)
         call.exchange.countUnsent(Self.unaskedBytes)
         advance()

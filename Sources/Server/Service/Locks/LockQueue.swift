@@ -51,7 +51,7 @@ final class LockQueue: WatchListener {
     func awaitChanges(of request: WatchRequest, after revision: UInt64, then: @escaping ([KeyChange]) -> Void) {
         guard !call.isClosed, !call.store.isStopping else { return call.fail(.stopping) }
         do {
-            let wait = ChangeWait(try call.store.watches.add(self, to: request.keys, for: call.flow), request, by: user, client: call.flow)
+            let wait = ChangeWait(try call.store.watches.add(self, to: request.keys, for: call), request, by: user, client: call.flow)
             watch = (wait, then)
             call.store.watches.tell(wait.begin(after: revision))
         } catch {

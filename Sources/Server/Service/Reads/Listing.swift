@@ -79,6 +79,7 @@ public final class Listing {
         case nil: return
         }
         guard slice.isLast || !slice.isEmpty || slice.isFirst && content != .count else { return }
+        call.record.note(slice)
         each(slice)
         (slice.names, slice.entries, slice.isFirst) = ([], [], false)
     }

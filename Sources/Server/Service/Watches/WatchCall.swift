@@ -16,7 +16,8 @@ extension Store {
         guard !isStopping else { return call.fail(.stopping) }
         call.visit?.note("watch \(request.keys.brief)")
         let listener = WatchCall(call, request, send)
-        do { listener.feed.id = try watches.add(listener, to: request.keys, for: call.flow) } catch { return call.fail(error) }
+        call.record.isStream = true
+        do { listener.feed.id = try watches.add(listener, to: request.keys, for: call) } catch { return call.fail(error) }
         call.exchange.countAsIdle()
         call.countAsLongLived()
         call.exchange.onWritable = { [watches, id = listener.feed.id] in watches.tell(.ready(id)) }

@@ -4,6 +4,7 @@ import Keyspace
 import Node
 import Replica
 import Watch
+import Wire
 
 /// Receives the news of one watch.
 public protocol WatchListener: AnyObject {
@@ -33,7 +34,8 @@ public final class SharedNews {
 public final class Watches {
     private struct Watch {
         let listener: any WatchListener
-        let flow: Flow
+        let call: Call
+        let prefix: LoadName
         let keyBytes: Int
     }
 
@@ -42,29 +44,33 @@ public final class Watches {
 
     private let engine: Engine
     private let ledger: Ledger
+    private let load: LoadMeter
     private var watches = Slots<Watch>()
     /// Bytes that listeners have copied for single watchers in this turn.
     public var bytesCopied = 0
     /// Runs before all watches are ended, for an API whose streams carry many.
     public var onEndAll: () -> Void = {}
 
-    init(_ engine: Engine, _ ledger: Ledger) { (self.engine, self.ledger) = (engine, ledger) }
+    init(_ engine: Engine, _ ledger: Ledger, _ load: LoadMeter) { (self.engine, self.ledger, self.load) = (engine, ledger, load) }
 
     /// Takes a place, which `remove` gives back. The listener hears nothing until its watch begins.
-    public func add(_ listener: any WatchListener, to keys: KeyRange, for flow: Flow) throws(Failure) -> WatchID {
+    public func add(_ listener: any WatchListener, to keys: KeyRange, for call: Call) throws(Failure) -> WatchID {
+        let (flow, prefix) = (call.flow, LoadPrefix.name(of: keys))
+        call.record.isUntimed = true
+        if call.record.isStream { load.count(1, as: .requests, for: call.record, under: prefix) }
         let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
         guard ledger.take(.watchers, for: flow) else { throw ledger.refusal(.watchers) }
         guard size < Self.longKeys || ledger.take(.watchedBytes, size, for: flow) else {
             ledger.release(.watchers, for: flow)
             throw ledger.refusal(.watchedBytes)
         }
-        return WatchID(watches.add(Watch(listener: listener, flow: flow, keyBytes: size < Self.longKeys ? 0 : size)))
+        return WatchID(watches.add(Watch(listener: listener, call: call, prefix: prefix, keyBytes: size < Self.longKeys ? 0 : size)))
     }
 
     public func remove(_ id: WatchID) {
         guard let watch = watches.take(id.rawValue) else { return }
-        ledger.release(.watchers, for: watch.flow)
-        if watch.keyBytes > 0 { ledger.release(.watchedBytes, watch.keyBytes, for: watch.flow) }
+        ledger.release(.watchers, for: watch.call.flow)
+        if watch.keyBytes > 0 { ledger.release(.watchedBytes, watch.keyBytes, for: watch.call.flow) }
         tell(.end(id))
     }
 
@@ -82,11 +88,18 @@ public final class Watches {
 
     public func hasOutgrown(_ reader: RevisionReader) -> Bool { engine.node.replica.hasOutgrown(reader) }
 
+    /// For the parts of a large revision, which a stream reads itself.
+    public func noteSent(_ bytes: Int, on call: Call) { load.count(bytes, as: .watchBytes, for: call.record) }
+
     func deliver(_ news: [WatchNews]) {
         bytesCopied = 0
         for news in news {
-            let shared = SharedNews(news)
-            for id in news.watchers { watches[id.rawValue]?.listener.hear(shared) }
+            let (shared, bytes) = (SharedNews(news), news.changeBytes)
+            for id in news.watchers {
+                guard let watch = watches[id.rawValue] else { continue }
+                if bytes > 0 { load.count(bytes, as: .watchBytes, for: watch.call.record, under: watch.prefix) }
+                watch.listener.hear(shared)
+            }
         }
     }
 

@@ -72,7 +72,9 @@ extension Program {
             guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN is not a valid token") }
             return token.isEmpty ? nil : token
         }
-        return connection.certificate == nil ? TokenFile(self).token(for: try endpoints(connection)) : nil
+        guard connection.certificate == nil else { return nil }
+        if let saved = TokenFile(self).token(for: try endpoints(connection)) { return saved }
+        return environment("SWIFTWATER_CERT") == nil ? try etcdctl.token(for: connection) : nil
     }
 
     /// Obeys `--user NAME[:PASSWORD]`. Gives what to print when that fails.
@@ -82,6 +84,7 @@ extension Program {
     }
 
     fileprivate func signIn(_ name: String, _ password: String, _ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
+        connection.user = connection.user ?? name
         let answer = try ask(connection) { client throws(ClientError) in
             Printed(output: Array(try await client.signIn(user: name, password: password).utf8))
         }

@@ -17,6 +17,7 @@ struct CommandReference: Sendable {
         case message
         case action
         case upgradeStep = "subcommand"
+        case quotaAction = "quota subcommand"
         case lease = "TTL or lease ID"
         case lock = "lock's name"
         case member = "member's name"
@@ -254,6 +255,7 @@ extension CommandReference {
         CommandReference(
             name: "transfer-leadership", chapter: .cluster, synopsis: ["NAME"], summary: "transfer leadership to NAME",
             arguments: [.member]),
+        QuotaOrder.reference,
         CommandReference(
             name: "upgrade", chapter: .cluster, synopsis: ["finalize"], summary: "permanently enable the new version's features",
             details: [
@@ -299,6 +301,10 @@ extension CommandReference {
         CommandReference(
             name: "etcd-snapshot", chapter: .tools, synopsis: ["SOURCE FILE"],
             summary: "write an etcd snapshot from a data directory, a backup or an archive"),
+        CommandReference(name: "top", chapter: .tools, synopsis: ["[--once] …"], summary: "show the load by client, prefix and method"),
+        CommandReference(
+            name: "dashboard", chapter: .tools, synopsis: ["[--allow-writes] …"],
+            summary: "serve the dashboard locally, with your credentials"),
         CommandReference(
             name: "archive", chapter: .tools, synopsis: ["status|verify URL"],
             summary: "show or verify what can be restored from an archive"),
@@ -322,6 +328,9 @@ extension CommandReference {
         CommandReference(
             name: "help", chapter: .prompt, synopsis: ["[COMMAND]"], summary: "list commands, or describe one",
             arguments: [.command]),
+        CommandReference(
+            name: "connect", chapter: .prompt, synopsis: ["ADDRESS"], summary: "switch to another member (also change address)",
+            arguments: [.address]),
         CommandReference(
             name: "exit", aliases: ["quit"], chapter: .prompt, synopsis: [""], summary: "exit the prompt (also Ctrl-D)"),
     ]

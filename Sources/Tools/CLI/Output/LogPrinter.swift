@@ -55,6 +55,7 @@ struct LogPrinter: Sendable {
         case .mirror: "mirror"
         case .auth: "auth"
         case .settings: "settings"
+        case .prefixQuota: "quota"
         default: "kind \(kind.rawValue)"
         }
     }

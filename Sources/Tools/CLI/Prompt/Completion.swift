@@ -86,6 +86,7 @@ struct Completion: Equatable, Sendable {
         case .command: return commands(cursor.word, chapter: nil)
         case .subject: return Conditions.subjects.map { Bytes(utf8: $0) }
         case .upgradeStep: return ["finalize"]
+        case .quotaAction: return QuotaOrder.actions
         case .action: return LeaseOrder.actions.map { Bytes(utf8: $0) }
         case .relation, .value, .newName, .address, .revision, .lease, .lock: return []
         }

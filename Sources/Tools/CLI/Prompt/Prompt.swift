@@ -7,8 +7,18 @@ import Wire
 
 /// The conversation: a line, an answer, a line.
 struct Prompt: Sendable {
-    let client: Client
-    let runner: Runner
+    /// `connect` replaces it, also for the editor's completion.
+    private final class Current: Sendable {
+        let runner: Mutex<Runner>
+        init(_ runner: Runner) { self.runner = Mutex(runner) }
+    }
+
+    private let member: Current
+    var runner: Runner { member.runner.withLock { $0 } }
+    var client: Client { runner.client }
+    var connect: @Sendable (EndpointList) throws(UsageError) -> Client = { Client(endpoints: $0.endpoints) }
+    /// Shown if no member answers at the start.
+    var hint: String?
     let grammar = Grammar(.prompt)
     /// The command under way, for Ctrl-C.
     private static let current = Mutex<Task<Printed, Never>?>(nil)
@@ -16,8 +26,7 @@ struct Prompt: Sendable {
     init(
         client: Client, style: Style = .prompt, write: @escaping @Sendable ([UInt8]) -> Bool = writeAll
     ) {
-        self.client = client
-        runner = Runner(client: client, style: style, write: write)
+        member = Current(Runner(client: client, style: style, write: write))
     }
 
     /// Until Ctrl-D or `exit`. On a terminal it ends with 0; lines from a pipe end with the worst that happened.
@@ -65,7 +74,7 @@ struct Prompt: Sendable {
             let leader = status.leader.isEmpty ? "no leader at the moment" : "\(status.leader) leads"
             return Printed(line: "Swiftwater \(status.version): \(members), \(leader). Type help, or Ctrl-D to leave.")
         } catch {
-            return Printed(line: "No member is reachable: \(error)\nType help, or Ctrl-D to leave.")
+            return Printed(lines: ["No member is reachable: \(error)", hint, "Type help, or Ctrl-D to leave."].compactMap { $0 })
         }
     }
 
@@ -95,10 +104,36 @@ struct Prompt: Sendable {
                 switch understand(line) {
                 case .leave: return isTerminal ? .done : worst
                 case .show(let answer): printed = answer
+                case .connect(let list):
+                    printed = switchMember(to: list)
                 case .ask(let request): printed = StatusLine.during(request.activity) { interruptibly { await runner.run(request) } }
                 }
                 show(printed, line: isTerminal ? nil : reader.lineNumber)
                 worst = max(worst, printed.code)
+                // The rest of the script is meant for the other member.
+                if !isTerminal, printed.code != .done, Self.isConnect(line) { return worst }
+            }
+        }
+    }
+
+    private static func isConnect(_ line: [UInt8]) -> Bool {
+        Habits.translated(line.split(maxSplits: 2) { $0 <= 32 }.map { Bytes($0) }).first?.keyword == "connect"
+    }
+
+    /// Keeps the current member unless the other one answers.
+    private func switchMember(to list: EndpointList) -> Printed {
+        let (old, new): (Runner, Client)
+        do { (old, new) = (runner, try connect(list)) } catch { return Printed(errors: "\(error)\n", code: .usage) }
+        return interruptibly {
+            do throws(ClientError) {
+                let status = try await new.status()
+                member.runner.withLock { $0 = Runner(client: new, style: old.style, write: old.write) }
+                await old.client.close()
+                let fields = JSONText.of([("name", status.name), ("address", status.address)])
+                return Printed(line: old.style == .json ? fields.text : "connected to \(status.name) at \(status.address)")
+            } catch {
+                await new.close()
+                return old.printed(error)
             }
         }
     }
@@ -107,6 +142,7 @@ struct Prompt: Sendable {
     enum Step: Equatable {
         case show(Printed)
         case ask(Request)
+        case connect(EndpointList)
         case leave
     }
 
@@ -117,6 +153,8 @@ struct Prompt: Sendable {
                 return .show(Printed())
             case .exit:
                 return .leave
+            case .connect(let list):
+                return .connect(list)
             case .help(nil):
                 return .show(Printed(lines: Help(.prompt).overview))
             case .help(let name?):

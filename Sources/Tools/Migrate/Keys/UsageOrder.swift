@@ -21,6 +21,21 @@ struct UsageOrder: Equatable, Sendable {
 
 extension Runner {
     func usage(_ order: UsageOrder) async throws(ClientError) -> Printed {
+        let report: FolderReport
+        do { report = try await client.folders(under: order.prefix, limit: order.limit) } catch {
+            guard error.isUnimplemented else { throw error }
+            report = try await sumEntries(order)
+        }
+        // The sizes are still useful if these are denied or unavailable.
+        let status = try? await client.status()
+        let quotas = ((try? await client.quotas()) ?? []).filter {
+            $0.quota.prefix.hasPrefix(order.prefix) || order.prefix.hasPrefix($0.quota.prefix)
+        }
+        guard style != .json else { return Printed(line: report.json(status, quotas).text) }
+        return Printed(lines: report.lines(status) + (quotas.isEmpty ? [] : [""] + quotas.lines))
+    }
+
+    private func sumEntries(_ order: UsageOrder) async throws(ClientError) -> FolderReport {
         let state = Mutex(FolderSizes(prefix: order.prefix, limit: order.limit))
         let bar = ProgressBar()
         defer { bar.clear() }
@@ -31,37 +46,30 @@ extension Runner {
             }
             return true
         }
-        let sizes = state.withLock { $0 }
-        // The sizes are still useful if the status is denied or unavailable.
-        let status = try? await client.status()
-        return style == .json ? Printed(line: sizes.json(revision, status).text) : Printed(lines: sizes.lines(status))
+        return state.withLock { $0.finish(at: revision) }
     }
 }
 
-extension FolderSizes {
-    fileprivate func json(_ revision: UInt64, _ status: Wire.Status?) -> JSONText {
-        let entries = largest.map { row in
-            JSONText.of([("name", ResultPrinter.json(row.name)), ("folder", row.isFolder), ("keys", row.keys), ("bytes", row.bytes)])
-        }
-        return .of([
-            ("entries", entries), ("omitted", rowCount - entries.count), ("keys", total.keys), ("bytes", total.bytes),
-            ("revision", revision), ("store_bytes", status?.storeBytes), ("quota_bytes", status?.quotaBytes),
+extension FolderSize: JSONValue {
+    var json: JSONText { .of([("name", ResultPrinter.json(name)), ("folder", isFolder), ("keys", size.keys), ("bytes", size.bytes)]) }
+}
+
+extension FolderReport {
+    fileprivate func json(_ status: Wire.Status?, _ quotas: [QuotaUse]) -> JSONText {
+        .of([
+            ("entries", rows), ("omitted", rowCount - rows.count), ("keys", total.keys), ("bytes", total.bytes),
+            ("revision", revision), ("store_bytes", status?.storeBytes), ("quota_bytes", status?.quotaBytes), ("quotas", quotas),
         ])
     }
 
     fileprivate func lines(_ status: Wire.Status?) -> [String] {
         var table = TextTable([("SIZE", .right), ("KEYS", .right), ("NAME", .left)])
-        func add(_ row: Row, _ label: String) {
+        func add(_ row: KeySize, _ label: String) {
             table.add([ProgressBar.size(UInt64(row.bytes)), BenchReport.grouped(UInt64(row.keys))], note: label)
         }
-        let shown = largest
-        var rest = total
-        for row in shown {
-            add(row, Quoting.word(row.name))
-            rest.keys -= row.keys
-            rest.bytes -= row.bytes
-        }
-        if rest.keys > 0 { add(rest, "(\(BenchReport.grouped(UInt64(rowCount - shown.count))) more; --limit 0 shows all)") }
+        for row in rows { add(row.size, Quoting.word(row.name)) }
+        let rest = rows.reduce(total) { $0 - $1.size }
+        if rest.keys > 0 { add(rest, "(\(BenchReport.grouped(UInt64(rowCount - rows.count))) more; --limit 0 shows all)") }
         add(total, "(total)")
         guard let status, status.quotaBytes > 0 else { return table.lines }
         let (used, quota) = (ProgressBar.size(status.storeBytes), ProgressBar.size(status.quotaBytes))

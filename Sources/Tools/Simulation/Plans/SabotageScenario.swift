@@ -137,7 +137,7 @@ extension Sabotage {
     /// Whether it shows only with a full store, long entries or large revisions.
     fileprivate var needsBulk: Bool {
         [.ownQuotaDecidesApply, .readPassesLongEntry, .longEntryUndoesSnapshot, .revisionSplit, .progressPassesLarge, .fragmentsEndEarly]
-            .contains(self) || self == .sharingNotInSnapshot
+            .contains(self) || [.sharingNotInSnapshot, .quotasNotInSnapshot, .quotaOnlyBeforeLog].contains(self)
     }
 
     fileprivate var isOfMemory: Bool { [.slowReaderKept, .deletionNotCounted, .shortMemoryCompacts].contains(self) }

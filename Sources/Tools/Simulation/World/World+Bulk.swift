@@ -11,6 +11,7 @@ extension World {
     func actInBulk() {
         let member = members[anyone(&sideDice) - 1]
         guard member.isUp, let level = member.process?.node.replica.featureLevel else { return }
+        if level >= .prefixQuotas, !isCalm { actOnQuotas(at: member) }
         let deletion = Operation.deleteRange(.prefix("b"), wantsBefore: false)
         let sets = (0..<12).map { _ in Operation.set(key: Bytes(utf8: "b\(sideDice.next(below: 10_000))"), value: .data("v")) }
         let kind = isCalm ? 0 : sideDice.next(below: 16)

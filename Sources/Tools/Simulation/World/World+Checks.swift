@@ -158,6 +158,9 @@ extension World {
                 oracle.chronicle.note(entry, changes)
                 followLeases(entry, changes, member)
                 for change in changes { oracle.lockQueue.note(change, at: entry.revision) }
+                if let breach = oracle.quotas.note(entry.quota, changes) {
+                    report("prefix-quota", member, "applies entry \(index), which \(breach)")
+                }
                 oracle.digests.append(entry.digest)
                 while oracle.indexOfRevision.count < Int(entry.revision) { oracle.indexOfRevision.append(index) }
             }

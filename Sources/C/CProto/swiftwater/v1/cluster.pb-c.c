@@ -1267,6 +1267,546 @@ void   swiftwater__v1__backup_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__usage_request__init
+                     (Swiftwater__V1__UsageRequest         *message)
+{
+  static const Swiftwater__V1__UsageRequest init_value = SWIFTWATER__V1__USAGE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__usage_request__get_packed_size
+                     (const Swiftwater__V1__UsageRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__usage_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__usage_request__pack
+                     (const Swiftwater__V1__UsageRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__usage_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__usage_request__pack_to_buffer
+                     (const Swiftwater__V1__UsageRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__usage_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__UsageRequest *
+       swiftwater__v1__usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__UsageRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__usage_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__usage_request__free_unpacked
+                     (Swiftwater__V1__UsageRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__usage_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__folder_size__init
+                     (Swiftwater__V1__FolderSize         *message)
+{
+  static const Swiftwater__V1__FolderSize init_value = SWIFTWATER__V1__FOLDER_SIZE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__folder_size__get_packed_size
+                     (const Swiftwater__V1__FolderSize *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__folder_size__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__folder_size__pack
+                     (const Swiftwater__V1__FolderSize *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__folder_size__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__folder_size__pack_to_buffer
+                     (const Swiftwater__V1__FolderSize *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__folder_size__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__FolderSize *
+       swiftwater__v1__folder_size__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__FolderSize *)
+     protobuf_c_message_unpack (&swiftwater__v1__folder_size__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__folder_size__free_unpacked
+                     (Swiftwater__V1__FolderSize *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__folder_size__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__usage_response__init
+                     (Swiftwater__V1__UsageResponse         *message)
+{
+  static const Swiftwater__V1__UsageResponse init_value = SWIFTWATER__V1__USAGE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__usage_response__get_packed_size
+                     (const Swiftwater__V1__UsageResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__usage_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__usage_response__pack
+                     (const Swiftwater__V1__UsageResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__usage_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__usage_response__pack_to_buffer
+                     (const Swiftwater__V1__UsageResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__usage_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__UsageResponse *
+       swiftwater__v1__usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__UsageResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__usage_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__usage_response__free_unpacked
+                     (Swiftwater__V1__UsageResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__usage_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__prefix_quota__init
+                     (Swiftwater__V1__PrefixQuota         *message)
+{
+  static const Swiftwater__V1__PrefixQuota init_value = SWIFTWATER__V1__PREFIX_QUOTA__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__prefix_quota__get_packed_size
+                     (const Swiftwater__V1__PrefixQuota *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__prefix_quota__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__prefix_quota__pack
+                     (const Swiftwater__V1__PrefixQuota *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__prefix_quota__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__prefix_quota__pack_to_buffer
+                     (const Swiftwater__V1__PrefixQuota *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__prefix_quota__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__PrefixQuota *
+       swiftwater__v1__prefix_quota__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__PrefixQuota *)
+     protobuf_c_message_unpack (&swiftwater__v1__prefix_quota__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__prefix_quota__free_unpacked
+                     (Swiftwater__V1__PrefixQuota *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__prefix_quota__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__set_quota_request__init
+                     (Swiftwater__V1__SetQuotaRequest         *message)
+{
+  static const Swiftwater__V1__SetQuotaRequest init_value = SWIFTWATER__V1__SET_QUOTA_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__set_quota_request__get_packed_size
+                     (const Swiftwater__V1__SetQuotaRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__set_quota_request__pack
+                     (const Swiftwater__V1__SetQuotaRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__set_quota_request__pack_to_buffer
+                     (const Swiftwater__V1__SetQuotaRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__SetQuotaRequest *
+       swiftwater__v1__set_quota_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__SetQuotaRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__set_quota_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__set_quota_request__free_unpacked
+                     (Swiftwater__V1__SetQuotaRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__set_quota_response__init
+                     (Swiftwater__V1__SetQuotaResponse         *message)
+{
+  static const Swiftwater__V1__SetQuotaResponse init_value = SWIFTWATER__V1__SET_QUOTA_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__set_quota_response__get_packed_size
+                     (const Swiftwater__V1__SetQuotaResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__set_quota_response__pack
+                     (const Swiftwater__V1__SetQuotaResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__set_quota_response__pack_to_buffer
+                     (const Swiftwater__V1__SetQuotaResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__SetQuotaResponse *
+       swiftwater__v1__set_quota_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__SetQuotaResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__set_quota_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__set_quota_response__free_unpacked
+                     (Swiftwater__V1__SetQuotaResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__set_quota_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__list_quotas_request__init
+                     (Swiftwater__V1__ListQuotasRequest         *message)
+{
+  static const Swiftwater__V1__ListQuotasRequest init_value = SWIFTWATER__V1__LIST_QUOTAS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__list_quotas_request__get_packed_size
+                     (const Swiftwater__V1__ListQuotasRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__list_quotas_request__pack
+                     (const Swiftwater__V1__ListQuotasRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__list_quotas_request__pack_to_buffer
+                     (const Swiftwater__V1__ListQuotasRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ListQuotasRequest *
+       swiftwater__v1__list_quotas_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ListQuotasRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__list_quotas_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__list_quotas_request__free_unpacked
+                     (Swiftwater__V1__ListQuotasRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__quota_use__init
+                     (Swiftwater__V1__QuotaUse         *message)
+{
+  static const Swiftwater__V1__QuotaUse init_value = SWIFTWATER__V1__QUOTA_USE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__quota_use__get_packed_size
+                     (const Swiftwater__V1__QuotaUse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__quota_use__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__quota_use__pack
+                     (const Swiftwater__V1__QuotaUse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__quota_use__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__quota_use__pack_to_buffer
+                     (const Swiftwater__V1__QuotaUse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__quota_use__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__QuotaUse *
+       swiftwater__v1__quota_use__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__QuotaUse *)
+     protobuf_c_message_unpack (&swiftwater__v1__quota_use__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__quota_use__free_unpacked
+                     (Swiftwater__V1__QuotaUse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__quota_use__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__list_quotas_response__init
+                     (Swiftwater__V1__ListQuotasResponse         *message)
+{
+  static const Swiftwater__V1__ListQuotasResponse init_value = SWIFTWATER__V1__LIST_QUOTAS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__list_quotas_response__get_packed_size
+                     (const Swiftwater__V1__ListQuotasResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__list_quotas_response__pack
+                     (const Swiftwater__V1__ListQuotasResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__list_quotas_response__pack_to_buffer
+                     (const Swiftwater__V1__ListQuotasResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__ListQuotasResponse *
+       swiftwater__v1__list_quotas_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__ListQuotasResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__list_quotas_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__list_quotas_response__free_unpacked
+                     (Swiftwater__V1__ListQuotasResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__list_quotas_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__top_request__init
+                     (Swiftwater__V1__TopRequest         *message)
+{
+  static const Swiftwater__V1__TopRequest init_value = SWIFTWATER__V1__TOP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__top_request__get_packed_size
+                     (const Swiftwater__V1__TopRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__top_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__top_request__pack
+                     (const Swiftwater__V1__TopRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__top_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__top_request__pack_to_buffer
+                     (const Swiftwater__V1__TopRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__top_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__TopRequest *
+       swiftwater__v1__top_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__TopRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__top_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__top_request__free_unpacked
+                     (Swiftwater__V1__TopRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__top_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__load_row__init
+                     (Swiftwater__V1__LoadRow         *message)
+{
+  static const Swiftwater__V1__LoadRow init_value = SWIFTWATER__V1__LOAD_ROW__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__load_row__get_packed_size
+                     (const Swiftwater__V1__LoadRow *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__load_row__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__load_row__pack
+                     (const Swiftwater__V1__LoadRow *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__load_row__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__load_row__pack_to_buffer
+                     (const Swiftwater__V1__LoadRow *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__load_row__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__LoadRow *
+       swiftwater__v1__load_row__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__LoadRow *)
+     protobuf_c_message_unpack (&swiftwater__v1__load_row__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__load_row__free_unpacked
+                     (Swiftwater__V1__LoadRow *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__load_row__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__top_response__init
+                     (Swiftwater__V1__TopResponse         *message)
+{
+  static const Swiftwater__V1__TopResponse init_value = SWIFTWATER__V1__TOP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__top_response__get_packed_size
+                     (const Swiftwater__V1__TopResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__top_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__top_response__pack
+                     (const Swiftwater__V1__TopResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__top_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__top_response__pack_to_buffer
+                     (const Swiftwater__V1__TopResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__top_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__TopResponse *
+       swiftwater__v1__top_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__TopResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__top_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__top_response__free_unpacked
+                     (Swiftwater__V1__TopResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__top_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor swiftwater__v1__member__field_descriptors[9] =
 {
   {
@@ -3432,6 +3972,760 @@ const ProtobufCMessageDescriptor swiftwater__v1__backup_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor swiftwater__v1__usage_request__field_descriptors[2] =
+{
+  {
+    "prefix",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__UsageRequest, prefix),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limit",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__UsageRequest, limit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__usage_request__field_indices_by_name[] = {
+  1,   /* field[1] = limit */
+  0,   /* field[0] = prefix */
+};
+static const ProtobufCIntRange swiftwater__v1__usage_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__usage_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.UsageRequest",
+  "UsageRequest",
+  "Swiftwater__V1__UsageRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__UsageRequest),
+  2,
+  swiftwater__v1__usage_request__field_descriptors,
+  swiftwater__v1__usage_request__field_indices_by_name,
+  1,  swiftwater__v1__usage_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__usage_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__folder_size__field_descriptors[4] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FolderSize, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "folder",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FolderSize, folder),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keys",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FolderSize, keys),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__FolderSize, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__folder_size__field_indices_by_name[] = {
+  3,   /* field[3] = bytes */
+  1,   /* field[1] = folder */
+  2,   /* field[2] = keys */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange swiftwater__v1__folder_size__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__folder_size__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.FolderSize",
+  "FolderSize",
+  "Swiftwater__V1__FolderSize",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__FolderSize),
+  4,
+  swiftwater__v1__folder_size__field_descriptors,
+  swiftwater__v1__folder_size__field_indices_by_name,
+  1,  swiftwater__v1__folder_size__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__folder_size__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__usage_response__field_descriptors[5] =
+{
+  {
+    "rows",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__UsageResponse, n_rows),
+    offsetof(Swiftwater__V1__UsageResponse, rows),
+    &swiftwater__v1__folder_size__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "row_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__UsageResponse, row_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keys",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__UsageResponse, keys),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__UsageResponse, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__UsageResponse, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__usage_response__field_indices_by_name[] = {
+  3,   /* field[3] = bytes */
+  2,   /* field[2] = keys */
+  4,   /* field[4] = revision */
+  1,   /* field[1] = row_count */
+  0,   /* field[0] = rows */
+};
+static const ProtobufCIntRange swiftwater__v1__usage_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__usage_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.UsageResponse",
+  "UsageResponse",
+  "Swiftwater__V1__UsageResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__UsageResponse),
+  5,
+  swiftwater__v1__usage_response__field_descriptors,
+  swiftwater__v1__usage_response__field_indices_by_name,
+  1,  swiftwater__v1__usage_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__usage_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__prefix_quota__field_descriptors[4] =
+{
+  {
+    "prefix",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PrefixQuota, prefix),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__PrefixQuota, size_case),
+    offsetof(Swiftwater__V1__PrefixQuota, bytes),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keys",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__PrefixQuota, count_case),
+    offsetof(Swiftwater__V1__PrefixQuota, keys),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "each",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PrefixQuota, each),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__prefix_quota__field_indices_by_name[] = {
+  1,   /* field[1] = bytes */
+  3,   /* field[3] = each */
+  2,   /* field[2] = keys */
+  0,   /* field[0] = prefix */
+};
+static const ProtobufCIntRange swiftwater__v1__prefix_quota__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__prefix_quota__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.PrefixQuota",
+  "PrefixQuota",
+  "Swiftwater__V1__PrefixQuota",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__PrefixQuota),
+  4,
+  swiftwater__v1__prefix_quota__field_descriptors,
+  swiftwater__v1__prefix_quota__field_indices_by_name,
+  1,  swiftwater__v1__prefix_quota__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__prefix_quota__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__set_quota_request__field_descriptors[1] =
+{
+  {
+    "quota",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SetQuotaRequest, quota),
+    &swiftwater__v1__prefix_quota__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__set_quota_request__field_indices_by_name[] = {
+  0,   /* field[0] = quota */
+};
+static const ProtobufCIntRange swiftwater__v1__set_quota_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__set_quota_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.SetQuotaRequest",
+  "SetQuotaRequest",
+  "Swiftwater__V1__SetQuotaRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__SetQuotaRequest),
+  1,
+  swiftwater__v1__set_quota_request__field_descriptors,
+  swiftwater__v1__set_quota_request__field_indices_by_name,
+  1,  swiftwater__v1__set_quota_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__set_quota_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define swiftwater__v1__set_quota_response__field_descriptors NULL
+#define swiftwater__v1__set_quota_response__field_indices_by_name NULL
+#define swiftwater__v1__set_quota_response__number_ranges NULL
+const ProtobufCMessageDescriptor swiftwater__v1__set_quota_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.SetQuotaResponse",
+  "SetQuotaResponse",
+  "Swiftwater__V1__SetQuotaResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__SetQuotaResponse),
+  0,
+  swiftwater__v1__set_quota_response__field_descriptors,
+  swiftwater__v1__set_quota_response__field_indices_by_name,
+  0,  swiftwater__v1__set_quota_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__set_quota_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define swiftwater__v1__list_quotas_request__field_descriptors NULL
+#define swiftwater__v1__list_quotas_request__field_indices_by_name NULL
+#define swiftwater__v1__list_quotas_request__number_ranges NULL
+const ProtobufCMessageDescriptor swiftwater__v1__list_quotas_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ListQuotasRequest",
+  "ListQuotasRequest",
+  "Swiftwater__V1__ListQuotasRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ListQuotasRequest),
+  0,
+  swiftwater__v1__list_quotas_request__field_descriptors,
+  swiftwater__v1__list_quotas_request__field_indices_by_name,
+  0,  swiftwater__v1__list_quotas_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__list_quotas_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__quota_use__field_descriptors[4] =
+{
+  {
+    "quota",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__QuotaUse, quota),
+    &swiftwater__v1__prefix_quota__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "used_keys",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__QuotaUse, used_keys),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "used_bytes",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__QuotaUse, used_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "folders",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__QuotaUse, n_folders),
+    offsetof(Swiftwater__V1__QuotaUse, folders),
+    &swiftwater__v1__folder_size__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__quota_use__field_indices_by_name[] = {
+  3,   /* field[3] = folders */
+  0,   /* field[0] = quota */
+  2,   /* field[2] = used_bytes */
+  1,   /* field[1] = used_keys */
+};
+static const ProtobufCIntRange swiftwater__v1__quota_use__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__quota_use__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.QuotaUse",
+  "QuotaUse",
+  "Swiftwater__V1__QuotaUse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__QuotaUse),
+  4,
+  swiftwater__v1__quota_use__field_descriptors,
+  swiftwater__v1__quota_use__field_indices_by_name,
+  1,  swiftwater__v1__quota_use__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__quota_use__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__list_quotas_response__field_descriptors[1] =
+{
+  {
+    "quotas",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__ListQuotasResponse, n_quotas),
+    offsetof(Swiftwater__V1__ListQuotasResponse, quotas),
+    &swiftwater__v1__quota_use__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__list_quotas_response__field_indices_by_name[] = {
+  0,   /* field[0] = quotas */
+};
+static const ProtobufCIntRange swiftwater__v1__list_quotas_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__list_quotas_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.ListQuotasResponse",
+  "ListQuotasResponse",
+  "Swiftwater__V1__ListQuotasResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__ListQuotasResponse),
+  1,
+  swiftwater__v1__list_quotas_response__field_descriptors,
+  swiftwater__v1__list_quotas_response__field_indices_by_name,
+  1,  swiftwater__v1__list_quotas_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__list_quotas_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__top_request__field_descriptors[1] =
+{
+  {
+    "seconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TopRequest, seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__top_request__field_indices_by_name[] = {
+  0,   /* field[0] = seconds */
+};
+static const ProtobufCIntRange swiftwater__v1__top_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__top_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.TopRequest",
+  "TopRequest",
+  "Swiftwater__V1__TopRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__TopRequest),
+  1,
+  swiftwater__v1__top_request__field_descriptors,
+  swiftwater__v1__top_request__field_indices_by_name,
+  1,  swiftwater__v1__top_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__top_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__load_row__field_descriptors[9] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "requests",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, requests),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes_in",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, bytes_in),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes_out",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, bytes_out),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keys_examined",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, keys_examined),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failed_comparisons",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, failed_comparisons),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "watch_bytes",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, watch_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leases_granted",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, leases_granted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "time_us",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, time_us),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__load_row__field_indices_by_name[] = {
+  2,   /* field[2] = bytes_in */
+  3,   /* field[3] = bytes_out */
+  5,   /* field[5] = failed_comparisons */
+  4,   /* field[4] = keys_examined */
+  7,   /* field[7] = leases_granted */
+  0,   /* field[0] = name */
+  1,   /* field[1] = requests */
+  8,   /* field[8] = time_us */
+  6,   /* field[6] = watch_bytes */
+};
+static const ProtobufCIntRange swiftwater__v1__load_row__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__load_row__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.LoadRow",
+  "LoadRow",
+  "Swiftwater__V1__LoadRow",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__LoadRow),
+  9,
+  swiftwater__v1__load_row__field_descriptors,
+  swiftwater__v1__load_row__field_indices_by_name,
+  1,  swiftwater__v1__load_row__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__load_row__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__top_response__field_descriptors[5] =
+{
+  {
+    "duration_ms",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TopResponse, duration_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "total",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TopResponse, total),
+    &swiftwater__v1__load_row__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "clients",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__TopResponse, n_clients),
+    offsetof(Swiftwater__V1__TopResponse, clients),
+    &swiftwater__v1__load_row__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "prefixes",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__TopResponse, n_prefixes),
+    offsetof(Swiftwater__V1__TopResponse, prefixes),
+    &swiftwater__v1__load_row__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "methods",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__TopResponse, n_methods),
+    offsetof(Swiftwater__V1__TopResponse, methods),
+    &swiftwater__v1__load_row__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__top_response__field_indices_by_name[] = {
+  2,   /* field[2] = clients */
+  0,   /* field[0] = duration_ms */
+  4,   /* field[4] = methods */
+  3,   /* field[3] = prefixes */
+  1,   /* field[1] = total */
+};
+static const ProtobufCIntRange swiftwater__v1__top_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__top_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.TopResponse",
+  "TopResponse",
+  "Swiftwater__V1__TopResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__TopResponse),
+  5,
+  swiftwater__v1__top_response__field_descriptors,
+  swiftwater__v1__top_response__field_indices_by_name,
+  1,  swiftwater__v1__top_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__top_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue swiftwater__v1__role__enum_values_by_number[6] =
 {
   { "ROLE_UNSPECIFIED", "SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED", 0 },
@@ -3500,7 +4794,7 @@ const ProtobufCEnumDescriptor swiftwater__v1__standing__descriptor =
   swiftwater__v1__standing__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[13] =
+static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[14] =
 {
   { "ENTRY_KIND_UNSPECIFIED", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED", 0 },
   { "ENTRY_KIND_NO_OPERATION", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_NO_OPERATION", 1 },
@@ -3515,11 +4809,12 @@ static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_numbe
   { "ENTRY_KIND_MIRROR", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_MIRROR", 10 },
   { "ENTRY_KIND_AUTH", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_AUTH", 11 },
   { "ENTRY_KIND_SETTINGS", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_SETTINGS", 12 },
+  { "ENTRY_KIND_PREFIX_QUOTA", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_PREFIX_QUOTA", 13 },
 };
 static const ProtobufCIntRange swiftwater__v1__entry_kind__value_ranges[] = {
-{0, 0},{0, 13}
+{0, 0},{0, 14}
 };
-static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[13] =
+static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[14] =
 {
   { "ENTRY_KIND_AUTH", 11 },
   { "ENTRY_KIND_CLOSE_SESSION", 5 },
@@ -3532,6 +4827,7 @@ static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_
   { "ENTRY_KIND_MIRROR", 10 },
   { "ENTRY_KIND_NO_OPERATION", 1 },
   { "ENTRY_KIND_OPEN_SESSION", 4 },
+  { "ENTRY_KIND_PREFIX_QUOTA", 13 },
   { "ENTRY_KIND_SETTINGS", 12 },
   { "ENTRY_KIND_UNSPECIFIED", 0 },
 };
@@ -3542,9 +4838,9 @@ const ProtobufCEnumDescriptor swiftwater__v1__entry_kind__descriptor =
   "EntryKind",
   "Swiftwater__V1__EntryKind",
   "swiftwater.v1",
-  13,
+  14,
   swiftwater__v1__entry_kind__enum_values_by_number,
-  13,
+  14,
   swiftwater__v1__entry_kind__enum_values_by_name,
   1,
   swiftwater__v1__entry_kind__value_ranges,

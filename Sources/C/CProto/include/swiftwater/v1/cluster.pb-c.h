@@ -44,6 +44,18 @@ typedef struct Swiftwater__V1__SetHistoryRequest Swiftwater__V1__SetHistoryReque
 typedef struct Swiftwater__V1__SetHistoryResponse Swiftwater__V1__SetHistoryResponse;
 typedef struct Swiftwater__V1__BackupRequest Swiftwater__V1__BackupRequest;
 typedef struct Swiftwater__V1__BackupResponse Swiftwater__V1__BackupResponse;
+typedef struct Swiftwater__V1__UsageRequest Swiftwater__V1__UsageRequest;
+typedef struct Swiftwater__V1__FolderSize Swiftwater__V1__FolderSize;
+typedef struct Swiftwater__V1__UsageResponse Swiftwater__V1__UsageResponse;
+typedef struct Swiftwater__V1__PrefixQuota Swiftwater__V1__PrefixQuota;
+typedef struct Swiftwater__V1__SetQuotaRequest Swiftwater__V1__SetQuotaRequest;
+typedef struct Swiftwater__V1__SetQuotaResponse Swiftwater__V1__SetQuotaResponse;
+typedef struct Swiftwater__V1__ListQuotasRequest Swiftwater__V1__ListQuotasRequest;
+typedef struct Swiftwater__V1__QuotaUse Swiftwater__V1__QuotaUse;
+typedef struct Swiftwater__V1__ListQuotasResponse Swiftwater__V1__ListQuotasResponse;
+typedef struct Swiftwater__V1__TopRequest Swiftwater__V1__TopRequest;
+typedef struct Swiftwater__V1__LoadRow Swiftwater__V1__LoadRow;
+typedef struct Swiftwater__V1__TopResponse Swiftwater__V1__TopResponse;
 
 
 /* --- enums --- */
@@ -146,7 +158,11 @@ typedef enum _Swiftwater__V1__EntryKind {
   /*
    * The quota or another setting of the store changes.
    */
-  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_SETTINGS = 12
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_SETTINGS = 12,
+  /*
+   * The quota of a prefix is set or removed.
+   */
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_PREFIX_QUOTA = 13
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__ENTRY_KIND)
 } Swiftwater__V1__EntryKind;
 /*
@@ -844,6 +860,219 @@ struct  Swiftwater__V1__BackupResponse
     , {0,NULL}, 0, 0, 0 }
 
 
+struct  Swiftwater__V1__UsageRequest
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData prefix;
+  /*
+   * The most rows; 0: all.
+   */
+  uint64_t limit;
+};
+#define SWIFTWATER__V1__USAGE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__usage_request__descriptor) \
+    , {0,NULL}, 0 }
+
+
+/*
+ * A folder, or a key that is in none.
+ */
+struct  Swiftwater__V1__FolderSize
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData name;
+  protobuf_c_boolean folder;
+  uint64_t keys;
+  /*
+   * Of keys and values.
+   */
+  uint64_t bytes;
+};
+#define SWIFTWATER__V1__FOLDER_SIZE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__folder_size__descriptor) \
+    , {0,NULL}, 0, 0, 0 }
+
+
+/*
+ * Each message has further rows, and repeats the other fields.
+ */
+struct  Swiftwater__V1__UsageResponse
+{
+  ProtobufCMessage base;
+  size_t n_rows;
+  Swiftwater__V1__FolderSize **rows;
+  /*
+   * With the rows that the limit left out.
+   */
+  uint64_t row_count;
+  uint64_t keys;
+  uint64_t bytes;
+  uint64_t revision;
+};
+#define SWIFTWATER__V1__USAGE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__usage_response__descriptor) \
+    , 0,NULL, 0, 0, 0, 0 }
+
+
+typedef enum {
+  SWIFTWATER__V1__PREFIX_QUOTA__SIZE__NOT_SET = 0,
+  SWIFTWATER__V1__PREFIX_QUOTA__SIZE_BYTES = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__PREFIX_QUOTA__SIZE__CASE)
+} Swiftwater__V1__PrefixQuota__SizeCase;
+
+typedef enum {
+  SWIFTWATER__V1__PREFIX_QUOTA__COUNT__NOT_SET = 0,
+  SWIFTWATER__V1__PREFIX_QUOTA__COUNT_KEYS = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__PREFIX_QUOTA__COUNT__CASE)
+} Swiftwater__V1__PrefixQuota__CountCase;
+
+struct  Swiftwater__V1__PrefixQuota
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData prefix;
+  /*
+   * The limits apply to each folder below the prefix.
+   */
+  protobuf_c_boolean each;
+  Swiftwater__V1__PrefixQuota__SizeCase size_case;
+  union {
+    /*
+     * Of keys and values.
+     */
+    uint64_t bytes;
+  };
+  Swiftwater__V1__PrefixQuota__CountCase count_case;
+  union {
+    uint64_t keys;
+  };
+};
+#define SWIFTWATER__V1__PREFIX_QUOTA__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__prefix_quota__descriptor) \
+    , {0,NULL}, 0, SWIFTWATER__V1__PREFIX_QUOTA__SIZE__NOT_SET, {0}, SWIFTWATER__V1__PREFIX_QUOTA__COUNT__NOT_SET, {0} }
+
+
+struct  Swiftwater__V1__SetQuotaRequest
+{
+  ProtobufCMessage base;
+  /*
+   * It replaces the prefix's quota. Without any limit, it removes that quota.
+   */
+  Swiftwater__V1__PrefixQuota *quota;
+};
+#define SWIFTWATER__V1__SET_QUOTA_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__set_quota_request__descriptor) \
+    , NULL }
+
+
+struct  Swiftwater__V1__SetQuotaResponse
+{
+  ProtobufCMessage base;
+};
+#define SWIFTWATER__V1__SET_QUOTA_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__set_quota_response__descriptor) \
+     }
+
+
+struct  Swiftwater__V1__ListQuotasRequest
+{
+  ProtobufCMessage base;
+};
+#define SWIFTWATER__V1__LIST_QUOTAS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__list_quotas_request__descriptor) \
+     }
+
+
+struct  Swiftwater__V1__QuotaUse
+{
+  ProtobufCMessage base;
+  Swiftwater__V1__PrefixQuota *quota;
+  /*
+   * With `each`: the most of any folder.
+   */
+  uint64_t used_keys;
+  uint64_t used_bytes;
+  /*
+   * With `each`: the five fullest folders.
+   */
+  size_t n_folders;
+  Swiftwater__V1__FolderSize **folders;
+};
+#define SWIFTWATER__V1__QUOTA_USE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__quota_use__descriptor) \
+    , NULL, 0, 0, 0,NULL }
+
+
+struct  Swiftwater__V1__ListQuotasResponse
+{
+  ProtobufCMessage base;
+  size_t n_quotas;
+  Swiftwater__V1__QuotaUse **quotas;
+};
+#define SWIFTWATER__V1__LIST_QUOTAS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__list_quotas_response__descriptor) \
+    , 0,NULL }
+
+
+struct  Swiftwater__V1__TopRequest
+{
+  ProtobufCMessage base;
+  /*
+   * How far to look back, up to 900; 0: 60. It is rounded up to the member's periods of 10 seconds.
+   */
+  uint64_t seconds;
+};
+#define SWIFTWATER__V1__TOP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__top_request__descriptor) \
+    , 0 }
+
+
+/*
+ * Counts within the response's duration.
+ */
+struct  Swiftwater__V1__LoadRow
+{
+  ProtobufCMessage base;
+  /*
+   * Empty for the total.
+   */
+  ProtobufCBinaryData name;
+  uint64_t requests;
+  uint64_t bytes_in;
+  uint64_t bytes_out;
+  uint64_t keys_examined;
+  uint64_t failed_comparisons;
+  uint64_t watch_bytes;
+  uint64_t leases_granted;
+  /*
+   * The sum of the requests' durations.
+   */
+  uint64_t time_us;
+};
+#define SWIFTWATER__V1__LOAD_ROW__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__load_row__descriptor) \
+    , {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0 }
+
+
+/*
+ * Only the heaviest rows are kept, so those of one list may add up to less than the total.
+ */
+struct  Swiftwater__V1__TopResponse
+{
+  ProtobufCMessage base;
+  uint64_t duration_ms;
+  Swiftwater__V1__LoadRow *total;
+  size_t n_clients;
+  Swiftwater__V1__LoadRow **clients;
+  size_t n_prefixes;
+  Swiftwater__V1__LoadRow **prefixes;
+  size_t n_methods;
+  Swiftwater__V1__LoadRow **methods;
+};
+#define SWIFTWATER__V1__TOP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__top_response__descriptor) \
+    , 0, NULL, 0,NULL, 0,NULL, 0,NULL }
+
+
 /* Swiftwater__V1__Member methods */
 void   swiftwater__v1__member__init
                      (Swiftwater__V1__Member         *message);
@@ -1376,6 +1605,234 @@ Swiftwater__V1__BackupResponse *
 void   swiftwater__v1__backup_response__free_unpacked
                      (Swiftwater__V1__BackupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__UsageRequest methods */
+void   swiftwater__v1__usage_request__init
+                     (Swiftwater__V1__UsageRequest         *message);
+size_t swiftwater__v1__usage_request__get_packed_size
+                     (const Swiftwater__V1__UsageRequest   *message);
+size_t swiftwater__v1__usage_request__pack
+                     (const Swiftwater__V1__UsageRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__usage_request__pack_to_buffer
+                     (const Swiftwater__V1__UsageRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__UsageRequest *
+       swiftwater__v1__usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__usage_request__free_unpacked
+                     (Swiftwater__V1__UsageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__FolderSize methods */
+void   swiftwater__v1__folder_size__init
+                     (Swiftwater__V1__FolderSize         *message);
+size_t swiftwater__v1__folder_size__get_packed_size
+                     (const Swiftwater__V1__FolderSize   *message);
+size_t swiftwater__v1__folder_size__pack
+                     (const Swiftwater__V1__FolderSize   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__folder_size__pack_to_buffer
+                     (const Swiftwater__V1__FolderSize   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__FolderSize *
+       swiftwater__v1__folder_size__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__folder_size__free_unpacked
+                     (Swiftwater__V1__FolderSize *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__UsageResponse methods */
+void   swiftwater__v1__usage_response__init
+                     (Swiftwater__V1__UsageResponse         *message);
+size_t swiftwater__v1__usage_response__get_packed_size
+                     (const Swiftwater__V1__UsageResponse   *message);
+size_t swiftwater__v1__usage_response__pack
+                     (const Swiftwater__V1__UsageResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__usage_response__pack_to_buffer
+                     (const Swiftwater__V1__UsageResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__UsageResponse *
+       swiftwater__v1__usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__usage_response__free_unpacked
+                     (Swiftwater__V1__UsageResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__PrefixQuota methods */
+void   swiftwater__v1__prefix_quota__init
+                     (Swiftwater__V1__PrefixQuota         *message);
+size_t swiftwater__v1__prefix_quota__get_packed_size
+                     (const Swiftwater__V1__PrefixQuota   *message);
+size_t swiftwater__v1__prefix_quota__pack
+                     (const Swiftwater__V1__PrefixQuota   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__prefix_quota__pack_to_buffer
+                     (const Swiftwater__V1__PrefixQuota   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__PrefixQuota *
+       swiftwater__v1__prefix_quota__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__prefix_quota__free_unpacked
+                     (Swiftwater__V1__PrefixQuota *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__SetQuotaRequest methods */
+void   swiftwater__v1__set_quota_request__init
+                     (Swiftwater__V1__SetQuotaRequest         *message);
+size_t swiftwater__v1__set_quota_request__get_packed_size
+                     (const Swiftwater__V1__SetQuotaRequest   *message);
+size_t swiftwater__v1__set_quota_request__pack
+                     (const Swiftwater__V1__SetQuotaRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__set_quota_request__pack_to_buffer
+                     (const Swiftwater__V1__SetQuotaRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__SetQuotaRequest *
+       swiftwater__v1__set_quota_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__set_quota_request__free_unpacked
+                     (Swiftwater__V1__SetQuotaRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__SetQuotaResponse methods */
+void   swiftwater__v1__set_quota_response__init
+                     (Swiftwater__V1__SetQuotaResponse         *message);
+size_t swiftwater__v1__set_quota_response__get_packed_size
+                     (const Swiftwater__V1__SetQuotaResponse   *message);
+size_t swiftwater__v1__set_quota_response__pack
+                     (const Swiftwater__V1__SetQuotaResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__set_quota_response__pack_to_buffer
+                     (const Swiftwater__V1__SetQuotaResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__SetQuotaResponse *
+       swiftwater__v1__set_quota_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__set_quota_response__free_unpacked
+                     (Swiftwater__V1__SetQuotaResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ListQuotasRequest methods */
+void   swiftwater__v1__list_quotas_request__init
+                     (Swiftwater__V1__ListQuotasRequest         *message);
+size_t swiftwater__v1__list_quotas_request__get_packed_size
+                     (const Swiftwater__V1__ListQuotasRequest   *message);
+size_t swiftwater__v1__list_quotas_request__pack
+                     (const Swiftwater__V1__ListQuotasRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__list_quotas_request__pack_to_buffer
+                     (const Swiftwater__V1__ListQuotasRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ListQuotasRequest *
+       swiftwater__v1__list_quotas_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__list_quotas_request__free_unpacked
+                     (Swiftwater__V1__ListQuotasRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__QuotaUse methods */
+void   swiftwater__v1__quota_use__init
+                     (Swiftwater__V1__QuotaUse         *message);
+size_t swiftwater__v1__quota_use__get_packed_size
+                     (const Swiftwater__V1__QuotaUse   *message);
+size_t swiftwater__v1__quota_use__pack
+                     (const Swiftwater__V1__QuotaUse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__quota_use__pack_to_buffer
+                     (const Swiftwater__V1__QuotaUse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__QuotaUse *
+       swiftwater__v1__quota_use__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__quota_use__free_unpacked
+                     (Swiftwater__V1__QuotaUse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__ListQuotasResponse methods */
+void   swiftwater__v1__list_quotas_response__init
+                     (Swiftwater__V1__ListQuotasResponse         *message);
+size_t swiftwater__v1__list_quotas_response__get_packed_size
+                     (const Swiftwater__V1__ListQuotasResponse   *message);
+size_t swiftwater__v1__list_quotas_response__pack
+                     (const Swiftwater__V1__ListQuotasResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__list_quotas_response__pack_to_buffer
+                     (const Swiftwater__V1__ListQuotasResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__ListQuotasResponse *
+       swiftwater__v1__list_quotas_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__list_quotas_response__free_unpacked
+                     (Swiftwater__V1__ListQuotasResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__TopRequest methods */
+void   swiftwater__v1__top_request__init
+                     (Swiftwater__V1__TopRequest         *message);
+size_t swiftwater__v1__top_request__get_packed_size
+                     (const Swiftwater__V1__TopRequest   *message);
+size_t swiftwater__v1__top_request__pack
+                     (const Swiftwater__V1__TopRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__top_request__pack_to_buffer
+                     (const Swiftwater__V1__TopRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__TopRequest *
+       swiftwater__v1__top_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__top_request__free_unpacked
+                     (Swiftwater__V1__TopRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__LoadRow methods */
+void   swiftwater__v1__load_row__init
+                     (Swiftwater__V1__LoadRow         *message);
+size_t swiftwater__v1__load_row__get_packed_size
+                     (const Swiftwater__V1__LoadRow   *message);
+size_t swiftwater__v1__load_row__pack
+                     (const Swiftwater__V1__LoadRow   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__load_row__pack_to_buffer
+                     (const Swiftwater__V1__LoadRow   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__LoadRow *
+       swiftwater__v1__load_row__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__load_row__free_unpacked
+                     (Swiftwater__V1__LoadRow *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__TopResponse methods */
+void   swiftwater__v1__top_response__init
+                     (Swiftwater__V1__TopResponse         *message);
+size_t swiftwater__v1__top_response__get_packed_size
+                     (const Swiftwater__V1__TopResponse   *message);
+size_t swiftwater__v1__top_response__pack
+                     (const Swiftwater__V1__TopResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__top_response__pack_to_buffer
+                     (const Swiftwater__V1__TopResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__TopResponse *
+       swiftwater__v1__top_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__top_response__free_unpacked
+                     (Swiftwater__V1__TopResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Swiftwater__V1__Member_Closure)
@@ -1462,6 +1919,42 @@ typedef void (*Swiftwater__V1__BackupRequest_Closure)
 typedef void (*Swiftwater__V1__BackupResponse_Closure)
                  (const Swiftwater__V1__BackupResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__UsageRequest_Closure)
+                 (const Swiftwater__V1__UsageRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__FolderSize_Closure)
+                 (const Swiftwater__V1__FolderSize *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__UsageResponse_Closure)
+                 (const Swiftwater__V1__UsageResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__PrefixQuota_Closure)
+                 (const Swiftwater__V1__PrefixQuota *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__SetQuotaRequest_Closure)
+                 (const Swiftwater__V1__SetQuotaRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__SetQuotaResponse_Closure)
+                 (const Swiftwater__V1__SetQuotaResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__ListQuotasRequest_Closure)
+                 (const Swiftwater__V1__ListQuotasRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__QuotaUse_Closure)
+                 (const Swiftwater__V1__QuotaUse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__ListQuotasResponse_Closure)
+                 (const Swiftwater__V1__ListQuotasResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__TopRequest_Closure)
+                 (const Swiftwater__V1__TopRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__LoadRow_Closure)
+                 (const Swiftwater__V1__LoadRow *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__TopResponse_Closure)
+                 (const Swiftwater__V1__TopResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -1501,6 +1994,18 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__set_history_request__des
 extern const ProtobufCMessageDescriptor swiftwater__v1__set_history_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__backup_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__backup_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__usage_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__folder_size__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__usage_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__prefix_quota__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__set_quota_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__set_quota_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__list_quotas_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__quota_use__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__list_quotas_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__top_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__load_row__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__top_response__descriptor;
 
 PROTOBUF_C__END_DECLS
 

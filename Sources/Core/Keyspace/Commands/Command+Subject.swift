@@ -1,0 +1,40 @@
+import Base
+
+// The keys to which a command's load is attributed.
+extension Command {
+    /// Those of its first operation, or else of its first comparison.
+    public var subject: KeyRange? {
+        switch self {
+        case .single(let operation): operation.subject
+        case .transaction(let transaction): transaction.subject
+        }
+    }
+
+    /// Whether it examines every key of its range, however few it returns.
+    public var scansRange: Bool { if case .single(.range(let query)) = self { query.order != nil || query.isFiltered } else { false } }
+
+    /// The `subject` of what `encode` wrote.
+    public static func subject(ofEncoded bytes: Bytes) -> KeyRange? {
+        if let set = bytes.withUnsafeBytes({ PlainSet($0, version: version) }) { return .key(bytes[set.key]) }
+        var fields = FieldReader(bytes, mostElements: mostElements)
+        return (try? Command(from: &fields, version: rangingVersion))?.subject
+    }
+}
+
+extension Transaction {
+    fileprivate var subject: KeyRange? { operations.first?.subject ?? conditions.first?.keys ?? otherwise.first?.subject }
+}
+
+extension Operation {
+    fileprivate var subject: KeyRange? {
+        switch self {
+        case .get(let key): .key(key)
+        case .keys(let prefix, _, _): .prefix(prefix)
+        case .range(let query): query.keys
+        case .deleteRange(let keys, _): keys
+        case .past(_, let operation): operation.subject
+        case .transact(let transaction): transaction.subject
+        default: key.map(KeyRange.key)
+        }
+    }
+}

@@ -1,0 +1,90 @@
+import Base
+import Client
+import EventLoop
+import HTTP
+import TLS
+
+/// Passes requests to one member with the command line's credentials, and none of the browser's. Confined to its loop.
+///
+/// Each request has its own connection in HTTP/1.0, so a response is never chunked and ends with that connection.
+final class Upstream {
+    private static let mostHeadBytes = 64 << 10
+    private static let passedFields = [
+        "content-type", "cache-control", "content-security-policy", "cross-origin-resource-policy", "retry-after", "x-content-type-options",
+        "x-frame-options",
+    ]
+
+    private let loop: Loop
+    private let endpoint: Endpoint
+    private let options: ClientOptions
+    /// Its session is resumed.
+    private var lastFilter: TLSFilter?
+
+    init(_ loop: Loop, _ endpoint: Endpoint, _ options: ClientOptions) {
+        (self.loop, self.endpoint, self.options) = (loop, endpoint, options)
+    }
+
+    func forward(_ call: HTTPCall, to target: String, _ body: Bytes, adding fields: HTTPFields) {
+        let attempt = TCPConnection.connect(to: endpoint.host, port: endpoint.port, on: loop, timeout: options.timeout) { [self] result in
+            let tcp: TCPConnection
+            do { tcp = try result.get() } catch { return call.refuse(502, "\(error)", fields) }
+            if let store = options.credentials {
+                let filter = TLSFilter.client(store.current, to: endpoint.host, after: lastFilter, on: loop)
+                filter.offer(protocol: "http/1.1")
+                tcp.use(filter)
+            }
+            pipe(tcp, to: call, isPage: target == "/", adding: fields)
+            // The member may not know the name under which it is reached, but it takes any address.
+            let host = tcp.peerAddress.map { HostPort(host: $0.host, port: endpoint.port).description } ?? "localhost"
+            let lines =
+                [
+                    "\(call.head.method) \(target) HTTP/1.0", "Host: \(host)", "Content-Type: application/json",
+                    "Content-Length: \(body.count)",
+                ]
+                + (options.token.map { ["Authorization: Bearer \($0)"] } ?? [])
+            tcp.write(gathering: [Bytes(utf8: lines.joined(separator: "\r\n") + "\r\n\r\n"), body])
+        }
+        call.onCancel = attempt.cancel
+        call.cancelOnHalfClose()
+    }
+
+    private func pipe(_ tcp: TCPConnection, to call: HTTPCall, isPage: Bool, adding fields: HTTPFields) {
+        var (head, length, sent) = ([UInt8](), Int?.none, 0)
+        call.onCancel = { tcp.close() }
+        call.onWritable = tcp.resumeReading
+        tcp.onRead = { [self] span in
+            var piece = Bytes(copying: span)
+            if !call.hasResponded {
+                head += piece.array
+                guard let gap = head.firstRange(of: [13, 10, 13, 10]) else { return head.count > Self.mostHeadBytes ? tcp.close() : () }
+                guard let (status, given) = Self.parse(head[..<gap.lowerBound]) else { return tcp.close() }
+                guard status != 404 || !isPage else {
+                    call.refuse(502, "\(endpoint) serves no dashboard: its JSON gateway is off, or on --listen-client-http-urls", fields)
+                    return tcp.close()
+                }
+                (length, piece) = (given["content-length"].flatMap { Int($0) }, Bytes(head[gap.upperBound...]))
+                lastFilter = tcp.filter as? TLSFilter
+                call.respond(
+                    status, fields + Self.passedFields.compactMap { name in given[name].map { (name, $0) } }, length: length, first: Bytes()
+                )
+            }
+            sent += piece.count
+            call.send(piece)
+            if !call.isWritable { tcp.pauseReading() }
+        }
+        tcp.onClose = { [endpoint] _ in
+            guard call.hasResponded else { return call.refuse(502, "\(endpoint) closed the connection without a response", fields) }
+            if call.wantsBody, sent != length ?? sent { call.abort() } else { call.finish() }
+        }
+        tcp.resumeReading()
+    }
+
+    private static func parse(_ head: ArraySlice<UInt8>) -> (status: Int, fields: [String: String])? {
+        let lines = String(decoding: head, as: UTF8.self).split(whereSeparator: \.isNewline)
+        guard let status = lines.first?.split(separator: " ").dropFirst().first.flatMap({ Int($0) }), (200..<600).contains(status) else {
+            return nil
+        }
+        let pairs = lines.dropFirst().map { $0.split(separator: ": ", maxSplits: 1) }.filter { $0.count == 2 }
+        return (status, Dictionary(pairs.map { ($0[0].lowercased(), String($0[1])) }) { $1 })
+    }
+}

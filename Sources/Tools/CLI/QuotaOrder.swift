@@ -1,0 +1,107 @@
+import Base
+import Client
+import Keyspace
+
+/// `quota set`, `quota list` and `quota remove`
+enum QuotaOrder: Equatable, Sendable {
+    case set(PrefixQuota)
+    case list
+    case remove(Bytes)
+
+    static let actions: [Bytes] = ["list", "remove", "set"]
+
+    static let reference = CommandReference(
+        name: "quota", chapter: .cluster, synopsis: ["set PREFIX [--bytes SIZE] [--keys N] [--each]", "list", "remove PREFIX"],
+        summary: "limit the size of a prefix",
+        details: [
+            "A write that would exceed a quota fails with an error that names the prefix. Deletions always work.",
+            "Sizes count keys and current values, as in du. Setting a prefix's quota again replaces all its limits.",
+        ],
+        options: [
+            .init(name: "--bytes", value: "SIZE", meaning: "most bytes, such as 100MiB"),
+            .init(name: "--keys", value: "N", meaning: "most keys"),
+            .init(name: "--each", value: nil, meaning: "limit each folder below PREFIX separately, including future ones"),
+        ], arguments: [.quotaAction, .key])
+
+    init(_ arguments: Arguments) throws(UsageError) {
+        switch (arguments.words.first?.keyword, arguments.words.count) {
+        case ("set", 2):
+            self = .set(try Self.quota(arguments))
+            return
+        case ("list", 1): self = .list
+        case ("remove", 2): self = .remove(arguments.words[1])
+        default: throw Grammar.wrongCount("quota", "expected set PREFIX, list or remove PREFIX")
+        }
+        guard arguments.values.isEmpty, arguments.flags.isEmpty else { throw UsageError("--bytes, --keys and --each are for quota set") }
+    }
+
+    private static func quota(_ arguments: Arguments) throws(UsageError) -> PrefixQuota {
+        var quota = PrefixQuota(arguments.words[1], isForEach: arguments.flags.contains("--each"))
+        quota.keys = try arguments.number("--keys", from: 0).map { Int(clamping: $0) }
+        if let text = arguments.values["--bytes"] {
+            // Kubernetes writes 100Mi.
+            guard let bytes = Sizes.parse(text.keyword) ?? Sizes.parse(text.keyword + "b") else {
+                throw UsageError("--bytes takes a size like 512KiB, 100MiB or 2GiB, not '\(text)'")
+            }
+            quota.bytes = Int(clamping: bytes)
+        }
+        guard !quota.isRemoval else { throw UsageError("quota set needs --bytes, --keys or both") }
+        guard quota.prefix.array.last != UInt8(ascii: "*") else {
+            throw UsageError("quota set takes a prefix, not a pattern", hint: "leave out the *, and add --each to limit each folder")
+        }
+        if let refusal = quota.refusal { throw UsageError(refusal.message) }
+        return quota
+    }
+}
+
+extension Runner {
+    func run(_ order: QuotaOrder) async throws(ClientError) -> Printed {
+        switch order {
+        case .list:
+            let uses = try await client.quotas()
+            return style == .json
+                ? Printed(line: JSONText.of([("quotas", uses)]).text) : Printed(lines: uses.isEmpty ? ["no quotas"] : uses.lines)
+        case .set(let quota):
+            try await client.setQuota(quota)
+            // The use shows at once if the prefix is mistyped, or already over the quota. The quota is set even if this fails.
+            let uses = ((try? await client.quotas()) ?? []).filter { $0.quota == quota }
+            return style == .json
+                ? Printed(line: JSONText.of([("quotas", uses)]).text) : Printed(lines: ["OK"] + (uses.isEmpty ? [] : uses.lines))
+        case .remove(let prefix):
+            guard try await client.quotas().contains(where: { $0.quota.prefix == prefix }) else {
+                return Printed(errors: "no quota is set for \(Quoting.word(prefix)); see swiftwater quota list\n", code: .noSuchKey)
+            }
+            try await client.setQuota(PrefixQuota(prefix))
+            return Printed(line: style == .json ? "{}" : "OK")
+        }
+    }
+}
+
+extension QuotaUse: JSONValue {
+    var json: JSONText {
+        .of([
+            ("prefix", ResultPrinter.json(quota.prefix)), ("bytes", quota.bytes), ("keys", quota.keys), ("each", quota.isForEach),
+            ("used_bytes", used.bytes), ("used_keys", used.keys), ("folders", folders),
+        ])
+    }
+}
+
+extension [QuotaUse] {
+    var lines: [String] {
+        var table = TextTable([("USED", .right), ("SIZE", .right), ("KEYS", .right), ("QUOTA ON", .left)])
+        func add(_ size: KeySize, _ quota: PrefixQuota, _ label: String) {
+            func cell(_ used: Int, _ limit: Int?, _ text: (UInt64) -> String) -> String {
+                text(UInt64(used)) + (limit.map { " of \(text(UInt64($0)))" } ?? "")
+            }
+            let percent = Int(Swift.min(quota.fullness(of: size) * 100, 99_999))
+            table.add(
+                ["\(percent)%", cell(size.bytes, quota.bytes, ProgressBar.size), cell(size.keys, quota.keys, BenchReport.grouped)],
+                note: label)
+        }
+        for use in self {
+            add(use.used, use.quota, (use.quota.isForEach ? "each folder of " : "") + Quoting.word(use.quota.prefix))
+            for folder in use.folders { add(folder.size, use.quota, "  " + Quoting.word(folder.name)) }
+        }
+        return table.lines
+    }
+}

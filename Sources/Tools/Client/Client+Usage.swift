@@ -1,0 +1,40 @@
+import Base
+import GRPC
+import Keyspace
+import Wire
+
+// Who uses the store, and the quotas of prefixes.
+extension Client {
+    /// The largest folders under a prefix. Members of earlier releases reject it as unimplemented.
+    public func folders(under prefix: Bytes, limit: Int = .max) async throws(ClientError) -> FolderReport {
+        let (codec, parts) = (codec, Gathered<FolderReport>())
+        let request = codec.encodeUsageRequest(prefix: prefix, limit: max(1, limit))
+        try await stream(MethodPath(Wire.Path.clusterUsage), request, decode: { [try codec.decodeFolderReport($0)] }) {
+            parts.add($0)
+            return true
+        }
+        guard var report = parts.elements.first else { throw unexpected }
+        report.rows = parts.elements.flatMap(\.rows)
+        return report
+    }
+
+    /// Replaces the quota of a prefix. One without limits removes it.
+    public func setQuota(_ quota: PrefixQuota) async throws(ClientError) {
+        _ = try await call(MethodPath(Wire.Path.clusterSetQuota), codec.encode(quota), isSafe: false)
+    }
+
+    public func quotas() async throws(ClientError) -> [QuotaUse] {
+        try read(try await call(MethodPath(Wire.Path.clusterListQuotas), Bytes(), isSafe: true), isWrite: false, codec.decodeQuotas)
+    }
+
+    /// The load of the last `seconds` on one member.
+    public func load(at member: Endpoint, seconds: UInt64) async throws(ClientError) -> LoadReport {
+        let result = await attempt(
+            member, MethodPath(Wire.Path.clusterTop), codec.encodeTopRequest(seconds: seconds), timeout: options.timeout)
+        guard !result.isOK else { return try read(result.message, isWrite: false, codec.decodeLoadReport) }
+        var attempts: [ClientError.Attempt] = []
+        attempts.note(member, ClientError.text(result.status))
+        let verdict = Verdict(result.status, neverSent: result.neverSent, trailers: result.trailers, isSafe: true)
+        throw ClientError(verdict == .rejected ? .rejected(result.status) : .noAnswer, attempts: attempts)
+    }
+}
