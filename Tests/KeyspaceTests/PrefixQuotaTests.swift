@@ -6,7 +6,7 @@ import Testing
 import enum Keyspace.Operation
 
 extension Keyspace {
-    fileprivate init(_ quotas: PrefixQuota...) throws {
+    fileprivate init(quotas: [PrefixQuota]) throws {
         self.init()
         try log(.featureLevel, FeatureLevel.newest.encode())
         for quota in quotas { try log(.prefixQuota, quota.encode()) }
@@ -40,7 +40,7 @@ extension Keyspace {
 
     @Test("every way to add a key is refused at the limit, by its net effect")
     func keys() throws {
-        var store = try Keyspace(PrefixQuota("a/", keys: 2))
+        var store = try Keyspace(quotas: [PrefixQuota("a/", keys: 2)])
         #expect(
             try store.refusals(set("a/1"), set("a/2"), set("a/3"), set("a"), set("a0"), set("a/2", 9_000)) == ["", "", "a/", "", "", ""])
         let adding: [Operation] = [
@@ -56,7 +56,7 @@ extension Keyspace {
 
     @Test("far over its quota, every key can still be marked for deletion, but cannot grow for ever", arguments: [false, true])
     func roomForUpdates(isForEach: Bool) throws {
-        var store = try Keyspace()
+        var store = try Keyspace(quotas: [])
         for number in 0..<100 { try store.run(set("t/a/\(number)", 500)) }
         try store.log(.prefixQuota, PrefixQuota(isForEach ? "t/" : "t/a/", bytes: 1_000, isForEach: isForEach).encode())
         #expect(try store.refusals(set("t/a/new"), set("t/a/0", 5_000)) == ["t/a/", "t/a/"])
@@ -66,8 +66,9 @@ extension Keyspace {
 
     @Test("a rule for each folder knows custom resources, spares leases, and gives way to a folder's own rule")
     func folders() throws {
-        var store = try Keyspace(
-            PrefixQuota("/registry/", keys: 1, isForEach: true), PrefixQuota("/registry/pods/", keys: 2), PrefixQuota("/", keys: 11))
+        var store = try Keyspace(quotas: [
+            PrefixQuota("/registry/", keys: 1, isForEach: true), PrefixQuota("/registry/pods/", keys: 2), PrefixQuota("/", keys: 11),
+        ])
         for (folder, most) in [("secrets/", 1), ("a.io/cats/", 1), ("a.io/dogs/", 1), ("pods/", 2), ("leases/", 3)] {
             let path = "/registry/" + folder
             #expect(
@@ -82,7 +83,7 @@ extension Keyspace {
 
     @Test("the rules are limited in number, and a snapshot keeps them")
     func snapshots() throws {
-        var store = try Keyspace()
+        var store = try Keyspace(quotas: [])
         try store.run(set("1"))
         for number in 0..<PrefixQuota.mostRules {
             try store.log(.prefixQuota, PrefixQuota(Bytes(utf8: "\(number)"), bytes: number).encode())
@@ -101,7 +102,8 @@ extension Keyspace {
 
     @Test("the sizes of folders equal the sums of their keys")
     func sizes() throws {
-        var (store, random) = (try Keyspace(), SplitMix64(seed: 5))
+        var store = try Keyspace(quotas: [])
+        var random = SplitMix64(seed: 5)
         for _ in 0..<30_000 {
             let key = randomKey(&random, among: 20_000)
             try store.run(

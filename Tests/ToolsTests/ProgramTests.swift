@@ -107,7 +107,7 @@ struct PromptTests {
         for line in lines {
             let printed: Printed
             switch prompt.understand(line.utf8) {
-            case .leave:
+            case .leave, .connect:
                 await client.close()
                 return answers + ["(left)"]
             case .show(let shown): printed = shown

@@ -93,13 +93,14 @@ final class Requests {
         switch waiter {
         case .answer(let call, let then):
             call?.noteAnswered(answer.id)
-            call?.record.note(answer, isWrite: kind == .write, step: step)
+            call?.record.noteAnswered(queued: answer.queued, isWrite: kind == .write, step: step)
             then(answer)
         case .outcome(let call, let inTransaction, let then):
             call.noteAnswered(answer.id)
-            call.record.note(answer, isWrite: kind == .write, step: step)
+            call.record.noteAnswered(queued: answer.queued, isWrite: kind == .write, step: step)
             guard case .outcome(let outcome) = answer.result else { return _ = call.value(of: answer.result.outcome) }
             if case .failed(let failed) = outcome.result { return call.fail(failed, inTransaction: inTransaction) }
+            call.record.note(outcome)
             if !call.isClosed { then(outcome) }
         }
     }

@@ -24,6 +24,7 @@ extension Store {
             if case .failed(let failed) = outcome.result, !(mayBeLong && failed.isTooMuch) {
                 return call.fail(failed, inTransaction: command.isTransaction)
             }
+            call.record.note(outcome)
             guard !call.isClosed else { return }
             func again() { call.store.read(call, command, freshness, mayBeLong: mayBeLong, then: then) }
             // To etcd's clients no store has revision 0.

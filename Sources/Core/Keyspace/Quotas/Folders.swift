@@ -2,24 +2,25 @@ import Base
 
 /// How keys are grouped by their slashes.
 public enum Folders {
-    public static let kubernetes: Bytes = "/registry/"
+    @inlinable static var kubernetes: StaticString { "/registry/" }
 
     /// The length of the key's first folder below its first `skip` bytes. A slash directly after those does not end a folder.
-    public static func length(of key: UnsafeRawBufferPointer, below skip: Int) -> Int? {
-        var at = skip + 1
-        while at < key.count, key[at] != UInt8(ascii: "/") { at += 1 }
-        return at < key.count ? at + 1 : nil
-    }
+    @inlinable
+    public static func length(of key: UnsafeRawBufferPointer, below skip: Int) -> Int? { scan(key, from: skip + 1).end }
 
     /// The same, but Kubernetes' custom resources are one level deeper, at `/registry/GROUP/KIND/`. Only a group has a dot in its name.
+    @inlinable
     public static func resourceLength(of key: UnsafeRawBufferPointer, below skip: Int) -> Int? {
-        guard let end = length(of: key, below: skip) else { return nil }
-        guard skip <= kubernetes.count, isOfKubernetes(key), key[skip..<end].contains(UInt8(ascii: ".")) else { return end }
+        let (end, hasDot) = scan(key, from: skip + 1)
+        guard hasDot, let end, kubernetes.withUTF8Buffer({ skip <= $0.count && key.starts(with: $0) }) else { return end }
         return length(of: key, below: end)
     }
 
-    public static func isOfKubernetes(_ key: UnsafeRawBufferPointer) -> Bool {
-        kubernetes.withUnsafeBytes { Node.sharedPrefix($0, key) == $0.count }
+    @inlinable @inline(__always)
+    static func scan(_ key: UnsafeRawBufferPointer, from start: Int) -> (end: Int?, hasDot: Bool) {
+        var (at, hasDot) = (start, false)
+        while at < key.count, key[at] != UInt8(ascii: "/") { (at, hasDot) = (at &+ 1, hasDot || key[at] == UInt8(ascii: ".")) }
+        return (at < key.count ? at + 1 : nil, hasDot)
     }
 }
 

@@ -59,7 +59,7 @@ public final class CallRecord {
     // MARK: Keys
 
     func note(reading command: Command) {
-        if case .single(.get(let key)) = command { return note(.key(key)) }
+        if case .single(.get(let key)) = command { return note(key: key) }
         scansRange = command.scansRange
         note(command.subject)
     }
@@ -68,9 +68,7 @@ public final class CallRecord {
     func note(_ keys: KeyRange?) {
         guard subject == .none, let keys else { return }
         switch keys {
-        case .key(let key):
-            let length = copy(key, to: bounds)
-            (subject, lengths) = (.key, (length, 0, length))
+        case .key(let key): note(key: key)
         case .span(let start, let end):
             subject = end == nil ? .openSpan : .span
             lengths = (
@@ -78,6 +76,12 @@ public final class CallRecord {
                 LoadPrefix.sharedLength(from: start, before: end)
             )
         }
+    }
+
+    private func note(key: Bytes) {
+        guard subject == .none else { return }
+        let length = copy(key, to: bounds)
+        (subject, lengths) = (.key, (length, 0, length))
     }
 
     private func copy(_ key: Bytes, to target: UnsafeMutableRawPointer) -> Int {
@@ -107,17 +111,21 @@ public final class CallRecord {
     }
 
     /// `step`: the work that produced the answer.
-    func note(_ answer: borrowing Answer, isWrite: Bool, step: Range<Instant>) {
-        let began = timing.submitted + answer.queued
+    func noteAnswered(queued: Interval, isWrite: Bool, step: Range<Instant>) {
+        let began = timing.submitted + queued
         timing.waited = timing.waited + (step.lowerBound - began)
         timing.applied = timing.applied + (step.upperBound - max(began, step.lowerBound))
         (timing.answered, timing.isWaiting) = (step.upperBound, false)
         if isWrite { timing.writeBegan = began }
-        guard case .outcome(let outcome) = answer.result else { return }
+    }
+
+    @inline(__always)
+    func note(_ outcome: Outcome) {
         switch outcome.result {
+        case .single(.set), .single(.value): counts[.keysExamined] &+= 1
         case .single(let result): note(result)
         case .transaction(let results, let succeeded): note(results, succeeded: succeeded)
-        case .lease where isWrite: counts[.leasesGranted] += 1
+        case .lease where timing.writeBegan != nil: counts[.leasesGranted] += 1
         default: break
         }
     }

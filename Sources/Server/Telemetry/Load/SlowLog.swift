@@ -1,5 +1,4 @@
 import Base
-import DequeModule
 import GRPC
 import Keyspace
 import Logging
@@ -19,14 +18,14 @@ public struct SlowThresholds: Sendable {
 struct SlowLog {
     private static let linesPerSecond: UInt64 = 1
     private static let burst = Interval.seconds(8)
-    private static let mostSyncs = 1_024
+    private static let mostSyncs = 2_048
 
     private let thresholds: SlowThresholds
     private let log: Logger
     private var limiter = RateLimiter()
     private var suppressed = 0
     /// The latest writes of the log, oldest first. One that is running ends `.never`.
-    private var syncs = Deque<Range<Instant>>()
+    private var syncs: [Range<Instant>] = []
     private var syncingSince: Instant?
     private(set) var count = 0
 
@@ -37,7 +36,7 @@ struct SlowLog {
         guard since != syncingSince else { return }
         if let began = syncingSince { syncs[syncs.count - 1] = began..<max(began, now) }
         if let since { syncs.append(since..<Instant.never) }
-        if syncs.count > Self.mostSyncs { syncs.removeFirst() }
+        if syncs.count > Self.mostSyncs { syncs.removeFirst(Self.mostSyncs / 2) }
         syncingSince = since
     }
 
