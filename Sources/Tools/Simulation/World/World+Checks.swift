@@ -137,6 +137,7 @@ extension World {
             guard index <= oracle.committed.count, oracle.committed[index - 1] == entry.term.rawValue else {
                 return report("state-machine", member, "applies entry \(index) of term \(entry.term), which is not committed")
             }
+            if entry.term.rawValue > member.appliedTerm.term { member.appliedTerm = (entry.term.rawValue, now) }
             if index <= oracle.digests.count {
                 guard oracle.digests[index - 1] == entry.digest else {
                     return report("state-machine", member, "has another keyspace after entry \(index) than others had")

@@ -70,10 +70,11 @@ extension World {
                 report("lease-keys", member, complaint)
             }
         }
-        // A leader that stood still does all at once when it goes on. One that was elected during a long entry starts its lease
-        // timers only after that entry.
+        // A leader that stood still does all at once when it goes on. Its lease timers start when it has applied an entry of its
+        // own term, which a backlog of long entries can delay.
         let leader = oracle.leaders[reign.term].map { members[$0 - 1] }
-        let since = max(reign.since, leader?.resumedAt ?? 0, leader?.slowUntil ?? 0)
+        let started = leader.map { $0.appliedTerm.term < reign.term ? now : $0.appliedTerm.since } ?? 0
+        let since = max(reign.since, leader?.resumedAt ?? 0, started)
         for holder in holders where appended.isCommand {
             guard let end = holder.latestEnd(reign: since), appended.at > end else { continue }
             let late = "\((appended.at - end) / 1_000_000) ms later than the leader should have ended it"
