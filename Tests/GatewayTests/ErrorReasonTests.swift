@@ -2,13 +2,13 @@ import Admission
 import Base
 import Consensus
 import GRPC
-import Keyspace
 import Node
 import Replica
 import Testing
 import Wire
 
 @testable import Gateway
+@testable import Keyspace
 @testable import Server
 
 @Suite("What a failure becomes in each API, also when another member reported it")
@@ -90,7 +90,15 @@ struct ErrorReasonTests {
             #expect(Status(membership: Status(reworded(failure))) == Status(code, "etcdserver: \(etcd)"))
         }
         #expect(Ledger.Account.allCases.allSatisfy { httpStatus(Ledger().refusal($0)) == 429 })
-        #expect(Set(ErrorReason.allCases).subtracting(Self.all.map(\.reason)) == [.connectionRefused])
+        #expect(Set(ErrorReason.allCases).subtracting(Self.all.map(\.reason)) == [.connectionRefused, .overPrefixQuota])
+    }
+
+    @Test("A prefix quota is named in every API, and is not taken for overload or a full store")
+    func prefixQuota() throws {
+        let failure = QuotaExcess(prefix: "jobs/", limit: 5, isOfKeys: true).failure
+        #expect(try forwarded(failure) == failure)
+        #expect(Status(etcd: failure) == Status(.resourceExhausted, failure.message))
+        #expect(httpStatus(reworded(failure)) == 413)
     }
 
     @Test("An older member sends no reason, and is understood by its message")

@@ -95,6 +95,8 @@ struct CatchUpTests {
             cluster.restart(member.number, losing: .nothing)
         }
         let leader = cluster.electLeader()
+        // Otherwise the snapshot, and with it the log that may be kept, would grow with every write.
+        cluster.ask(leader.number, .setHistory(HistoryChange(bytes: 0)))
         var written = 0
         func write(rounds: Int, until isDone: () -> Bool = { false }) {
             for _ in 0..<rounds where !isDone() {

@@ -28,7 +28,7 @@ struct CompletionTests {
         "A word is finished, or shown with its choices",
         arguments: [
             ("st", "status strln"), ("stat", "status "), ("tr", "trans"), ("requ", "request_log "), ("request-", "request-log "),
-            ("qu", "quit "), ("get gre", "get greeting "), ("get user/", "get user/ada"), ("get user/ada", "user/ada user/adam"),
+            ("qui", "quit "), ("get gre", "get greeting "), ("get user/", "get user/ada"), ("get user/ada", "user/ada user/adam"),
             ("get tw", #"get "two words" "#), ("get \"two", #"get "two words" "#), ("get g", "get gr"), ("set k gre", ""),
             ("append --", "append --item "), ("set --", "--if-absent --if-revision --lease --list --ttl"), ("set --li", "set --list "),
             ("request_log --", "--from --limit --node"),

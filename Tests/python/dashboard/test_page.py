@@ -146,7 +146,7 @@ def test_a_member_joins_and_is_removed(page, shared):
     newcomer.start()
     page.until(lambda: page.page.locator("#configuration tbody tr").count() == 4, "the fourth is there")
     row = page.page.locator("#configuration tbody tr", has_text="n4")
-    page.until(lambda: "yes" in row.locator("td").nth(2).inner_text(), "and votes")
+    page.until(lambda: "yes" in row.locator("td").nth(3).inner_text(), "and votes")
     row.get_by_role("button").click()
     page.answer("Remove")
     page.until(lambda: page.page.locator("#configuration tbody tr").count() == 3, "and is gone")

@@ -42,10 +42,12 @@ def test_a_full_prefix_refuses_writes_before_the_log_and_affects_nothing_else():
         equal(cluster.json("quota", "list"), {"quotas": []})
 
 
-@pytest.mark.parametrize("words", ["", "set a/", "set a/ --bytes 1.5GB", "set a/ --keys -1", "set a/* --keys 1", "remove a/ --keys 1",
-                                   "set a/ --bytes 9999TiB"])
-def test_mistakes_are_usage_errors(rig, words):
-    assert rig.swiftwater("--endpoints", free_address(), "quota", *words.split(), status=64).stderr
+@pytest.mark.parametrize("words, message", [
+    ("", "expected set PREFIX"), ("set a/", "needs --bytes, --keys or both"), ("set a/ --bytes 1.5GB", "a size like"),
+    ("set a/ --keys -1", "at least 0"), ("set a/* --keys 1", "not a pattern"), ("remove a/ --keys 1", "are for quota set"),
+    ("set a/ --bytes 9999TiB", "must be from 0")])
+def test_mistakes_are_usage_errors(rig, words, message):
+    assert message in rig.swiftwater("--endpoints", free_address(), "quota", *words.split(), status=64).stderr
 
 
 @pytest.mark.parametrize("source", ["backup", "etcd.db", "archive", "directory"])

@@ -90,7 +90,7 @@ final class TopScreen: Sendable {
             // Four lines are fixed, and each dimension has a heading and a row for the others.
             case .success(let load):
                 state.view.lines(load, most: max(1, (height - 4 - load.missing.count) / state.view.dimensions.count - 2))
-            case .failure(let error): "\(error)".split(separator: "\n").map(String.init)
+            case .failure(let error): [error.brief] + error.attempts.map { "  \($0.endpoint): \($0.reason)" }
             case nil: [String]()
             }
         let rows = lines.prefix(height - 1).flatMap { line -> [UInt8] in
