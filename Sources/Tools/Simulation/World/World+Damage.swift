@@ -51,11 +51,15 @@ extension World {
     /// the earlier voters.
     func putBack(_ member: SimulatedMember) {
         guard let (disk, old) = member.copy.take(), member.process != nil else { return }
+        // A change of members counts from when it is appended, and this member may already have acknowledged it.
+        let electorates = [oracle.inForce.voters] + member.configurations.filter { $0.index > oracle.inForce.index }.map(\.voters)
         crash(member, nil, down: .milliseconds(300))
-        let (voters, present) = (oracle.inForce.voters, member.durable)
-        let holders = voters.members.count { $0 != member.number && members[$0 - 1].durable.holdsAll(of: present) }
+        let present = member.durable
+        let isHeld = electorates.allSatisfy { voters in
+            voters.members.count { $0 != member.number && members[$0 - 1].durable.holdsAll(of: present) } > voters.count / 2
+        }
         let keepsMembers = old.count >= min(present.count, oracle.inForce.index)
-        guard old.hardState == present.hardState, holders > voters.count / 2, keepsMembers else { return }
+        guard old.hardState == present.hardState, isHeld, keepsMembers else { return }
         note(member.number, turningPoint: true, "has its old directory again")
         oracle.putBack.insert(member.number)
         let capacity = member.disk.capacity
