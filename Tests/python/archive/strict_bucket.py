@@ -34,7 +34,7 @@ class StrictBucket(http.server.ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", free_ports(1)[0]), Request)
         self.objects, self.listed, self.page = {}, [], 1000
-        self.denies = lambda request: False
+        self.denies, self.denial = lambda request: False, (403, "AccessDenied")
         self.endpoint = f"http://127.0.0.1:{self.server_port}"
         self.url, self.reader_url = (f"s3://{name}?endpoint={self.endpoint}" for name in ("members", "readers"))
         threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
@@ -47,7 +47,7 @@ class StrictBucket(http.server.ThreadingHTTPServer):
 
     def answer(self, request):
         if request.bucket == "members" and self.denies(request):
-            return 403, "AccessDenied"
+            return self.denial
         if request.command == "PUT":
             if request.headers["Content-MD5"] != base64.b64encode(hashlib.md5(request.body).digest()).decode():
                 return 400, "InvalidRequest"

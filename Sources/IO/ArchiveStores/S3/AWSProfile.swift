@@ -31,22 +31,33 @@ struct AWSProfile: Sendable {
         return settings["s3.endpoint_url"] ?? profile["endpoint_url"]
     }
 
-    /// The files are read each time, so that another program can renew temporary credentials.
-    func credentials() throws(ArchiveError) -> Credentials {
+    static func amazon(_ service: String, in region: String) -> String {
+        "https://\(service).\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+    }
+
+    /// Whether a key is given, even in part.
+    func hasKey() throws(ArchiveError) -> Bool { try keyParts().prefix(2).contains { $0 != nil } }
+
+    private func keyParts() throws(ArchiveError) -> [String?] {
         let names = ["aws_access_key_id", "aws_secret_access_key", "aws_session_token"]
         var values = names.map { variable($0.uppercased()) }
         if values[0] == nil, values[1] == nil {
             let profile = try profile()
             values = names.map { profile[$0] }
         }
+        return values
+    }
+
+    /// The files are read each time, so that another program can renew temporary credentials.
+    func credentials() throws(ArchiveError) -> Credentials {
+        let values = try keyParts()
         guard let id = values[0], let secret = values[1] else {
             throw ArchiveError(
                 .usage,
                 "no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add them to [\(name)] in "
                     + (credentialsFile ?? "the file named by AWS_SHARED_CREDENTIALS_FILE"))
         }
-        // They become part of a header.
-        guard (id + (values[2] ?? "")).utf8.allSatisfy({ 0x20..<0x7f ~= $0 }) else {
+        guard (id + (values[2] ?? "")).fitsHeader else {
             throw ArchiveError(.usage, "the S3 access key ID or session token contains characters that are not printable ASCII")
         }
         return Credentials(id: id, secret: secret, token: values[2])
@@ -56,7 +67,7 @@ struct AWSProfile: Sendable {
     private var credentialsFile: String? { variable("AWS_SHARED_CREDENTIALS_FILE") ?? variable("HOME").map { "\($0)/.aws/credentials" } }
     private var configFile: String? { variable("AWS_CONFIG_FILE") ?? variable("HOME").map { "\($0)/.aws/config" } }
 
-    private func variable(_ name: String) -> String? { environment(name).map(\.trimmed).flatMap { $0.isEmpty ? nil : $0 } }
+    func variable(_ name: String) -> String? { environment(name).map(\.trimmed).flatMap { $0.isEmpty ? nil : $0 } }
 
     private func profile() throws(ArchiveError) -> [String: String] {
         let config = Self.settings(in: try text(of: configFile), sections: ["profile \(name)"] + (name == "default" ? [name] : []))

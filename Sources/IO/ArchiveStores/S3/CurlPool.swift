@@ -50,3 +50,20 @@ final class CurlPool: Sendable {
             etag: withUnsafeBytes(of: response.etag, text), error: withUnsafeBytes(of: response.error, text))
     }
 }
+
+extension CurlPool.Response {
+    /// Why there was no response. Without curl's "after 3 ms", so that the log sees a repetition.
+    var reason: String {
+        let words = error.split(separator: " ")
+        let timing = words.indices.dropLast(2).first { words[$0] == "after" && words[$0 + 2].hasPrefix("m") }
+        let kept = words.indices.filter { place in timing.map { !($0...$0 + 2).contains(place) } ?? true }
+        return kept.map { words[$0] }.joined(separator: " ").printable
+    }
+}
+
+extension String {
+    var fitsHeader: Bool { utf8.allSatisfy { 0x20..<0x7f ~= $0 } }
+
+    /// A server's words, made safe for a terminal.
+    var printable: String { String(unicodeScalars.prefix(300).map { 0x20..<0x7f ~= $0.value ? Character($0) : "?" }) }
+}

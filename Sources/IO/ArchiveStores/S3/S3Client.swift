@@ -26,6 +26,8 @@ struct S3Client: Sendable {
     private let path: String
     private let region: String
     private let profile: AWSProfile
+    /// Nil: the profile has the credentials.
+    private let temporary: TemporaryCredentials?
     private let pool: CurlPool
 
     init(bucket: String, parameters: [String: String], _ profile: AWSProfile) throws(ArchiveError) {
@@ -38,7 +40,7 @@ struct S3Client: Sendable {
             throw ArchiveError(.usage, "'\(region)' is not an S3 region")
         }
         let custom = if let given = parameters["endpoint"] { Optional(given) } else { try profile.endpoint() }
-        let endpoint = custom ?? "https://s3.\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+        let endpoint = custom ?? AWSProfile.amazon("s3", in: region)
         scheme = endpoint.prefix { $0 != ":" }.lowercased()
         let steps = endpoint.dropFirst(scheme.count + 3).split(separator: "/")
         guard ArchiveURL.isURL(endpoint), scheme == "http" || scheme == "https", let server = steps.first,
@@ -49,7 +51,8 @@ struct S3Client: Sendable {
         guard style == "virtual" || style == "path" else { throw ArchiveError(.usage, "the S3 style must be path or virtual") }
         host = style == "virtual" ? "\(bucket).\(server)" : String(server)
         path = (steps.dropFirst() + (style == "path" ? [bucket[...]] : [])).map { "/\($0)" }.joined()
-        _ = try profile.credentials()
+        temporary = if try profile.hasKey() { nil } else { try CredentialService(profile, region: region).map(TemporaryCredentials.init) }
+        if temporary == nil { _ = try profile.credentials() }
         pool = try CurlPool(caFile: try profile.setting("ca_bundle", variables: ["AWS_CA_BUNDLE"]))
     }
 
@@ -61,9 +64,21 @@ struct S3Client: Sendable {
         // Object Lock demands a checksum with each upload, and Content-MD5 is the one that all servers know.
         let md5 = request.method == "PUT" ? Sealing.md5(request.body).map(base64) : nil
         var attempt = 1
+        func pause() {
+            usleep(.random(in: 50_000...150_000) << (attempt - 1))
+            attempt += 1
+        }
         while true {
+            let credentials: AWSProfile.Credentials
+            do throws(ArchiveError) {
+                credentials = if let temporary { try temporary.current(pool) } else { try profile.credentials() }
+            } catch {
+                guard error.kind == .unavailable, attempt < request.attempts else { throw error }
+                pause()
+                continue
+            }
             var headers = Self.signedHeaders(
-                request.method, host: host, path: path, query: query, bodySum: bodySum, md5: md5, region: region, try profile.credentials(),
+                request.method, host: host, path: path, query: query, bodySum: bodySum, md5: md5, region: region, credentials,
                 at: UInt64(time(nil)) * 1_000)
             headers += ["User-Agent: swiftwater", "Content-Type: application/octet-stream", "Expect:"]
             if let range = request.range { headers.append("Range: bytes=\(range.lowerBound)-\(range.upperBound - 1)") }
@@ -76,24 +91,16 @@ struct S3Client: Sendable {
             if request.expected.contains(code) { return (response, code) }
             let mayPass =
                 [0, 200, 408, 429, 500, 502, 503, 504].contains(response.status) || ["RequestTimeout", "BadDigest"].contains(code)
-            guard mayPass, attempt < request.attempts else { throw failure(response, error) }
-            usleep(.random(in: 50_000...150_000) << (attempt - 1))
-            attempt += 1
+            let isStale = temporary != nil && ["ExpiredToken", "InvalidToken", "InvalidAccessKeyId"].contains(code)
+            if isStale { temporary?.discard() }
+            guard mayPass || isStale, attempt < request.attempts else { throw failure(response, error) }
+            pause()
         }
     }
 
     private func failure(_ response: CurlPool.Response, _ error: S3XML?) -> ArchiveError {
-        func clean(_ text: String) -> String {
-            String(text.unicodeScalars.prefix(300).map { 0x20..<0x7f ~= $0.value ? Character($0) : "?" })
-        }
-        guard response.status != 0 else {
-            // Without curl's "after 3 ms", so that the log sees a repetition.
-            let words = response.error.split(separator: " ")
-            let timing = words.indices.dropLast(2).first { words[$0] == "after" && words[$0 + 2].hasPrefix("m") }
-            let reason = words.indices.filter { place in timing.map { !($0...$0 + 2).contains(place) } ?? true }.map { words[$0] }
-            return ArchiveError(.unavailable, "cannot reach \(scheme)://\(host): \(clean(reason.joined(separator: " ")))")
-        }
-        let said = clean([error?["Code"] ?? "HTTP \(response.status)", error?["Message"]].compactMap { $0 }.joined(separator: ": "))
+        guard response.status != 0 else { return ArchiveError(.unavailable, "cannot reach \(scheme)://\(host): \(response.reason)") }
+        let said = [error?["Code"] ?? "HTTP \(response.status)", error?["Message"]].compactMap { $0 }.joined(separator: ": ").printable
         if response.status == 401 || response.status == 403 { return ArchiveError(.denied, "\(host) refused the credentials: \(said)") }
         let hint = 300..<400 ~= response.status ? " (redirects are not followed: check the region, now \(region))" : ""
         return ArchiveError(error?["Code"] == "NoSuchBucket" ? .notHeld : .unavailable, "\(host) answered \(said)\(hint)")
@@ -126,7 +133,7 @@ struct S3Client: Sendable {
         return sum.finish().hex
     }
 
-    private static func escaped(_ text: String, keeping kept: String = "") -> String {
+    static func escaped(_ text: String, keeping kept: String = "") -> String {
         text.utf8.map { byte in
             let character = Character(Unicode.Scalar(byte))
             let isPlain = character.isASCII && (character.isLetter || character.isNumber || ("-._~" + kept).contains(character))
