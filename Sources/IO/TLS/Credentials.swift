@@ -61,6 +61,7 @@ public final class Credentials: @unchecked Sendable {
     }
 
     private static func trust(_ file: String, _ context: OpaquePointer) throws(TLSFailure) {
+        Issuers.chooseBySignature(in: SSL_CTX_get_cert_store(context))
         try PEMFile(file).forEachCertificate { authority, _ in
             // The names are told to clients, which choose their certificate by them.
             X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority) == 1 && SSL_CTX_add_client_CA(context, authority) == 1

@@ -7,7 +7,7 @@ import ssl
 import pytest
 from etcd_rig import NativeMember, http_get, leader
 from expect import eventually
-from installer_pki import authority, enable_users, showing
+from installer_pki import authority, enable_users, openssl, showing
 
 
 @pytest.fixture
@@ -160,3 +160,19 @@ def test_a_member_can_join_but_a_user_cannot(etcd, ca, is_shared):
                         "add-server", "app", app.endpoint)
         assert "is a user" in done.stderr
     assert sorted(member["name"] for member in first.json("member", "list")["members"]) == ["n1", "n2"]
+
+
+def test_authorities_of_one_name_are_told_apart_without_key_identifiers(etcd):
+    clients = []
+    for name in ("old", "new", "untrusted"):
+        (folder := etcd.directory / name).mkdir()
+        ca = authority(folder)
+        clients.append(client := ca.issue("client"))
+        (folder / "extensions").write_text("authorityKeyIdentifier=none\nsubjectAltName=IP:127.0.0.1\n")
+        openssl("req", "-new", "-config", "/dev/null", "-key", client.key, "-subj", "/CN=client", "-out", folder / "request")
+        openssl("x509", "-req", "-in", folder / "request", "-CA", ca.crt, "-CAkey", ca.key, "-extfile", folder / "extensions",
+                "-out", client.crt)
+    (bundle := etcd.directory / "bundle.crt").write_text("".join(client.issuer.crt.read_text() for client in clients[:2]))
+    member = secure_member(etcd, clients[0], {"trusted-ca-file": bundle, "peer-trusted-ca-file": bundle})
+    for url in (member.client_url, member.peer_url):
+        assert [accepts(url, client) for client in clients] == [True, True, False]
