@@ -101,6 +101,8 @@ public actor Member {
     /// Returns once this member is listed and can serve, or stops.
     public func waitUntilReady() async {
         await wait(until: .never) { !store.isStopping && !store.cluster.isReady }
+        // Whoever hears that it is ready may check its health at once.
+        grpc.updateHealth()
     }
 
     /// Calls `exit` once this member has been removed from its cluster. `isFailing`: the process must end at once, without `stop`.

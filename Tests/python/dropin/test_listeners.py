@@ -6,6 +6,7 @@ import socket
 import grpc
 import pytest
 from etcd_rig import http_get, initial_cluster
+from expect import eventually
 from installer_pki import authority, enable_users, showing
 
 RANGE = '{"key":"c2VjcmV0"}'
@@ -146,3 +147,18 @@ def test_without_the_gateway_no_keys_are_served_over_http(etcd):
 def test_settings_that_cannot_take_effect_are_refused(etcd, flags, complaint):
     done = etcd.run(etcd.binaries / "swiftwaterd", "--check-config", *flags.split())
     assert done.returncode == 64 and complaint in done.stderr
+
+
+def test_an_ipv4_address_may_stand_in_brackets(etcd):
+    member = etcd.member()
+    member.flags = {name: str(value).replace("127.0.0.1", "[127.0.0.1]") for name, value in member.flags.items()}
+    (listed,) = member.start().json("member", "list")["members"]
+    assert listed["peerURLs"] == [member.peer_url]
+
+
+def test_grpc_health_is_serving_once_the_log_says_ready(etcd):
+    for number in range(5):
+        member = etcd.member(f"m{number}").start(wait=False)
+        eventually(lambda member=member: "ready to serve client requests" in member.log(), "it is ready", pause=0.001)
+        with grpc.insecure_channel(member.endpoint, [("grpc.enable_http_proxy", 0)]) as channel:
+            assert channel.unary_unary("/grpc.health.v1.Health/Check")(b"", timeout=60) == b"\x08\x01"
