@@ -21,7 +21,7 @@ extension EtcdServices {
             call.store.accounts.signIn(call, attempt) { call.reply(call.codec.encodeEtcd(token: $0, call.header)) }
         }
         register("AuthStatus") { call, _ in
-            call.reply(scanning: .root) { Wire.Codec().encodeEtcdAuthStatus($0.auth, $1) }
+            call.store.presentAuth(call) { call.reply(call.codec.encodeEtcdAuthStatus($0, call.header)) }
         }
         register("UserList") { call, _ in
             call.reply(scanning: .root) { Wire.Codec().encodeEtcd(names: $0.auth.users.map(\.name), $1) }

@@ -48,6 +48,8 @@ final class EtcdWatch: WatchListener {
         case .commonProgress: stream.send(Wire.Etcd.WatchResponse(response.header, id: Wire.Etcd.WatchResponse.noWatch))
         // From there on it can be had: many clients go on there.
         case .end(.compacted): stream.cancel(self, at: store.revision, compacted: store.earliestChange)
+        // A token belongs to the stream. With this code, etcd's clients sign in and resume on a new one.
+        case .end(.forbidden(.anonymous)): call.fail(Status(.unavailable, "authentication has been enabled: sign in and watch again"))
         case .end(.forbidden(let refusal)): stream.cancel(self, at: store.revision, reason: Status(etcd: refusal).etcdReason)
         // After the second of these, etcd's Go client goes on at another member.
         case .end(.leaderless):

@@ -166,6 +166,13 @@ extension Store {
         requests.submit(.freeze(freshness, for: right), for: call, waiter)
     }
 
+    /// The users and roles that a linearizable read finds. The caller's rights are not checked.
+    public func presentAuth(_ call: Call, then: @escaping (AuthTable) -> Void) {
+        requests.submitAsMember(.presentRevision, for: call) { [self] in
+            if call.value(of: $0.result.outcome) != nil, !call.isClosed { then(engine.node.replica.auth) }
+        }
+    }
+
     /// Runs `then` if the caller has the right, by the roles that a linearizable read finds.
     func authorize(_ call: Call, for right: Right, then: @escaping () -> Void) {
         freeze(call, .linearizable, for: right) { [versions] _, version, _ in

@@ -67,7 +67,7 @@ def test_no_method_and_no_route_answers_who_is_no_user(world):
     for caller, is_stranger in [(world.caller(1), True), (world.caller(1, token="guess"), True),
                                 (world.caller(1, certificate="nobody"), False)]:
         for method in methods(world.certificates, world.endpoints[1]):
-            if method.startswith("/grpc.health") or method.endswith("MemberList") and not is_stranger:
+            if method.startswith("/grpc.health") or method.endswith(("MemberList", "AuthStatus")) and not is_stranger:
                 continue
             try:
                 raise AssertionError(f"{method} answers {caller.raw(method)}")

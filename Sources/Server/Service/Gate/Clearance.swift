@@ -91,7 +91,7 @@ extension Clearance {
             .user: ["Status", "Alarm"], .backup: ["Snapshot", "Hash", "HashKV"], .administer: ["Defragment", "MoveLeader", "Downgrade"],
         ],
         "etcdserverpb.Auth": [
-            .signIn: ["Authenticate"], .user: ["AuthStatus", "UserGet", "UserList", "RoleGet", "RoleList"],
+            .signIn: ["Authenticate"], .client: ["AuthStatus"], .user: ["UserGet", "UserList", "RoleGet", "RoleList"],
             .root: Wire.Etcd.AuthCall.allCases.map(\.rawValue),
         ],
         "v3lockpb.Lock": [.data: ["Lock", "Unlock"]],
