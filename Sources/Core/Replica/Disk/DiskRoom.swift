@@ -15,8 +15,10 @@ struct DiskRoom: ~Copyable {
     private var pastWhenFailed = 0
     /// Until then a full disk is expected to have room again, as a snapshot lets the log go.
     private var makingRoomUntil = Instant.zero
-    /// Up to where this leader has proposed to forget the past, and until when that may take.
+    /// This leader's last proposal to forget the past: its revision, its entry, and until when it may take. The revision alone does not
+    /// show that it was applied: a client may have compacted to it already, which keeps that revision's changes.
     private var relievedTo: UInt64 = 0
+    private var reliefIndex: Index = 0
     private var relievesAt = Instant.zero
 
     /// The disk has no room for commands and nothing is left to give back, or it has none for the snapshot that this member needs.
@@ -84,11 +86,12 @@ struct DiskRoom: ~Copyable {
         let isTight =
             core.keyspace.pastBytes > core.storage.usualSegmentBytes / 2
             && (core.raft.hearsOfFullDisk || core.raft.leastDiskRoom / 3 < core.keyspace.pastBytes)
-        guard core.raft.role == .leader, core.keyspace.pastBytes > 0,
-            core.keyspace.compactedRevision >= relievedTo || core.now >= relievesAt, isFull || isTight
+        guard core.raft.role == .leader, core.keyspace.pastBytes > 0, isFull || isTight,
+            core.keyspace.compactedRevision >= relievedTo && core.keyspace.appliedIndex >= reliefIndex || core.now >= relievesAt
         else { return }
         relievedTo = isFull ? core.keyspace.revision : core.keyspace.middleOfPast
         relievesAt = core.now + core.limits.tickPause
         core.input.proposals.append(Proposal(kind: .compaction, caller: .member, data: Compaction.encode(isFull ? nil : relievedTo)))
+        reliefIndex = Index(core.raft.lastIndex.rawValue + UInt64(core.input.proposals.count))
     }
 }
