@@ -92,8 +92,8 @@ struct Command: ParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Store size at which writes that add data are refused. The smallest quota among the voters applies. Default: about "
-                + "a quarter of --memory.",
+            "Store size at which writes that add data are refused. The smallest quota among the voters applies. Default: derived "
+                + "from --memory.",
             valueName: "size"))
     var quota: ByteSize?
 
@@ -185,6 +185,12 @@ struct Command: ParsableCommand {
     @Option(help: ArgumentHelp("Hash for new passwords. etcd can verify only bcrypt.", valueName: "HASH"))
     var passwordHash = Password.Scheme.scrypt
 
+    @Option(
+        help: ArgumentHelp(
+            "If authentication is off at the start: give root this password, and turn it on before serving any client.", valueName: "file"),
+        completion: .file())
+    var rootPasswordFile: String?
+
     /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {
         do {
@@ -237,6 +243,11 @@ struct Command: ParsableCommand {
         options.dataDirectory = dataDir
         recovery.apply(to: &options)
         options.passwordHash = passwordHash
+        if let rootPasswordFile {
+            // bcrypt ignores what follows the first 72 bytes.
+            let longest = passwordHash == .bcrypt ? 72 : 1_024
+            options.rootPassword = try readSecret(from: rootPasswordFile, for: "root-password-file", length: 1...longest)
+        }
         options.listen = listen[0]
         options.alsoListen = Array(listen.dropFirst())
         options.advertise = advertise

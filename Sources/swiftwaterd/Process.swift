@@ -85,7 +85,7 @@ actor Life {
             reporter = StartReporter(startup.progress, on: loop)
             let member = try await startup.start { failure in
                 // An fsync that failed must not be tried again, by anybody: the process ends here and now.
-                if case .mustReload = failure {
+                if failure.isPlanned {
                     log.notice("\(failure)")
                 } else {
                     log.critical("\(failure)")

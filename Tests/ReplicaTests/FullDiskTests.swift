@@ -154,6 +154,19 @@ struct FullDiskTests {
         #expect(isHeard && earliest <= revision - 2)
     }
 
+    @Test("a leader waits for its compaction to be applied, also after a client has compacted to the same revision")
+    func oneCompactionAtATime() throws {
+        let cluster = VirtualCluster(1)
+        let member = cluster.electLeader()
+        for _ in 0..<3 { _ = cluster.answer(to: cluster.write(.set(key: "k", value: value), at: 1), at: 1) }
+        _ = cluster.answer(to: cluster.ask(1, .compact(to: member.replica!.replica.revision, isOnce: true)), at: 1)
+        var room = DiskRoom()
+        room.noteFailedSnapshot(pastBytes: 0, member.replica!.replica.core)
+        for _ in 0..<5 { room.relieveDisks(&member.replica!.replica.core) }
+        let proposals = member.replica!.replica.core.input.proposals.count
+        #expect(proposals == 1)
+    }
+
     @Test("a leader whose disk is full hands over to one that has room, and writers go on")
     func fullLeader() throws {
         let cluster = VirtualCluster(3)

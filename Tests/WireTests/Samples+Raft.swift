@@ -241,6 +241,15 @@ extension Random {
         }
     }
 
+    mutating func tunnel(_ codec: Wire.Codec) -> Sample {
+        var message = Wire.TunnelMessage(header(), acceptsTLS: bool(), acceptsPlain: bool())
+        message.data = "abc"
+        let fields: [String: Any] = ["accepts_tls": message.acceptsTLS, "accepts_plain": message.acceptsPlain, "data": json(message.data)]
+        return Sample("TunnelMessage", codec.encode(message), merged(json(message.header), fields)) { [message] bytes in
+            try decoding(bytes, codec.decodeTunnelMessage) == message
+        }
+    }
+
     mutating func snapshotChunk(_ codec: Wire.Codec) -> Sample {
         let header = header()
         let chunk = SnapshotChunk(
@@ -285,7 +294,7 @@ extension Random {
         samples += [compaction(codec), compacted(codec, "CompactResponse")]
         samples += [historyChange(codec), compacted(codec, "SetHistoryResponse")]
         samples += usage(codec) + top(codec)
-        samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec), listedChange(codec)]
+        samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec), listedChange(codec), tunnel(codec)]
         samples += [setLinks(codec), dropNext(codec), heal(codec), faultState(codec), faultState(codec), faultless(codec)]
         samples += revisionAt(codec)
         return samples

@@ -19,6 +19,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
     private var responder: Responder?
     private var isRepairing = false
     private var progress: StartProgress?
+    private var hold: StartHold?
 
     public init(_ options: GatewayOptions, log: Logger) {
         access = options.access
@@ -35,7 +36,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
 
     public func noteRepair() { isRepairing = true }
 
-    public func follow(_ progress: StartProgress) { self.progress = progress }
+    public func follow(_ progress: StartProgress, _ hold: StartHold) { (self.progress, self.hold) = (progress, hold) }
 
     public func serve(_ services: Services) { self.services = services }
 
@@ -60,11 +61,35 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
             exchange.respond(asked.method == "GET" ? Probes.answer(asked, on: call.client.role, condition) : .allowing(["GET"]))
         } else if asked.path != "/metrics", !call.servesClients {
             exchange.refuse(Failure(.unavailable, http.ledger.explainRefusal(.connections), reason: .atLimit))
-        } else if let services {
+        } else if let hold, hold.holds(.quorum), let need = StartHold.need(ofRoute: asked.path), hold.holds(need) {
+            keep(exchange, on: http) { hold.holds(need) }
+        } else {
+            dispatch(exchange, on: http, isPublic: isPublic)
+        }
+    }
+
+    /// The request's body stays unread meanwhile.
+    private func keep(_ exchange: JSONExchange, on http: HTTPServer, while isHeld: @escaping () -> Bool) {
+        let deadline = http.loop.now + StartHold.patience
+        var timer: Timer?
+        timer = Timer(http.loop) { [self] in
+            guard exchange.isClosed || !isHeld() || http.loop.now >= deadline else { return }
+            timer.take()?.close()
+            guard !exchange.isClosed else { return }
+            guard isHeld() else { return dispatch(exchange, on: http, isPublic: false) }
+            exchange.respond(.etcdError(Status(.unavailable, condition().whyNotReady ?? whyNotStarted)))
+        }
+        timer?.start(after: StartHold.reviewPause, repeating: StartHold.reviewPause)
+        // A write must not be applied long after its client has given up.
+        exchange.http.cancelOnHalfClose()
+    }
+
+    private func dispatch(_ exchange: JSONExchange, on http: HTTPServer, isPublic: Bool) {
+        if let services {
             // Made for the first request, so that a member with gRPC clients alone never loads the schema and the page.
             if responder == nil { responder = Responder(services, Routes(services, http, laboratory)) }
             responder?.respond(to: exchange, needsUser: !isPublic)
-        } else if isRepairing || isPublic, asked.path == "/metrics" {
+        } else if isRepairing || isPublic, exchange.asked.path == "/metrics" {
             // The users are not known yet, and this page tells no more than `/readyz` does.
             exchange.respond(Metrics.reply(Metrics.whileStarting(isRepairing: isRepairing)))
         } else {

@@ -24,6 +24,7 @@ extension Sabotage {
         case .snapshotDropsLog, .gapAfterRestart, .uncommittedReplayed: 21
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept, .snapshotOutrun, .sharingNotInSnapshot: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
+        case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: 23
         case .pledgeIgnored: 33
         case .minorityFounds: 35
         case .learnerPromotesItself, .promotedBehind: 43
@@ -110,6 +111,10 @@ extension Sabotage {
         case .reservationKept: "a reservation stays open after it was claimed"
         case .learnerPromotesItself: "a member that was added as a learner becomes a voter unasked"
         case .promotedBehind: "a learner is promoted before it has caught up"
+        case .newcomerInheritsVote: "an empty member gets the vote of the member that it replaces"
+        case .replacedWithoutQuorum: "a leader that has lost its quorum replaces a lost member"
+        case .emptyMajorityFounds: "empty members found a cluster without waiting for the others"
+        case .foundsOverArchive: "empty members found a cluster although the archive holds data"
         case .wipedDiskRejoins: "a member that lost its disk comes back under its old identity"
         case .commitEarlierTerms: "entries of earlier terms are committed by counting their copies"
         case .commitMinusOne: "entries are committed by one copy fewer than a quorum"
@@ -232,6 +237,7 @@ extension Sabotage {
         case .minorityFounds, .pledgeIgnored: "dissertation 4.4"
         case .learnerPromotesItself, .promotedBehind: "dissertation 4.2.1"
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: "etcd, issue 3504; dissertation 3.8"
+        case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: "dissertation 3.8"
         case .commitEarlierTerms: "dissertation 3.6.2, figure 3.7"
         case .termNotDurable, .voteNotDurable, .campaignNotDurable: "PySyncObj, issues 84 and 202; dissertation 3.8"
         case .stateNotSynced, .olderStateSlot: "PySyncObj, issue 84; dissertation 3.8"

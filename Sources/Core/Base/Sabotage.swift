@@ -141,6 +141,10 @@
     case reservationKept = "reservation-kept"
     case learnerPromotesItself = "learner-promotes-itself"
     case promotedBehind = "promoted-behind"
+    case newcomerInheritsVote = "newcomer-inherits-vote"
+    case replacedWithoutQuorum = "replaced-without-quorum"
+    case emptyMajorityFounds = "empty-majority-founds"
+    case foundsOverArchive = "founds-over-archive"
 
     // Memory
     case slowReaderKept = "slow-reader-kept"

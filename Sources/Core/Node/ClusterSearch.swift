@@ -15,6 +15,20 @@ public protocol ClusterSearch: Sendable {
     func contact(_ place: Int) -> (name: String?, endpoint: String)
     /// Returns a complaint for the log, if there is a new one.
     mutating func heard(_ answer: Result<Hello, CallFailure>, from place: Int, now: Instant) -> String?
+    mutating func greeted(by hello: Hello)
+
+    /// Whether it must be told, by `inspected`, what is left of earlier clusters.
+    func needsInspection(now: Instant) -> Bool
+    /// Returns a complaint for the log, if there is a new one.
+    mutating func inspected(_ found: AutoBootstrap.EarlierData, now: Instant) -> String?
+    var mustRestore: Bool { get }
+}
+
+extension ClusterSearch {
+    public mutating func greeted(by hello: Hello) {}
+    public func needsInspection(now: Instant) -> Bool { false }
+    public mutating func inspected(_ found: AutoBootstrap.EarlierData, now: Instant) -> String? { nil }
+    public var mustRestore: Bool { false }
 }
 
 extension Bootstrap: ClusterSearch {

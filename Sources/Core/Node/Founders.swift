@@ -1,5 +1,6 @@
 public import Base
 public import Consensus
+import LogFormat
 
 /// The members that a cluster begins with, as one of them knows it: from `--initial-cluster`, or from its disk.
 public struct Founders: Equatable, Sendable {
@@ -49,4 +50,30 @@ public struct Founder: Equatable, Sendable, PeerLocation {
 
     public var address: String { hostPort.description }
     public var named: NamedAddress { NamedAddress(name: name, address: hostPort) }
+
+    /// The id that etcd gives a founder, and that `etcdutl snapshot restore` gives it again.
+    func listedID(token: String?) -> MemberID { MemberID(Bytes(utf8: endpoints.sorted().joined() + (token ?? "")).sha1Prefix) }
+
+    /// A new cluster of the founders that are present, with reservations for the others.
+    static func cluster(
+        of founders: [Founder], present: [Hello], token: String?, for identity: Identity
+    ) -> Result<Bootstrap.Found, Bootstrap.Refusal> {
+        var members: [Configuration.Member] = []
+        var reservations: [Configuration.Reservation] = []
+        for founder in founders {
+            let id = founder.listedID(token: token)
+            if var member = present.first(where: { $0.name == founder.name })?.sender {
+                (member.claimed, member.address, member.peerURLs) = (id, founder.address, founder.peerURLs)
+                members.append(member)
+            } else {
+                reservations.append(.init(id: id, name: founder.name, address: founder.address, peerURLs: founder.peerURLs))
+            }
+        }
+        guard Configuration.duplicate(among: members) == nil else { return .failure(.usage("two founders have the same id")) }
+        let first = Configuration(members: members, reservations: reservations)
+        guard first.encode().count <= Configuration.maxBytes else {
+            return .failure(.usage("the founders' URLs exceed the limit of \(Configuration.maxBytes >> 10) KiB"))
+        }
+        return .success(Bootstrap.Found(identity, joining: first.clusterID, PlacedConfiguration(index: 0, configuration: first)))
+    }
 }

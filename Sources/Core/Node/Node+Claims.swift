@@ -16,6 +16,8 @@ struct Claim {
     var asking: [String] = []
     var complaint = ""
     var deadline = Instant.zero
+    /// A member with a leader has said that the cluster has removed this one.
+    var isRemovalConfirmed = false
 }
 
 // The claimant greets every member until a committed configuration has it. The leader calls back at the reserved address, and gives the
@@ -27,13 +29,33 @@ extension Node {
         claim = Claim(contacts: contacts, isRequired: enrolment == nil, patientUntil: now + limits.callPatience)
     }
 
+    /// `--bootstrap auto`. This member greets the others until it follows a leader, because its data may be that of a removed member.
+    public mutating func keepPlaceAutomatically(through contacts: [String]) {
+        automaticContacts = contacts
+        claim = Claim(contacts: contacts, isRequired: true, patientUntil: now + limits.callPatience)
+    }
+
+    private var isClaimOver: Bool {
+        guard automaticContacts != nil else { return replica.isRemoved || isCommittedMember }
+        return isCommittedMember && !replica.isRemoved && replica.leader != nil && !replica.isWarmingUp
+    }
+
     private var isCommittedMember: Bool {
         replica.configuration[identity.member] != nil && replica.configurationIndex <= replica.logEnds.committed
     }
 
     mutating func pursueClaim(into effects: inout NodeEffects) {
+        if let automaticContacts {
+            // A member that is removed while it runs is usually about to be stopped.
+            if claim == nil, replica.isRemoved {
+                claim = Claim(contacts: automaticContacts, isRequired: true, patientUntil: .never, deadline: now + limits.rejoinPause)
+                effects.notes.append(.rejoins(after: limits.rejoinPause))
+            }
+            if claim?.isRemovalConfirmed == true { return effects.group.failure = .mustRejoin }
+            if claim != nil, isClaimOver { claim = nil }
+        }
         guard var current = claim, current.deadline <= now else { return }
-        guard !replica.isRemoved, !isCommittedMember else { return claim = nil }
+        guard !isClaimOver else { return claim = nil }
         current.deadline = now + limits.enrolmentPause
         let members = (current.known?.configuration ?? replica.configuration).members.filter { $0.id != identity.member }
         for endpoint in current.contacts + members.map(\.endpoint) where !current.asking.contains(endpoint) {
@@ -48,9 +70,15 @@ extension Node {
     }
 
     private func obstacle(to claim: Claim) -> String? {
+        if replica.isRemoved {
+            return
+                "this member was removed, and keeps its data until cluster \(identity.cluster) has a leader again. If that cluster is gone for good, "
+                + "empty the data directory"
+        }
         guard replica.configuration[identity.member] == nil else { return nil }
         guard let known = claim.known?.configuration else { return "no member of cluster \(identity.cluster) answers" }
         guard known[identity.member] == nil else { return nil }
+        guard automaticContacts == nil else { return "waiting for a leader that can connect to this member at \(address)" }
         guard let reservation = known.reservations(for: hello(to: 0)).first else {
             return "the cluster no longer expects a new member at \(address): add it again"
         }
@@ -62,6 +90,7 @@ extension Node {
         claim?.asking.removeAll { $0 == endpoint }
         guard case .success(let hello) = answer, hello.cluster == identity.cluster, let placed = hello.configuration else { return }
         if hello.isReceiverRemoved { turn.removedAt = placed.index }
+        if hello.isReceiverRemoved, AutoState(hello) == .led { claim?.isRemovalConfirmed = true }
         if !placed.configuration.members.isEmpty, placed.index >= claim?.known?.index ?? 0 { claim.update { $0.known = placed } }
     }
 

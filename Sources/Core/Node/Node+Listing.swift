@@ -15,6 +15,12 @@ public struct Advertisement: Sendable, Equatable {
         (self.peerURLs, self.clientURLs, self.token) = (peerURLs, clientURLs, token)
     }
 
+    /// Whether the other member was started with another token.
+    func contradicts(_ hello: Hello) -> Bool {
+        guard let token, let theirs = hello.feature(Rendezvous.tokenFeature) else { return false }
+        return theirs != Rendezvous.digest(of: token)
+    }
+
     func add(to hello: inout Hello) {
         (hello.peerURLs, hello.clientURLs) = (peerURLs, clientURLs)
         if let token { hello.features.append(Rendezvous.tokenFeature + Rendezvous.digest(of: token)) }
@@ -26,6 +32,8 @@ extension Node {
     /// Whether the member list shows this member as it was started: in its reserved role, and with its client URLs.
     public var isListed: Bool {
         guard let own = replica.configuration[identity.member] else { return claim?.isRequired != true }
+        // A rolling restart must not go on before the replacement votes.
+        if automaticContacts != nil, own.standing == .joining || replica.isRemoved { return false }
         guard replica.featureLevel >= .reservations else { return replica.configuration.neededLevel < .reservations }
         return own.clientURLs == advertisement.clientURLs && (own.claimed == nil || own.standing != .joining)
     }

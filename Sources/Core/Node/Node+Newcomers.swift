@@ -10,6 +10,8 @@ enum Introduction {
     case movedPeer(MemberID, address: String)
     /// The leader checks who runs at a reservation's address.
     case claimant(reservation: MemberID)
+    /// The leader checks that an applicant runs where it should.
+    case applicant(Configuration.Member)
     /// This member tells another one that it claims its reservation.
     case ownClaim(endpoint: String)
 }
@@ -43,7 +45,8 @@ extension Node {
         case (.movedPeer(let id, let address)?, .success(let hello)): found(hello, at: address, seeking: id, &turn, into: &effects)
         case (.claimant(let reservation)?, .success(let hello)): grant(reservation, to: hello)
         case (.ownClaim(let endpoint)?, _): claimAnswered(answer, by: endpoint, &turn)
-        case (.movedPeer?, .failure), (.claimant?, .failure), (nil, _): break
+        case (.applicant(let member)?, .success(let hello)): admit(member, answering: hello, into: &effects)
+        case (.movedPeer?, .failure), (.claimant?, .failure), (.applicant?, .failure), (nil, _): break
         }
     }
 

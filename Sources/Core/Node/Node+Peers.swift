@@ -14,6 +14,8 @@ public struct Peer: Sendable {
     /// HOST:PORT of its HTTP gateway, as it said when it was last greeted.
     public internal(set) var httpAddress: String?
     var greetedAt = Instant.zero
+    /// Since when it has not been greeted.
+    var silentSince: Instant
     var isConnected = false
     /// Its committed log contradicts this member's.
     var isForked = false
@@ -24,7 +26,8 @@ public struct Peer: Sendable {
     /// Its last answer to a greeting on the present connection.
     var hello: Hello?
 
-    init(_ member: Configuration.Member) {
+    init(_ member: Configuration.Member, now: Instant) {
+        silentSince = now
         id = member.id
         name = member.name
         address = member.endpoint
@@ -58,8 +61,9 @@ extension Node {
             peers.removeAll { $0.id == peer.id }
         }
         for member in members where member.id != identity.member && peer(member.id) == nil {
-            peers.insert(Peer(member), at: peers.firstIndex { $0.id > member.id } ?? peers.endIndex)
+            peers.insert(Peer(member, now: now), at: peers.firstIndex { $0.id > member.id } ?? peers.endIndex)
             effects.orders.append(.connect(member.id, address: member.endpoint))
+            reviewReturnPathsSoon()
         }
         if members.contains(where: { $0.peerURLs.count > 1 }) { searchSoon() }
         reviewAnnouncements()
@@ -135,7 +139,7 @@ extension Node {
 
     /// Why this member cannot work with some peers that answer it. Founders that have yet to meet only need time.
     public var objections: [(name: String, reason: String)] {
-        peers.compactMap { peer in
+        peers.filter { replica.configuration[$0.id] != nil }.compactMap { peer in
             guard let hello = peer.hello, hello.cluster != 0 || hello.from != peer.id else { return nil }
             return (objection(to: hello, from: peer.id) ?? objection(toLevelOf: hello)).map { (peer.name, $0) }
         }
@@ -184,7 +188,8 @@ extension Node {
 
     /// Whoever answers there next may be of another version.
     private mutating func lose(_ id: MemberID, _ turn: inout Turn) {
-        update(id) { $0.isGreeted = false }
+        update(id) { [now] in ($0.isGreeted, $0.silentSince) = (false, now) }
+        reviewReturnPathsSoon()
         turn.greetings.append(Greeting(member: id, level: nil))
         turn.unreachable.append(id)
     }

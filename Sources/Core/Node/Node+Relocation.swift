@@ -65,7 +65,7 @@ extension Node {
             !peers.contains { $0.id == told.peer && $0.address.endpointAddress != told.address.endpointAddress }
         }
         relocation.searchAt = peers.allSatisfy { otherAddresses(of: $0).isEmpty } ? .never : now + limits.searchPause
-        for peer in peers where !peer.isGreeted {
+        for peer in peers where !peer.isGreeted || usesReturnPath(to: peer) {
             for address in otherAddresses(of: peer) {
                 let call = introductions.add(.movedPeer(peer.id, address: address))
                 effects.orders.append(.introduce(call, name: peer.name, address: address, hello(to: peer.id)))
@@ -83,14 +83,21 @@ extension Node {
     }
 
     mutating func found(_ hello: Hello, at address: String, seeking id: MemberID, _ turn: inout Turn, into effects: inout NodeEffects) {
-        guard hello.from == id, hello.cluster == identity.cluster, let peer = peer(id), !peer.isGreeted,
-            otherAddresses(of: peer).contains(address)
+        guard hello.from == id, hello.cluster == identity.cluster, let peer = peer(id), otherAddresses(of: peer).contains(address)
         else { return }
+        // Closing a return path would leave the outcome of the writes on it unknown.
+        guard !peer.isGreeted || usesReturnPath(to: peer) && !owesAnswers(id) else { return }
+        reconnect(to: peer, at: address, &turn, into: &effects)
+        postponeReturnPath(to: id)
+        effects.notes.append(.found(id, address: address))
+    }
+
+    mutating func reconnect(to peer: Peer, at address: String, _ turn: inout Turn, into effects: inout NodeEffects) {
+        let id = peer.id
         relocation.detours.removeAll { $0.peer == id }
         if address != peer.address { relocation.detours.append(.init(peer: id, configured: peer.address, address: address)) }
         disconnected(id, &turn, into: &effects)
         effects.orders.append(.disconnect(id))
         effects.orders.append(.connect(id, address: address))
-        effects.notes.append(.found(id, address: address))
     }
 }

@@ -46,9 +46,12 @@ public struct Node: ~Copyable {
     /// Addresses that were asked who is there.
     var introductions = Slots<Introduction>()
     var relocation = Relocation()
+    var returnPaths = ReturnPaths()
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
     var claim: Claim?
+    /// With `--bootstrap auto`: the endpoints of the other listed members.
+    var automaticContacts: [String]?
     /// Set before the first step.
     public var advertisement = Advertisement()
     /// When a leader next compares the configuration with what the members announce.
@@ -110,6 +113,7 @@ public struct Node: ~Copyable {
         noteLeader()
         keepPeers(&input.turn, into: &effects)
         greetAgain(into: &effects)
+        if now >= returnPaths.reviewAt { reviewReturnPaths(&input.turn, into: &effects) }
         searchForPeers(into: &effects)
         passOn(&input.turn, into: &effects)
         giveUpForwards(&input.turn, into: &effects)
@@ -146,9 +150,11 @@ public struct Node: ~Copyable {
         case .disconnected(let id): disconnected(id, &turn, into: &effects)
         case .streamEnded(let id, let reason): streamEnded(id, reason, &turn, into: &effects)
         case .greeted(let id, let answer): greeted(id, answer, &turn, into: &effects)
+        case .returnPath(let id, let isOpen): noteReturnPath(from: id, isOpen: isOpen, &turn, into: &effects)
         case .greetedBy(let hello):
             noteAddress(in: hello)
             verifyClaim(of: hello, into: &effects)
+            consider(hello, into: &effects)
             greeted(by: hello, into: &effects)
         case .forward(let call, let from, let writes): take(writes, of: call, from: from, &turn, into: &effects)
         case .forwarded(let call, let answer): settle(call, answer, &turn)
@@ -166,7 +172,7 @@ public struct Node: ~Copyable {
         for transfer in transfers { next = min(next, transfer.deadline) }
         if let enrolment { next = min(next, enrolment.deadline) }
         if let claim { next = min(next, claim.deadline) }
-        deadline = next
+        deadline = min(next, returnPaths.reviewAt)
     }
 
     /// What this process says of itself. `peer` is 0 where it is not known who answers.
@@ -179,6 +185,9 @@ public struct Node: ~Copyable {
             featureLevel: replica.highestFeatureLevel, isReceiverRemoved: replica.hasRemoved(peer), succession: replica.succession)
         if replica.featureLevel >= .guardedDirectories, !announcements.contains(DirectoryLayout.finalFeature) {
             hello.features.append(DirectoryLayout.finalFeature)
+        }
+        if automaticContacts != nil {
+            hello.features.append((replica.leader == nil || replica.isRemoved ? AutoState.leaderless : .led).feature)
         }
         advertisement.add(to: &hello)
         return hello

@@ -22,6 +22,12 @@ public struct NodeLimits: Sendable {
     public var publishingPause = Interval.milliseconds(100)
     /// Between two searches for an unreachable peer at its other addresses.
     public var searchPause = Interval.seconds(1)
+    /// Before it uses a peer's connection because it cannot make its own.
+    public var dialPatience = Interval.seconds(2)
+    /// A member must have been silent for this long before an empty one of its name replaces it.
+    public var replacementGrace = Interval.seconds(5)
+    /// With `--bootstrap auto`: from the removal of a running member until it joins again.
+    public var rejoinPause = Interval.seconds(300)
     /// Between two rounds of a repair.
     public var repairPause = Interval.milliseconds(200)
     /// A repair waits so long for better answers before it trusts the end of its own log, before it gives up, and before it

@@ -129,7 +129,7 @@ public struct Rendezvous: ClusterSearch {
         guard let reservation = cluster.reservations(for: own).first else {
             return .usage("the running cluster expects no member at \(own.endpoint): add it first, with etcdctl member add")
         }
-        guard token == nil || reservation.name.isEmpty || reservation.id == listedID(of: own) else {
+        guard token == nil || reservation.name.isEmpty || reservation.id == own.listedID(token: token) else {
             return .usage("cluster ID mismatch: the running cluster was founded with another --cluster-token or other peer URLs")
         }
         return nil
@@ -142,15 +142,7 @@ public struct Rendezvous: ClusterSearch {
     static func digest(of token: String) -> String { hexadecimal(Bytes(utf8: token).identifyingHash) }
 
     /// With a new token, an operator asks for a new cluster, even while members of the old one run at the listed addresses.
-    private func hasOtherToken(_ hello: Hello) -> Bool {
-        guard let token, let theirs = hello.feature(Self.tokenFeature) else { return false }
-        return theirs != Self.digest(of: token)
-    }
-
-    /// The id that etcd gives a founder, and that `etcdutl snapshot restore` gives it again.
-    private func listedID(of founder: Founder) -> MemberID {
-        MemberID(Bytes(utf8: founder.endpoints.sorted().joined() + (token ?? "")).sha1Prefix)
-    }
+    private func hasOtherToken(_ hello: Hello) -> Bool { Advertisement(token: token).contradicts(hello) }
 
     /// A hash of the token, the list of founders and a name.
     private func pledgeMark(for name: String) -> ClusterID {
@@ -196,22 +188,6 @@ public struct Rendezvous: ClusterSearch {
     }
 
     private mutating func begin(with present: [Hello]) {
-        var members: [Configuration.Member] = []
-        var reservations: [Configuration.Reservation] = []
-        for founder in [own] + contacts.map(\.founder) {
-            if var member = present.first(where: { $0.name == founder.name })?.sender {
-                (member.claimed, member.address, member.peerURLs) = (listedID(of: founder), founder.address, founder.peerURLs)
-                members.append(member)
-            } else {
-                let id = listedID(of: founder)
-                reservations.append(.init(id: id, name: founder.name, address: founder.address, peerURLs: founder.peerURLs))
-            }
-        }
-        guard Configuration.duplicate(among: members) == nil else { return result = .failure(.usage("two founders have the same id")) }
-        let first = Configuration(members: members, reservations: reservations)
-        guard first.encode().count <= Configuration.maxBytes else {
-            return result = .failure(.usage("the founders' URLs exceed the limit of \(Configuration.maxBytes >> 10) KiB"))
-        }
-        result = .success(Bootstrap.Found(identity, joining: first.clusterID, PlacedConfiguration(index: 0, configuration: first)))
+        result = Founder.cluster(of: [own] + contacts.map(\.founder), present: present, token: token, for: identity)
     }
 }

@@ -38,6 +38,8 @@ public enum Heard: Sendable {
     /// The member does not take this one's entries any more, though the connection stands.
     case streamEnded(MemberID, String)
     case greeted(MemberID, Result<Hello, CallFailure>)
+    /// A peer's connection can carry this member's calls too, or can no longer.
+    case returnPath(MemberID, isOpen: Bool)
     /// Somebody has said Hello to this member.
     case greetedBy(Hello)
     /// A follower passes on writes. Answered by `Order.answer`.

@@ -12,6 +12,9 @@ public struct ArchiveURL: Sendable, CustomStringConvertible {
     let place: Place
     public let description: String
 
+    /// Nil for a bucket.
+    public var directory: String? { if case .directory(let path) = place { path } else { nil } }
+
     /// Whether the text is meant as a URL, and not as a path.
     public static func isURL(_ text: String) -> Bool {
         let scheme = text.prefix { $0.isLetter || $0.isNumber }

@@ -1,3 +1,4 @@
+public import Base
 import COpenSSL
 
 /// Signs certificates for members and clients. Its key is needed nowhere else.
@@ -38,14 +39,14 @@ public struct CertificateMaker: ~Copyable {
         EVP_PKEY_free(key)
     }
 
-    /// A new authority.
-    public static func authority(_ name: String, days: Int) throws(TLSFailure) -> Pair {
+    /// A new authority. Authorities with the same name and `seed`, an Ed25519 private key, accept each other's certificates.
+    public static func authority(_ name: String, days: Int, seed: Bytes? = nil) throws(TLSFailure) -> Pair {
         try make(
             name, days: days,
             extensions: [
                 (NID_basic_constraints, "critical,CA:TRUE,pathlen:0"), (NID_key_usage, "critical,keyCertSign,cRLSign"),
                 (NID_subject_key_identifier, "hash"),
-            ], issuer: nil)
+            ], issuer: nil, seed: seed)
     }
 
     /// A server's certificate that no authority has signed.
@@ -116,10 +117,12 @@ public struct CertificateMaker: ~Copyable {
     // MARK: OpenSSL
 
     private static func make(
-        _ name: String, days: Int, extensions: [(Int32, String)], issuer: (certificate: OpaquePointer, key: OpaquePointer)?
+        _ name: String, days: Int, extensions: [(Int32, String)], issuer: (certificate: OpaquePointer, key: OpaquePointer)?,
+        seed: Bytes? = nil
     ) throws(TLSFailure) -> Pair {
         ERR_clear_error()
-        guard let key = swiftwater_new_p256_key(), let certificate = X509_new() else { throw .ofOpenSSL("cannot generate a key") }
+        let made = seed.map { EVP_PKEY_new_raw_private_key(NID_ED25519, nil, $0.array, $0.count) } ?? swiftwater_new_p256_key()
+        guard let key = made, let certificate = X509_new() else { throw .ofOpenSSL("cannot generate a key") }
         defer {
             EVP_PKEY_free(key)
             X509_free(certificate)
@@ -146,7 +149,11 @@ public struct CertificateMaker: ~Copyable {
             X509_add_ext(certificate, made, -1)
             X509_EXTENSION_free(made)
         }
-        guard X509_sign(certificate, issuer?.key ?? key, EVP_sha256()) > 0 else { throw .ofOpenSSL("the certificate cannot be signed") }
+        let signer = issuer?.key ?? key
+        // Ed25519 has its own digest.
+        guard X509_sign(certificate, signer, EVP_PKEY_is_a(signer, "ED25519") == 1 ? nil : EVP_sha256()) > 0 else {
+            throw .ofOpenSSL("the certificate cannot be signed")
+        }
         return Pair(
             certificate: writing { PEM_write_bio_X509($0, certificate) },
             key: writing { PEM_write_bio_PKCS8PrivateKey($0, key, nil, nil, 0, nil, nil) })

@@ -62,6 +62,7 @@ public enum Wire {
         public static let raftReadIndex = "/swiftwater.v1.Raft/ReadIndex"
         public static let raftFetch = "/swiftwater.v1.Raft/Fetch"
         public static let raftChangeMembers = "/swiftwater.v1.Raft/ChangeMembers"
+        public static let raftTunnel = "/swiftwater.v1.Raft/Tunnel"
 
         public static let faultSetLinks = "/swiftwater.v1.Fault/SetLinks"
         public static let faultDropNext = "/swiftwater.v1.Fault/DropNext"
@@ -83,7 +84,7 @@ public enum Wire {
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,
             clusterUsage, clusterSetQuota, clusterListQuotas, clusterTop,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
-            raftReadIndex, raftFetch, raftChangeMembers,
+            raftReadIndex, raftFetch, raftChangeMembers, raftTunnel,
         ]
     }
 }

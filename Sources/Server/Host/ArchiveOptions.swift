@@ -8,6 +8,8 @@ public struct ArchiveOptions: Sendable {
     let archive: Archive
     let neighbor: DiskNeighbor
     var limits = ArchiveLimits()
+    /// With `--bootstrap auto`: restore the cluster if every member is empty.
+    public var restores = false
 
     public static let defaultRetention = ArchiveLimits().retention
     public static let defaultInterval = ArchiveLimits().shipPause

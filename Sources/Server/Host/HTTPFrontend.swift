@@ -19,7 +19,7 @@ public protocol HTTPFrontend: AnyObject, Sendable {
     /// The start has begun to repair the data directory. This may come before `attach`.
     func noteRepair()
     /// Until `serve`, probes take their reasons from `progress`.
-    func follow(_ progress: StartProgress)
+    func follow(_ progress: StartProgress, _ hold: StartHold)
     func serve(_ services: Services)
     /// Whether a client has given up a request since the last turn.
     func takeAbandoned() -> Bool

@@ -30,6 +30,7 @@ public actor Member {
     private let credentialWatches: [CredentialWatch]
     private let archive: ArchiveRunner?
     private let directory: DirectoryKeeper
+    private let hold: StartHold
 
     private var gauge: MemoryGauge
     private var effects = NodeEffects()
@@ -45,6 +46,7 @@ public actor Member {
     init(_ started: consuming StartedMember, options: MemberOptions, log: Logger) {
         let (loop, server, audit, faults) = (started.loop, started.server, started.audit, started.faults)
         let (directory, health, wasDamaged) = (started.directory, started.health, started.wasDamaged)
+        hold = started.hold
         (self.loop, self.log, http) = (loop, log, started.http)
         engine = Engine(started.node)
         store = Store(engine, on: loop, options: options, ledger: server.ledger, audit: audit, log: log)
@@ -69,10 +71,12 @@ public actor Member {
     /// without syncing anything again.
     func run(apis: @Sendable (Methods, Store) -> Void, onFailure: @escaping @Sendable (ReplicaFailure) -> Void) {
         self.onFailure = onFailure
+        if let password = store.options.rootPassword { RootPassword(password, store, log: log).enforce() }
         let methods = Methods()
         apis(methods, store)
         grpc.serve(methods, telemetry)
         http?.serve(Services(store: store, methods: methods, telemetry: telemetry, faults: peers.faults))
+        hold.store = store
         timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
         turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
         every(.milliseconds(250)) { [grpc, store] in
@@ -83,6 +87,7 @@ public actor Member {
             directory.raiseCopyFloor()
             threads.disk.reviewHeldFiles()
             peers.measureRoundTrips()
+            peers.offerTunnels()
             telemetry.logChanges()
             telemetry.tracer?.exporter.flush()
         }
@@ -158,6 +163,7 @@ public actor Member {
         if case .diverged = failure {
             do { try threads.disk.directory.removeSnapshots() } catch { failure = .storage(.disk(error)) }
         }
+        if case .mustRejoin = failure { directory.markRemoved() }
         onFailure.take()?(failure)
     }
 

@@ -11,6 +11,8 @@ public struct MemberOptions: Sendable {
     public var name: String?
     public var dataDirectory = "swiftwater-data"
     public var recovery = RecoveryOptions()
+    /// See `RootPassword`.
+    public var rootPassword: Bytes?
     public var passwordHash = Password.Scheme.scrypt
     /// Where it serves clients and peers alike.
     public var listen = HostPort(host: "127.0.0.1", port: 7401)
@@ -139,7 +141,9 @@ public struct MemberOptions: Sendable {
             }
         }
         let own = name ?? "n1"
-        guard names.contains(own) else { throw .usage("--initial-cluster does not name this member, '\(own)'") }
+        guard names.contains(own) || membership.start == .auto else {
+            throw .usage("--initial-cluster does not name this member, '\(own)'")
+        }
     }
 
     /// For a member that has no cluster yet. Later it may move, and keep its old `--initial-cluster`.

@@ -13,6 +13,8 @@ public struct MembershipOptions: Sendable {
         case majority
         /// Claims the place that their cluster has reserved for it.
         case existing
+        /// Founds the cluster with all of them, joins it, or takes its own place again: see `AutoBootstrap`.
+        case auto
     }
 
     public var start = Start.all
@@ -47,15 +49,15 @@ public struct MembershipOptions: Sendable {
         }
     }
 
-    /// Nil unless this member may found a cluster with a majority.
-    var foundingToken: String? { start == .majority ? token : nil }
+    /// Nil in the modes that compare no tokens.
+    var foundingToken: String? { start == .majority || start == .auto ? token : nil }
 }
 
 extension MemberOptions {
     var founders: [Founder] { membership.initialPeers + initialCluster.map { Founder($0) } }
 
-    /// Not on a shared port, where certificates identify members by name.
-    var mayRename: Bool { membership.start != .all && listeners.hasPeerListener }
+    /// Not on a shared port, where certificates identify members by name, nor where an empty member finds its place by name.
+    var mayRename: Bool { [.majority, .existing].contains(membership.start) && listeners.hasPeerListener }
 
     func checkName(of identity: Identity) throws(StartFailure) {
         if let name, name != identity.name, !mayRename {
@@ -69,10 +71,16 @@ extension MemberOptions {
 
     func validateMembership() throws(StartFailure) {
         guard membership.initialPeers.isEmpty || initialCluster.isEmpty && membership.start != .all else {
-            throw .usage("--initial-peer-urls replaces --initial-cluster, and requires --bootstrap majority or existing")
+            throw .usage("--initial-peer-urls replaces --initial-cluster, and requires --bootstrap majority, existing or auto")
         }
         guard join == nil || membership.start == .all else { throw .usage("use --join or --bootstrap, not both") }
-        guard membership.token.isEmpty || membership.start != .all else { throw .usage("--cluster-token requires --bootstrap majority") }
+        guard membership.token.isEmpty || membership.start != .all else {
+            throw .usage("--cluster-token requires --bootstrap majority or auto")
+        }
+        guard membership.start != .auto || !membership.exitsWhenRemoved else {
+            throw .usage("use --bootstrap auto or --exit-when-removed, not both: the member would join again at its next start")
+        }
+        guard membership.start == .auto || archive?.restores != true else { throw .usage("--archive-restore requires --bootstrap auto") }
         guard membership.maxLearners >= 0 else { throw .usage("--max-learners must not be negative") }
         if let url = membership.peerURLs.first(where: { HostPort(url: $0) == nil }) {
             throw .usage("'\(url)' in --advertise-peer-urls is not of the form http://HOST:PORT")
@@ -93,6 +101,15 @@ extension MemberOptions {
         guard membership.start != .existing || founders.contains(where: { $0.name != name }) else {
             throw .usage("cannot fetch cluster info from peer urls: to join an existing cluster, list its members in --initial-peer-urls")
         }
+        if membership.start == .auto, !founders.contains(where: { $0.name == name }) {
+            guard founders.count != 1 else {
+                throw .usage(
+                    "the list of members names only '\(founders[0].name)', which could found a second cluster after losing its disk: add "
+                        + "'\(name)' to the list on every member (with Helm, set replicaCount)")
+            }
+            guard advertise == nil, membership.peerURLs.isEmpty, listen.isUnspecified else { return }
+            throw .usage("peers cannot reach a member at --listen \(listen): add --advertise HOST:PORT")
+        }
         let peers = membership.initialPeers
         guard !peers.isEmpty else { return }
         guard let own = peers.first(where: { $0.name == name }) else {
@@ -102,7 +119,7 @@ extension MemberOptions {
             guard let other = peers.first(where: { $0.name != peer.name && $0.sharesAddress(with: peer) }) else { continue }
             throw .usage("--initial-peer-urls has a duplicate URL: '\(peer.name)' and '\(other.name)' share an address")
         }
-        guard membership.start == .majority else { return }
+        guard membership.start != .existing else { return }
         for url in membership.peerURLs where !own.peerURLs.contains(where: { Self.mayBeSame($0, url) }) {
             throw .usage(
                 "--advertise-peer-urls has \(url), but --initial-peer-urls has '\(name)' at \(own.peerURLs.joined(separator: ","))")

@@ -1,3 +1,4 @@
+public import Archive
 import Disk
 import Base
 import Consensus
@@ -26,12 +27,12 @@ public struct Restoring: Sendable {
     /// - Parameters:
     ///   - index: the last entry that the old cluster is known to have had.
     ///   - nowMs: the time.
-    public init(name: String, address: String, behind index: Index, nowMs: UInt64 = wallMilliseconds()) {
+    public init(name: String, address: String, behind index: Index, parent: Parentage? = nil, nowMs: UInt64 = wallMilliseconds()) {
         member = MemberID(UInt64.random(in: 1 ... .max))
         self.name = name
         self.address = address
         base = Index(max(nowMs * 1000, index.rawValue + Self.step))
-        cluster = Self.configuration(member, name, address).clusterID
+        cluster = parent?.child(salt: .random(in: 1 ... .max)) ?? Self.configuration(member, name, address).clusterID
     }
 
     /// Whether a log with this index continues a restore. Otherwise it would take 30 years at a million entries a second.
@@ -69,6 +70,15 @@ public struct Restoring: Sendable {
         let path = Self.trimmed(path)
         keyspace.beginAnew(at: base, revision: revision)
         if Self.exists(path) { try make(inside: path, keyspace) } else { try make(new: path, keyspace) }
+    }
+
+    /// Fills the empty directory of a starting member, for a cluster of all the members that `founder` has in its configuration.
+    func make(in directory: RealDirectory, for founder: Identity, of keyspace: consuming Keyspace, revision: UInt64) throws(RecoveryFailure)
+    {
+        keyspace.beginAnew(at: base, revision: revision)
+        var identity = founder
+        identity.cluster = cluster
+        try fill(directory, identity, keyspace)
     }
 
     private func make(new path: String, _ keyspace: consuming Keyspace) throws(StartFailure) {

@@ -62,8 +62,9 @@ extension Startup {
             !options.recovery.forcesNewCluster
         else { return }
         let (name, others) = (recovered.identity.name, peersInFlags(of: recovered.identity.name))
-        // Unlike etcd's flag, the native one is the same on every member, so they all agree on the first name.
-        guard !others.isEmpty, options.initialCluster.map(\.name).min() != name else { return }
+        // The native list is the same on every member, so they all agree on the first name. etcd's is only with `--bootstrap auto`.
+        let shared = options.membership.start == .auto ? options.founders.map(\.name) : options.initialCluster.map(\.name)
+        guard !others.isEmpty, shared.min() != name else { return }
         throw .identity(
             """
             \(options.dataDirectory) was restored as a new cluster of one, but the flags name other members (\(others.joined(separator: ", "))), \
@@ -81,7 +82,7 @@ extension Startup {
                 it with an empty data directory
                 """)
         }
-        guard !options.initialCluster.isEmpty, !configuration.members.isEmpty,
+        guard options.membership.start != .auto, !options.initialCluster.isEmpty, !configuration.members.isEmpty,
             let difference = Founders(options.initialCluster).difference(from: Founders(configuration), there: "the cluster")
         else { return }
         guard configuration.members.count == 1, options.initialCluster.count > 1 else {
@@ -116,14 +117,17 @@ extension Startup {
                 recovered = try change(recovered, in: directory.files) { $0.write(token: 1, identity: pledged) }
                 bootstrap?.didSave()
             }
+            try await inspectEarlierData(in: directory)
             switch bootstrap?.result {
             case nil:
                 for place in bootstrap?.questions(now: loop.now) ?? [] { ask(place, faults) }
                 await pause()
             case .failure(let refusal): throw StartFailure(refusal)
             case .success(let found):
+                let restored = bootstrap?.mustRestore == true ? try await restoreArchive(as: found.identity, in: directory) : nil
                 bootstrap = nil
                 server.withdraw(.hello)
+                if let restored { return restored }
                 let (members, state) = (found.configuration.summary, found.configuration.reservations.isEmpty ? "complete" : "founded")
                 log.info(
                     "\(members.isEmpty ? "found the cluster" : "the cluster is \(state): \(members)")",
@@ -144,9 +148,11 @@ extension Startup {
             return Bootstrap(identity, at: address, with: options.initialCluster, version: softwareVersion)
         }
         let own = options.advertisement(of: identity.name, at: address)
-        return Rendezvous(
-            identity, as: Founder(NamedAddress(name: identity.name, address: address), peerURLs: own.peerURLs), among: others,
-            clientURLs: own.clientURLs, token: own.token, version: softwareVersion)
+        let founder = Founder(NamedAddress(name: identity.name, address: address), peerURLs: own.peerURLs)
+        guard options.membership.start != .auto else {
+            return AutoBootstrap(identity, as: founder, founders: options.founders, own, version: softwareVersion, now: loop.now)
+        }
+        return Rendezvous(identity, as: founder, among: others, clientURLs: own.clientURLs, token: own.token, version: softwareVersion)
     }
 
     /// Tells a new node what the flags say about itself and its peers.
@@ -154,10 +160,13 @@ extension Startup {
         let name = node.identity.name
         node.advertisement = options.advertisement(of: name, at: address)
         node.look(forPeersAt: options.founders.map(\.named))
+        let contacts = options.founders.filter { $0.name != name }.flatMap(\.endpoints)
         if let other = options.join {
             node.claimReservation(through: [other.description])
+        } else if options.membership.start == .auto {
+            node.keepPlaceAutomatically(through: contacts)
         } else if options.membership.start != .all {
-            node.claimReservation(through: options.founders.filter { $0.name != name }.flatMap(\.endpoints))
+            node.claimReservation(through: contacts)
         }
     }
 
@@ -189,6 +198,7 @@ extension Startup {
         server.register(reading: Wire.Path.raftHello) { [self] call, span throws(Wire.DecodeFailure) in
             let peer = try codec.decodeHello(span)
             guard faults?.answersHello(of: peer.name) ?? true else { return }
+            bootstrap?.greeted(by: peer)
             guard let answer = bootstrap?.hello(to: peer.from) else { return }
             call.reply(codec.encode(answer))
         }

@@ -62,14 +62,11 @@ public actor Startup {
         for problem in options.certificateProblems { log.warning("\(problem)") }
         let server = GRPCServer(loop: loop, options: serverOptions())
         server.unknownMethod = Status(.unavailable, "this member is starting")
-        server.whileNotReady { path in
-            let isEtcdData = ["KV", "Lease", "Auth", "Cluster"].contains { path.hasPrefix("/etcdserverpb.\($0)/") }
-            return isEtcdData ? EtcdStatus.noConnection : nil
-        }
+        let hold = StartHold(server)
         let health = HealthService(on: server)
         registerReflection(on: server)
         try Listeners(server, log: log).open(&options)
-        http?.follow(progress)
+        http?.follow(progress, hold)
         try attachHTTP(to: server)
         if !converts, recovered == nil {
             (recovered, identity) = try await openMember(in: directory.files)
@@ -95,7 +92,7 @@ public actor Startup {
         server.withdraw(.hello)
         let started = StartedMember(
             loop: loop, directory: directory, server: server, http: http, health: health, faults: faults, audit: audit,
-            wasDamaged: wasDamaged, node: node)
+            hold: hold, wasDamaged: wasDamaged, node: node)
         let member = Member(started, options: options, log: log)
         await member.run(apis: apis, onFailure: onFailure)
         return member
@@ -162,7 +159,7 @@ public actor Startup {
     private func checkIsEmpty(_ directory: RealDirectory) throws(StartFailure) {
         let names: [String]
         do { names = try directory.foreignNames() } catch { throw .disk(error) }
-        guard let name = names.first else { return }
+        guard let name = names.first, !names.contains(where: RemovedData.isFolder) else { return }
         throw .identity(
             """
             \(options.dataDirectory) has no member data but contains other files, such as '\(name)'. A member needs its own directory: \
@@ -311,6 +308,7 @@ struct StartedMember: ~Copyable, @unchecked Sendable {
     let health: HealthService
     let faults: Faults?
     let audit: AuditTrail
+    let hold: StartHold
     let wasDamaged: Bool
     var node: Node
 }

@@ -12,6 +12,7 @@ extension MethodPath {
     static let installSnapshot = MethodPath(Wire.Path.raftInstallSnapshot)
     static let fetch = MethodPath(Wire.Path.raftFetch)
     static let propose = MethodPath(Wire.Path.raftPropose)
+    static let tunnel = MethodPath(Wire.Path.raftTunnel)
 
     /// By which call a message that has one answer goes.
     static func path(of question: Message.Body) -> MethodPath {

@@ -11,7 +11,7 @@ enum OneCall {
         on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil, _ path: MethodPath,
         _ message: Bytes, metadata: Metadata = Metadata(), timeout: Interval, completion: @escaping (UnaryResult) -> Void
     ) {
-        var route = member.route(toPeerAt: address, named: name)
+        var route = member.route(toPeerAt: address, named: name, on: loop)
         route.options.connectTimeout = min(.seconds(1), timeout)
         route.options.maxMessageBytes = Peers.maxMessageBytes
         route.options.token = token

@@ -18,6 +18,7 @@ final class PeerConnection {
     private unowned let peers: Peers
     private var channel: Channel
     private var stream: ClientStream?
+    private var tunnels: TunnelOffers?
 
     /// How long the answer to a RequestVote may take.
     private static let voteTimeout = Interval.seconds(10)
@@ -41,6 +42,7 @@ final class PeerConnection {
         if state == .ready { return peers.engine.input.heard.append(.connected(id)) }
         // A member that stops waits for its open calls, and would wait for this one until its grace is over.
         stream.take()?.cancel()
+        tunnels.take()?.close()
         // A connection that breaks has ended its stream first: that is no news of its own.
         peers.engine.input.heard.removeAll { if case .streamEnded(id, _) = $0 { true } else { false } }
         peers.engine.input.heard.append(.disconnected(id))
@@ -60,6 +62,12 @@ final class PeerConnection {
         channel = Channel(to: id, at: address, staysConnected: true, of: peers)
         old.close()
         connect()
+    }
+
+    func offerTunnels() {
+        guard channel.state == .ready, channel.connectionSource == nil else { return }
+        tunnels = tunnels ?? TunnelOffers(on: channel, to: peers.server, peers.header(to: id))
+        tunnels?.replenish()
     }
 
     // MARK: Messages
@@ -178,7 +186,7 @@ final class TransferConnection {
 extension Channel {
     /// To another member.
     fileprivate convenience init(to id: MemberID, at address: String, staysConnected: Bool, of peers: Peers) {
-        let route = peers.options.route(toPeerAt: address, named: peers.engine.node.peer(id)?.name)
+        let route = peers.options.route(toPeerAt: address, named: peers.engine.node.peer(id)?.name, on: peers.loop)
         var options = route.options
         options.staysConnected = staysConnected
         options.isReadFirst = staysConnected
@@ -192,6 +200,7 @@ extension Channel {
         options.maxInboundBytes = 512 << 20
         options.seed = peers.engine.node.identity.member.rawValue
         self.init(loop: peers.loop, host: route.target.host, port: route.target.port, options: options)
+        connectionSource = route.connectionSource(on: loop)
         meter = peers.traffic[id]?.bytes
     }
 }

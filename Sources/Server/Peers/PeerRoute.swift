@@ -1,4 +1,5 @@
 import Base
+import Consensus
 import EventLoop
 import GRPC
 public import Keyspace
@@ -9,8 +10,17 @@ import TLS
 struct PeerRoute {
     let target: HostPort
     var options = ChannelOptions()
+    var returnPath: ReturnPath?
 
-    func channel(on loop: Loop) -> Channel { Channel(loop: loop, host: target.host, port: target.port, options: options) }
+    func channel(on loop: Loop) -> Channel {
+        let channel = Channel(loop: loop, host: target.host, port: target.port, options: options)
+        channel.connectionSource = connectionSource(on: loop)
+        return channel
+    }
+
+    func connectionSource(on loop: Loop) -> (() -> TCPConnection?)? {
+        returnPath.map { path in { OfferedTunnels.on(loop)?.connect(to: path.peer) } }
+    }
 
     /// For a member without certificates, as in etcd. Loaded on first use, because the system has many authorities.
     static let systemTrust: Credentials = {
@@ -23,8 +33,19 @@ struct PeerRoute {
 }
 
 extension MemberOptions {
+    /// `address` may also be a `ReturnPath`. Then the two members' listeners decide on TLS, because the peer's URL may be what is wrong.
+    func route(toPeerAt address: String, named name: String?, on loop: Loop) -> PeerRoute {
+        guard let path = ReturnPath(address: address) else { return route(toPeerAt: address, named: name) }
+        var route = route(toExactly: "https://\(path.endpoint.endpointAddress)", named: name)
+        if OfferedTunnels.on(loop)?.usesTLS(to: path.peer) == false { route.options.credentials = nil }
+        route.returnPath = path
+        return route
+    }
+
     /// `address` is a URL, or a HOST:PORT that has the scheme of this member's first peer listener, unless the flags list it with https.
-    func route(toPeerAt address: String, named name: String? = nil) -> PeerRoute {
+    func route(toPeerAt address: String, named name: String? = nil) -> PeerRoute { route(toExactly: respelled(address), named: name) }
+
+    private func route(toExactly address: String, named name: String?) -> PeerRoute {
         let url = address.contains("/") ? ListenURL(address) : nil
         var route = PeerRoute(target: url?.address ?? HostPort(address) ?? HostPort(host: address, port: 0))
         route.options.userAgent = "swiftwaterd"
@@ -42,6 +63,12 @@ extension MemberOptions {
             route.options.allowsPlain = isInsecure && !needsTLS
         }
         return route
+    }
+
+    /// With `--bootstrap auto` nobody updates the member list, so the flags' scheme for an address replaces the recorded one.
+    private func respelled(_ url: String) -> String {
+        guard membership.start == .auto else { return url }
+        return membership.initialPeers.flatMap(\.peerURLs).first { $0.endpointAddress == url.endpointAddress } ?? url
     }
 
     private func isListedWithTLS(_ address: HostPort) -> Bool {

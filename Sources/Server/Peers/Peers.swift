@@ -22,6 +22,8 @@ final class Peers {
     /// Only with `--enable-faults`.
     let faults: Faults?
     let requests: Requests
+    let server: GRPCServer
+    let tunnels: OfferedTunnels
     private let flusher: ChannelFlusher
     private var service: RaftService!
     /// To the members that the node speaks to.
@@ -36,6 +38,7 @@ final class Peers {
     init(_ store: Store, on server: GRPCServer, faults: Faults?, tracer: Tracer?, log: Logger) {
         (loop, engine, options, requests, self.faults, self.log) = (store.loop, store.engine, store.options, store.requests, faults, log)
         flusher = ChannelFlusher(on: loop)
+        (self.server, tunnels) = (server, OfferedTunnels(server, engine))
         service = RaftService(self, on: server, tracer: tracer)
         obeyFaults()
     }
@@ -61,11 +64,14 @@ final class Peers {
         }
     }
 
+    func offerTunnels() { for (id, connection) in connections where engine.node.reaches(id) { connection.offerTunnels() } }
+
     func close() {
         for connection in connections.values { connection.close() }
         for transfer in transfers.values { transfer.close() }
         (connections, transfers) = ([:], [:])
         flusher.close()
+        tunnels.close()
     }
 
     func name(of id: MemberID) -> String { engine.name(of: id) }

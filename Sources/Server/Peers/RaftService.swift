@@ -42,6 +42,7 @@ final class RaftService {
         register()
         registerFetch()
         registerChangeMembers()
+        registerTunnel()
     }
 
     private func register() {
@@ -119,6 +120,25 @@ final class RaftService {
                 guard let configuration else { return call.fail(status) }
                 let placed = PlacedConfiguration(index: engine.node.replica.configurationIndex, configuration: configuration)
                 call.reply(codec.encode(Wire.ChangeResponse(status: .ok, configuration: placed)))
+            }
+        }
+    }
+
+    private func registerTunnel() {
+        server.register(stream: .tunnel, maxMessageBytes: Peers.maxMessageBytes) { [unowned self] call in
+            call.onHalfClose = { call.finish() }
+            call.onMessage = { [unowned self] span in
+                do throws(Wire.DecodeFailure) {
+                    let offer = try codec.decodeTunnelMessage(span)
+                    guard engine.node.peer(offer.header.from) != nil else { return call.fail(.noMember) }
+                    // The fault switch acts on the messages within.
+                    if let reason = engine.node.objection(to: offer.header, from: call.certificate?.name, now: peers.loop.now) {
+                        return call.fail(Status(.failedPrecondition, reason))
+                    }
+                    peers.tunnels.accept(offer, by: call)
+                } catch {
+                    call.fail(error)
+                }
             }
         }
     }

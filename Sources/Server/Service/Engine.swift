@@ -9,6 +9,10 @@ final class Engine {
     var node: Node
     var input = NodeInput()
     var appliedTimes = AppliedTimes()
+    /// From the start until `RootPassword` has found authentication on.
+    var requiresAuth = false
+    /// No client may be served.
+    var awaitsRootPassword: Bool { requiresAuth && !node.replica.isAuthOn }
 
     init(_ node: consuming Node) { self.node = node }
 

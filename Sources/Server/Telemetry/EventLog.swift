@@ -161,9 +161,22 @@ final class EventLog {
             log.error(
                 "the stores of this member and \(name(of: peer)) differ: the member in the minority will fetch the majority's copy",
                 metadata: ["index": "\(index)"])
+        case .found(let peer, let address) where address == self.address(of: peer):
+            log.notice("\(name(of: peer)) answers at \(address) again")
         case .found(let peer, let address): log.notice("found \(name(of: peer)) at another address", metadata: ["address": "\(address)"])
         case .enrolled: log.notice("this member belongs to the cluster", metadata: ["address": "\(engine.node.address)"])
         case .notEnrolled(let reason): log.warning("not in the cluster yet: \(reason)")
+        case .admitting(let name, nil): log.notice("adding \(name), which votes once it has caught up")
+        case .admitting(let name, let lost?):
+            log.warning(
+                "\(name) has lost its data: replacing it by a member that votes once it has caught up", metadata: ["old_id": "\(lost)"])
+        case .rejoins(let pause):
+            log.warning(
+                "this member was removed. Stop it, or it joins again in \(pause.milliseconds / 1000) s, because of --bootstrap auto")
+        case .usesReturnPath(let peer):
+            log.warning(
+                "cannot connect to \(name(of: peer)), so using its connection to this member. Check DNS, firewalls and its peer URL",
+                metadata: ["address": "\(address(of: peer))"])
         case .replaced(let cluster): log.noteReplacement(by: cluster)
         }
     }

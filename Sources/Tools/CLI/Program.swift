@@ -54,7 +54,7 @@ public struct Program: Sendable {
             "lab report": LabReportArguments.self, "auth": AuthArguments.self, "user": UserArguments.self, "role": RoleArguments.self,
             "login": LoginArguments.self, "logout": LogoutArguments.self, "whoami": WhoAmIArguments.self, "export": ExportArguments.self,
             "archive": ArchiveArguments.self, "revert": RevertArguments.self, "etcd-snapshot": EtcdSnapshotArguments.self,
-            "top": TopArguments.self, "dashboard": DashboardArguments.self,
+            "top": TopArguments.self, "dashboard": DashboardArguments.self, "retire": RetireArguments.self,
         ]
     }
 

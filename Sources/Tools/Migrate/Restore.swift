@@ -74,7 +74,7 @@ struct FirstMember {
     func make(
         of keyspace: consuming Keyspace, from source: RestoreSource, followed: String? = nil, _ format: OutputFormat
     ) throws(Failure) -> Printed {
-        let restoring = Restoring(name: name, address: address, behind: source.index)
+        let restoring = Restoring(name: name, address: address, behind: source.index, parent: source.parentage)
         let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: source.timeMs, nowMs: wallMilliseconds()) : nil
         let (auth, space) = (keyspace.auth, keyspace.space)
         var remarks = source.remarks
@@ -127,6 +127,7 @@ struct RestoreSource {
     var cluster: ClusterID = 0
     /// False for a data directory that is known to have lost entries.
     var isIntact = true
+    var parentage: Parentage?
 
     var headline: String { "\(BenchReport.grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
 
@@ -156,7 +157,7 @@ struct RestoreSource {
 
     init(_ found: Restoration, _ keyspace: borrowing Keyspace) {
         let (timeline, point) = (found.timeline, found.point)
-        cluster = timeline.cluster
+        (cluster, parentage) = (timeline.cluster, found.parentage)
         (index, revision, keyCount, timeMs) = (point.index, point.revision, keyspace.count, keyspace.logTimeMs)
         (origin, remarks) = ("timeline \(timeline) of cluster \(timeline.cluster) as of \(WallTime.text(point.wallMs))", found.warnings)
         json = (

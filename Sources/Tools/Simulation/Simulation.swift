@@ -13,11 +13,14 @@ public struct Simulation {
 
     public mutating func run() -> RunResult {
         var result = World(plan, sink: trace).run()
-        guard plan.hasInstallation, result.violation == nil else { return result }
-        let installation = Installation(plan, after: result.statistics.virtualTime, sink: trace)
-        installation.run()
-        result.violation = installation.violation
-        result.traceHash ^= installation.hash.value
+        var elapsed = result.statistics.virtualTime
+        for isAutomatic in [false, true] where plan.hasInstallation && result.violation == nil {
+            let installation = Installation(plan, isAutomatic: isAutomatic, after: elapsed, sink: trace)
+            installation.run()
+            result.violation = installation.violation
+            result.traceHash ^= installation.hash.value
+            elapsed = elapsed + (installation.now - .zero)
+        }
         return result
     }
 }

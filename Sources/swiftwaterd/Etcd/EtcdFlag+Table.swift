@@ -20,7 +20,9 @@ extension EtcdFlag {
         convert("data-dir", .text, ["data-dir"], "Data directory. Default: NAME.etcd"),
         convert(
             "initial-cluster", .list, ["initial-peer-urls"], "All members at the first start, as NAME=URL. Default: this member alone."),
-        convert("initial-cluster-state", .choice(["new", "existing"]), ["bootstrap"], "Use existing after `etcdctl member add`.", "new"),
+        convert(
+            "initial-cluster-state", .choice(["new", "existing", "auto"]), ["bootstrap"],
+            "Use existing after `etcdctl member add`. With auto, members join and replace themselves.", "new"),
         copy("initial-cluster-token", .text, "cluster-token", "Keeps the founders of different clusters apart.", "etcd-cluster"),
         copy("force-new-cluster", .bool, "force-new-cluster", "Keep the data and remove all other members."),
         convert("strict-reconfig-check", .bool, ["skip-reconfig-check"], "Refuse membership changes that endanger the quorum.", "true"),

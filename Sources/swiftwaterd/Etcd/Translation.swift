@@ -12,11 +12,12 @@ struct Translation {
     /// Native settings that etcd has no flag for. Their SWIFTWATER_* variables still apply.
     static let nativeOnly = [
         "memory", "max-value-size", "snapshot-after", "scrub-period", "audit-log", "audit-data", "trace-endpoint", "trace-sample",
-        "enable-faults", "io-threads", "archive", "archive-retention", "archive-interval", "archive-key-file",
+        "enable-faults", "io-threads", "archive", "archive-retention", "archive-interval", "archive-key-file", "archive-restore",
+        "root-password-file", "peer-secret-file", "force-new-cluster-on",
     ]
 
     /// Native switches for what etcd always does.
-    private static let alwaysOn = ["convert-etcd-data", "exit-when-removed", "public-metrics", "readyz-requires-voter"]
+    private static let alwaysOn = ["convert-etcd-data", "public-metrics", "readyz-requires-voter"]
 
     private static let flagsByNativeName = Dictionary(
         uniqueKeysWithValues: EtcdFlag.all.flatMap { flag in flag.nativeNames.map { ($0, flag.name) } })
@@ -103,7 +104,9 @@ struct Translation {
         set("advertise-peer-urls", peerURLs.joined(separator: ","))
         set("advertise-client-urls", advertised("advertise-client-urls", for: "listen-client-urls").joined(separator: ","))
         set("initial-peer-urls", (members.isEmpty ? peerURLs.map { "\(name)=\($0)" } : members).joined(separator: ","))
-        set("bootstrap", etcd.text("initial-cluster-state") == "new" ? "majority" : "existing")
+        let state = etcd.text("initial-cluster-state")
+        set("bootstrap", state == "new" ? "majority" : state)
+        set("exit-when-removed", state != "auto")
         // etcd counts a peer as healthy after five seconds. A script that waits that long must not be refused.
         set("reconfig-settle-time", "4s")
         set("skip-reconfig-check", !etcd.isOn("strict-reconfig-check"))

@@ -20,11 +20,15 @@ struct ArchiveFlags: ParsableArguments {
         completion: .file())
     var archiveKeyFile: String?
 
+    @Flag(help: "With --archive and --bootstrap auto: restore the cluster from the archive if every member is empty.")
+    var archiveRestore = false
+
     func apply(to options: inout MemberOptions) throws(StartFailure) {
         guard let archive else {
             guard archiveRetention == nil else { throw .usage("--archive-retention requires --archive") }
             guard archiveInterval == nil else { throw .usage("--archive-interval requires --archive") }
             guard archiveKeyFile == nil else { throw .usage("--archive-key-file requires --archive") }
+            guard !archiveRestore else { throw .usage("--archive-restore requires --archive") }
             return
         }
         let retention = archiveRetention?.interval ?? ArchiveOptions.defaultRetention
@@ -35,5 +39,6 @@ struct ArchiveFlags: ParsableArguments {
         }
         options.archive = try ArchiveOptions(
             url: archive, keyFile: archiveKeyFile, retention: retention, interval: interval, dataDirectory: options.dataDirectory)
+        options.archive?.restores = archiveRestore
     }
 }

@@ -8,7 +8,8 @@ extension MembershipOptions.Start: ExpressibleByArgument {}
 struct MembershipFlags: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "At the first start: wait for all founders, wait for a majority, or join an existing cluster that has added this member.",
+            "At the first start: wait for all founders, wait for a majority, or join an existing cluster that has added this member. "
+                + "With auto, an empty member founds, joins or takes its own place again.",
             valueName: "mode"))
     var bootstrap = MembershipOptions.Start.all
 
@@ -18,7 +19,7 @@ struct MembershipFlags: ParsableArguments {
     )
     var initialPeerUrls: String?
 
-    @Option(help: ArgumentHelp("With --bootstrap majority: only founders with the same token form a cluster.", valueName: "text"))
+    @Option(help: ArgumentHelp("With --bootstrap majority or auto: only members with the same token form a cluster.", valueName: "text"))
     var clusterToken: String?
 
     @Option(help: ArgumentHelp("URLs at which peers reach this member. Recorded when it joins.", valueName: "url,…"))

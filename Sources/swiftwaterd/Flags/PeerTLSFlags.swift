@@ -37,10 +37,16 @@ struct PeerTLSFlags: ParsableArguments {
     @Flag(help: "Without --peer-cert: encrypt peer traffic with a self-signed certificate. Peers are not authenticated.")
     var peerAutoTls = false
 
+    @Option(
+        help: ArgumentHelp(
+            "In place of peer certificates: a secret that all members share, such as from `openssl rand -hex 32`.", valueName: "file"))
+    var peerSecretFile: String?
+
     private var requiresCertificate: Bool { requirePeerCert || peerCa != nil }
     private var hasAllowList: Bool { peerAllowedNames != nil || peerAllowedHosts != nil }
 
     func apply(to listeners: inout ListenerOptions, policy common: TLSPolicy, selfSignedDays: Int) throws(StartFailure) {
+        if let peerSecretFile { return try applySecret(in: peerSecretFile, to: &listeners, policy: common) }
         try validate(for: listeners.peers)
         if peerCert != nil || requiresCertificate || hasAllowList { listeners.warnOfPlaintext(among: listeners.peers) }
         listeners.checksPeerAddress = !peerSkipAddressCheck
@@ -62,6 +68,20 @@ struct PeerTLSFlags: ParsableArguments {
         } catch {
             throw .usage("cannot set up TLS for peers: \(error)")
         }
+    }
+
+    private func applySecret(in file: String, to listeners: inout ListenerOptions, policy common: TLSPolicy) throws(StartFailure) {
+        guard [peerCert, peerKey, peerCa, peerCrl, peerDialCert, peerDialKey].allSatisfy({ $0 == nil }), !peerAutoTls, !hasAllowList else {
+            throw .usage("--peer-secret-file replaces the other TLS settings for peers: remove those")
+        }
+        guard listeners.hasPeerListener, listeners.peers.allSatisfy(\.isSecure) else {
+            throw .usage("--peer-secret-file requires --listen-peer, with https:// URLs only")
+        }
+        var policy = common
+        (policy.user, policy.trust, policy.clientCertificates) = (.commonName, .file, .required)
+        listeners.peerSecret = PeerSecret(try readSecret(from: file, for: "peer-secret-file", length: PeerSecret.lengths), policy: policy)
+        // Whoever has the secret can name any address.
+        listeners.checksPeerAddress = false
     }
 
     private func validate(for urls: [ListenURL]) throws(StartFailure) {

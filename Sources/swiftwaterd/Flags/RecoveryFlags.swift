@@ -8,8 +8,11 @@ struct RecoveryFlags: ParsableArguments {
     @Flag(help: "Keep this member's data and remove all other members. Only for a cluster that has permanently lost its majority.")
     var forceNewCluster = false
 
+    @Option(help: ArgumentHelp("The same, but only if this is --name. For settings that all members share.", valueName: "name"))
+    var forceNewClusterOn: String?
+
     func apply(to options: inout MemberOptions) {
         options.recovery.convertsEtcdData = convertEtcdData
-        options.recovery.forcesNewCluster = forceNewCluster
+        options.recovery.forcesNewCluster = forceNewCluster || forceNewClusterOn != nil && forceNewClusterOn == options.name
     }
 }

@@ -40,7 +40,7 @@ def check_and_stop(member, reason):
     with grpc.insecure_channel(member.endpoint) as channel:
         for method in ("/swiftwater.v1.KV/Set", "/etcdserverpb.KV/Put", "/etcdserverpb.Auth/UserAdd"):
             with pytest.raises(grpc.RpcError) as refusal:
-                channel.unary_unary(method)(b"", timeout=30)
+                channel.unary_unary(method)(b"", timeout=10, metadata=[("client-api-version", "3.6")])
             assert refusal.value.code() == grpc.StatusCode.UNAVAILABLE
             assert ("swiftwater-not-applied", "1") in refusal.value.trailing_metadata()
             assert "etcd" not in method or refusal.value.details() == "there is no connection available"

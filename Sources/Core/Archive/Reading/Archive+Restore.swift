@@ -14,6 +14,7 @@ public struct Restoration: Sendable {
     public let silence: ArchiveError?
     /// The damage in the bases that were passed over.
     public let skipped: [ArchiveError]
+    public let parentage: Parentage
 }
 
 extension Archive {
@@ -44,7 +45,7 @@ extension Archive {
         let end = isPlaced ? nil : try examineEnd(of: plan, at: point)
         return Restoration(
             timeline: plan.base.timeline, point: point, spanEnd: plan.catalog.spans[0].last, endMs: end?.ms, silence: end?.silence,
-            skipped: skipped)
+            skipped: skipped, parentage: Parentage(first.catalog))
     }
 
     /// The same target from the base before, if the log between the two is whole.

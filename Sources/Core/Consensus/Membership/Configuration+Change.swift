@@ -64,6 +64,14 @@ extension Configuration {
         return Configuration(members: members.filter { $0.id != member.id }, removed: removed + [member.id], reservations: reservations)
     }
 
+    /// With a new disk in the place of a lost one. "A server that loses its persistent state cannot safely rejoin the cluster with its
+    /// prior identity" (dissertation 3.8): the newcomer has its own id, and votes only once it has caught up.
+    public func replacing(_ id: MemberID, by newcomer: MemberID) throws(ChangeFailure) -> Configuration {
+        guard var member = self[id] else { throw .unknownID }
+        (member.id, member.claimed) = (newcomer, nil)
+        return try removing(name: member.name).adding(member)
+    }
+
     /// A voter that becomes a learner, or a learner that is to become a voter once it has caught up.
     public func setting(_ standing: Standing, of name: String) throws(ChangeFailure) -> Configuration {
         guard let member = self[name: name] else { throw .unknown(name: name) }

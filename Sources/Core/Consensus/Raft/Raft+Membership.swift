@@ -37,7 +37,7 @@ extension Raft {
         // "Single-server changes": any majority of the old voters and any of the new ones overlap (4.1).
         let old = electorate.voters
         let changed = new.voters.count { !old.contains($0) } + old.count { !new.voters.contains($0) }
-        if changed > 1 || new.voters.isEmpty { return .notOneByOne }
+        if changed > 1 && sabotage != .newcomerInheritsVote || new.voters.isEmpty { return .notOneByOne }
         guard changed > 0, let check, sabotage != .changeWithoutQuorum else { return nil }
         return quorumRefusal(new, check)
     }

@@ -50,7 +50,9 @@ struct MemberChanges: ~Copyable {
     mutating func begin(own change: MemberChange, _ core: borrowing ReplicaCore) {
         guard core.raft.role == .leader, changes.count < core.limits.maxMemberChanges, !changes.contains(where: { $0.change == change })
         else { return }
-        changes.append(PendingChange(id: nil, change: change, check: QuorumCheck(), expiry: core.now + core.limits.changePatience))
+        let check = if case .replace = change { QuorumCheck(asked: core.now, trial: core.raft.lastIndex.next) } else { QuorumCheck() }
+        let patience = check.trial == 0 ? core.limits.changePatience : core.limits.trialPatience
+        changes.append(PendingChange(id: nil, change: change, check: check, expiry: core.now + patience))
     }
 
     /// Before a step of Raft: hands it the oldest change that is not in the log.
@@ -65,7 +67,9 @@ struct MemberChanges: ~Copyable {
                 let next = try core.raft.configuration.after(changes[place].change, planting: core.limits.sabotage)
                 changes[place].newcomer = changes[place].change.newcomer(in: next)
                 guard next == core.raft.configuration else {
-                    if isLearnerReady(for: changes[place], core) {
+                    if awaitsConsent(changes[place], next, core) {
+                        changes[place].patience = changes[place].expiry
+                    } else if isLearnerReady(for: changes[place], core) {
                         core.input.configuration = next
                     } else if core.now >= changes[place].patience {
                         throw .learnerBehind
@@ -85,6 +89,13 @@ struct MemberChanges: ~Copyable {
                 endChange(place, .failed(Failure(error)), &core, into: &effects)
             }
         }
+    }
+
+    /// A removal commits with the quorum of the remaining voters (4.1), which may be only half of the old ones. No operator has asked for
+    /// a replacement, so the old quorum must first commit the trial entry.
+    private func awaitsConsent(_ pending: PendingChange, _ next: Configuration, _ core: borrowing ReplicaCore) -> Bool {
+        guard case .replace = pending.change, core.limits.sabotage != .replacedWithoutQuorum else { return false }
+        return next.voters != core.raft.configuration.voters && core.raft.commitIndex < pending.check.trial
     }
 
     /// A learner is promoted only once it has everything that was in the log at the request, and one entry more (4.2.1).
@@ -160,6 +171,8 @@ struct MemberChanges: ~Copyable {
 extension Replica {
     /// Has a leader make this change from its next step on.
     public mutating func begin(own change: MemberChange) { membership.begin(own: change, core) }
+
+    public var isChangingMembers: Bool { membership.count > 0 || core.raft.configurationIndex > core.raft.commitIndex }
 }
 
 extension MemberChange {
@@ -168,7 +181,7 @@ extension MemberChange {
         switch self {
         case .add(let member): next[member.id]?.standing == .learner ? nil : member.id
         case .setVoting(true, let name): next[name: name]?.id
-        case .remove, .setVoting(false, _), .setPriority, .listed, .claim, .publish: nil
+        case .remove, .setVoting(false, _), .setPriority, .listed, .claim, .replace, .publish: nil
         }
     }
 
@@ -193,6 +206,7 @@ extension Consensus.Refusal {
 extension Configuration {
     fileprivate func after(_ change: MemberChange, planting bug: Sabotage?) throws(ChangeFailure) -> Configuration {
         let next = try after(change)
+        if bug == .newcomerInheritsVote, case .replace(_, let newcomer) = change { return try next.promoting(listed: newcomer) }
         guard case .claim(_, let claimant) = change else { return next }
         if bug == .reservationKept { return Configuration(members: next.members, removed: removed, reservations: reservations) }
         return bug == .learnerPromotesItself ? try next.setting(.voter, of: claimant.name) : next
@@ -206,6 +220,7 @@ extension Configuration {
         case .setPriority(let priority, let name): try setting(priority: priority, of: name)
         case .listed(let change): try change.applied(to: self)
         case .claim(let id, let claimant): try claiming(id, by: claimant)
+        case .replace(let id, let newcomer): try replacing(id, by: newcomer)
         case .publish(let member): publishing(member)
         }
     }

@@ -159,6 +159,8 @@ public enum MemberChange: Sendable, Equatable {
     case setPriority(UInt8, name: String)
     case listed(ListedChange)
     case claim(MemberID, by: Configuration.Member)
+    /// Gives the place of a member that has lost its disk to its new one.
+    case replace(MemberID, by: MemberID)
     /// Records the name and URLs that a member announces.
     case publish(Configuration.Member)
 }

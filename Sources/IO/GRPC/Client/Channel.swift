@@ -33,6 +33,10 @@ public final class Channel: @unchecked Sendable {
     public var onStateChange: ((State) -> Void)?
     /// Counts the traffic of connections made from now on.
     public var meter: ByteMeter?
+    /// Supplies each connection, in the place of dialling. Nil from it fails the attempt.
+    public var connectionSource: (() -> TCPConnection?)?
+    /// The server's address on the current connection.
+    public var peerAddress: SocketAddress? { current?.tcp.peerAddress }
     /// Why the last attempt to connect failed, or the last connection ended.
     public var lastFailure: String { unavailable.message }
     private var unavailable = Status(.unavailable)
@@ -180,6 +184,13 @@ extension Channel {
     public func connect() {
         guard state == .idle else { return }
         state = .connecting
+        if connectionSource != nil {
+            loop.perform { [self] in
+                guard state == .connecting, let tcp = connectionSource?() else { return attemptFailed("no connection from \(authority)") }
+                connected(.success(tcp))
+            }
+            return
+        }
         if let path = options.socketPath {
             loop.perform { [self] in connected(TCPConnection.connect(toSocketAt: path, on: loop)) }
             return

@@ -49,6 +49,8 @@ public final class GRPCServer: @unchecked Sendable {
         set { core.onCallMeasured = newValue }
     }
     private var onDepartures: [() -> Void] = []
+    /// The first listener that serves peers.
+    private var peerListener: (role: ListenerRole, security: ServerSecurity?)?
 
     /// Spare and evicted connections at which accepting pauses. `ConnectionTable` lets 64 of them stay open.
     private static let mostUncounted = 96
@@ -93,6 +95,18 @@ public final class GRPCServer: @unchecked Sendable {
     /// While `unknownMethod` is UNAVAILABLE, gives the status for paths whose clients need other words.
     public func whileNotReady(_ status: @escaping (_ path: String) -> Status?) { core.notReady = status }
 
+    /// Decides about each call before its method is looked up, and again in each `reviewHeldCalls`.
+    public var holdsCall: ((ServerCall) -> HoldVerdict)? {
+        get { core.holdsCall }
+        set { core.holdsCall = newValue }
+    }
+
+    public func reviewHeldCalls() {
+        core.now = loop.now
+        for session in sessions { session.reviewHeldCalls() }
+        startDeadlineTimer()
+    }
+
     /// Forgets a method: it is unknown until it is registered anew. Calls that it has go on.
     public func withdraw(_ path: MethodPath) { core.withdraw(path) }
 
@@ -125,6 +139,16 @@ public final class GRPCServer: @unchecked Sendable {
             listener.mayAccept = { [core] in core.connections.count - core.ledger.used(.connections) < Self.mostUncounted }
         }
         listeners.append(listener)
+        if peerListener == nil, role == .peer || role == .shared { peerListener = (role, security) }
+    }
+
+    /// The TLS of the first listener that serves peers.
+    public var peerSecurity: ServerSecurity? { peerListener?.security }
+
+    /// Serves a connection as if that listener had accepted it.
+    public func acceptPeer(_ tcp: TCPConnection) {
+        guard let peerListener, !isStopping else { return tcp.close() }
+        accept(tcp, as: peerListener.role, peerListener.security)
     }
 
     public var options: ServerOptions { core.options }

@@ -24,6 +24,15 @@ extension ServerCall {
         guard request.listBytes <= limit else {
             return end(Status(.resourceExhausted, "the headers' \(request.listBytes) bytes are over the limit of \(limit)"))
         }
+        guard session.core.holdsCall == nil || passesHold(session) else { return }
+        prepare(session)
+        guard phase == .running, passesGate(session) else { return }
+        startHandler()
+        if isLast { requestEnded() }
+    }
+
+    /// Ends a call that its connection may not make. Starts the deadline of any other.
+    func prepare(_ session: ServerSession) {
         // A server that is not ready says so to everybody: their tokens may be good at another one. Strangers do not learn why.
         if serverMethod == nil, session.core.unknownMethod.code == .unavailable {
             let status = session.access == .stranger ? Status(.unavailable, "this server is not ready") : session.core.unknownMethod
@@ -39,14 +48,11 @@ extension ServerCall {
         }
         guard !request.hasBadTimeout else { return end(Status(.internal, "grpc-timeout is malformed")) }
         if let timeout = request.timeout {
-            let deadline = session.core.now + timeout
+            let deadline = openedAt + timeout
             self.deadline = deadline
             session.core.deadlines.schedule(self.timeout, at: deadline)
         }
         if case .stream = serverMethod?.handler { widenWindow() }
-        guard passesGate(session) else { return }
-        startHandler()
-        if isLast { requestEnded() }
     }
 
     /// A malformed request is a stream error (RFC 9113, 8.1.1).

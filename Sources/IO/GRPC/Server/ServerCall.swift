@@ -47,7 +47,7 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     // The stream.
 
     unowned(unsafe) var session: ServerSession?
-    private var openedAt = Instant.zero
+    private(set) var openedAt = Instant.zero
     unowned(unsafe) var next: ServerCall?
     unowned(unsafe) var previous: ServerCall?
 
@@ -69,7 +69,7 @@ public final class ServerCall: ServerStream, ListedCall, @unchecked Sendable {
     var upload: LedgerQueue.Ticket?
     /// Why input is collected in `heldMessage` instead of decoded; nil when it is decoded.
     var inputWaits: InputWait?
-    enum InputWait { case atGate, inLongRequests }
+    enum InputWait { case held, atGate, inLongRequests }
     /// The only message as it was sent, until the handler gets it; while `inputWaits`, all bytes that have come.
     var heldMessage: Bytes?
     /// Of the only message. It stays when the call is closed, as the handler may keep the request.

@@ -35,6 +35,7 @@ final class ServerCore {
     private(set) var methods: [Bytes: ServerMethod] = [:]
     var unknownMethod = Status.noSuchMethod
     var notReady: ((_ path: String) -> Status?)?
+    var holdsCall: ((ServerCall) -> HoldVerdict)?
     /// See `GRPCServer.onWebRequest`.
     var onWebRequest: ((ServerCall, WebRequest) -> Void)?
     /// See `GRPCServer.gate`, `onCallEnd` and `onCallMeasured`.

@@ -51,3 +51,4 @@ extension Swiftwater__V1__ReadIndexRequest: RaftMessage {}
 extension Swiftwater__V1__ReadIndexResponse: RaftMessage {}
 extension Swiftwater__V1__FetchRequest: RaftMessage {}
 extension Swiftwater__V1__ChangeMembersRequest: RaftMessage {}
+extension Swiftwater__V1__TunnelMessage: RaftMessage {}

@@ -16,6 +16,8 @@ struct DataDirectory: Sendable {
     let needsConversion: Bool
     /// etcd, or its operator's scripts, may be pointed at this directory.
     private let isEtcds: Bool
+    /// Where a removed member's data was moved just now.
+    let setAside: DiskPath?
 
     var path: String { survey.path(of: layout).description }
     var record: ConversionRecord { survey.record(of: layout) }
@@ -36,6 +38,8 @@ struct DataDirectory: Sendable {
         guard try survey.etcd.lock() else {
             throw StartFailure.identity("etcd is running on \(path): \(survey.etcd.databasePath) is locked. Stop it first")
         }
+        setAside = try RemovedData(in: survey.root).setAsideIfMarked(root)
+        try Self.undoInterruptedRestore(survey, root)
         let contents = try survey.contents(mayConvert: convertsEtcdData)
         needsConversion = contents.verdict == .convert
         layout = if case .open(let found) = contents.verdict { found } else { convertsEtcdData ? .nested : .flat }
@@ -49,6 +53,8 @@ struct DataDirectory: Sendable {
         }
         if contents.hasGuard { try installGuard() }
     }
+
+    func removedFolders() throws -> [DiskPath] { try root.foreignNames().filter(RemovedData.isFolder).map { survey.root / $0 } }
 
     /// Keeps etcd out from now on. In the nested layout, this commits a conversion.
     func installGuard() throws {
@@ -82,5 +88,31 @@ struct DataDirectory: Sendable {
         try old.forcedMarker.remove()
         try survey.path(of: .nested).remove()
         try survey.etcdGuard.member.remove()
+    }
+}
+
+// A restore from the archive replaces the files of a blank member. While its marker exists, those files are incomplete.
+extension DataDirectory {
+    private static func restoreMarker(in folder: String) -> MarkerFile { MarkerFile("restoring-archive", in: folder) }
+
+    func beginRestore(of name: String) throws {
+        try Self.restoreMarker(in: path).write([name])
+        try record.discard(files)
+    }
+
+    func finishRestore() throws {
+        if layout == .nested { try installGuard() }
+        try Self.restoreMarker(in: path).remove()
+    }
+
+    private static func undoInterruptedRestore(_ survey: DirectorySurvey, _ root: RealDirectory) throws {
+        for layout in [DirectoryLayout.flat, .nested] {
+            let folder = survey.path(of: layout).description
+            guard restoreMarker(in: folder).exists, let name = try restoreMarker(in: folder).lines().first else { continue }
+            let files = layout == .flat ? root : try RealDirectory(path: folder)
+            try survey.record(of: layout).discard(files)
+            _ = try Storage.make(Identity(member: MemberID(.random(in: 1 ... .max)), name: name), in: files, salt: .random(in: 1 ... .max))
+            try restoreMarker(in: folder).remove()
+        }
     }
 }

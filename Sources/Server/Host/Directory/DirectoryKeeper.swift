@@ -1,6 +1,7 @@
 import Base
 import Disk
 import EventLoop
+import LogFormat
 import Logging
 import Node
 import Replica
@@ -28,6 +29,13 @@ final class DirectoryKeeper {
     var isBusy: Bool { isGuarding || floor?.isWriting == true }
 
     func raiseCopyFloor() { floor?.raise(to: engine.node.durableSequence, on: loop) }
+
+    /// Has the next start set this member's data aside.
+    func markRemoved() {
+        do { try RemovedData(in: directory.survey.root).mark(engine.node.identity.member) } catch {
+            log.error("cannot mark \(directory.path) as a removed member's: \(error)")
+        }
+    }
 
     /// Guards a flat directory once the upgrade is finalized.
     func guardIfDue() {

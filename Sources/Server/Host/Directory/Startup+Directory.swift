@@ -10,6 +10,9 @@ extension Startup {
     func openDirectory() async throws(StartFailure) -> DataDirectory {
         try await offLoop { [options, log] in
             let directory = try DataDirectory(options.dataDirectory, convertsEtcdData: options.recovery.convertsEtcdData)
+            if let folder = directory.setAside {
+                log.warning("moved the removed member's data to \(folder): delete it when it is no longer needed")
+            }
             if let floor = try CopyFloor.ofCopy(in: directory.path), try Storage.trimCopy(in: directory.files, after: floor) {
                 log.warning("\(directory.path) was copied while its member ran: dropped the incomplete writes from the time of the copy")
             }

@@ -17,6 +17,7 @@ public struct ListenerOptions: Sendable {
     /// These become credentials once the data directory is open.
     public var selfSignedForClients: SelfSignedCertificate?
     public var selfSignedForPeers: SelfSignedCertificate?
+    public var peerSecret: PeerSecret?
     /// Settings that have no effect on some listener.
     public var warnings: [String] = []
 

@@ -1,7 +1,9 @@
 import Base
+import Consensus
 import EventLoop
 import GRPC
 import Logging
+import Node
 import TLS
 
 /// Opens a member's listeners, each with its role and its TLS.
@@ -23,6 +25,10 @@ struct Listeners {
         let (given, directory) = (options.listeners, options.dataDirectory)
         if let own = given.selfSignedForClients { options.credentials = try own.load("client", in: directory, for: given.allButPeers) }
         if let own = given.selfSignedForPeers { options.listeners.peerCredentials = try own.load("peer", in: directory, for: given.peers) }
+        guard let secret = given.peerSecret else { return }
+        let listed = options.founders.filter { $0.name == options.name ?? "n1" }.flatMap(\.endpoints) + options.membership.peerURLs
+        let addresses = listed.map { HostPort($0.endpointAddress) } + given.peers.map(\.address) + [options.advertise]
+        options.listeners.peerCredentials = try secret.load(in: directory, for: addresses.compactMap { $0?.host })
     }
 
     private func bind(_ options: inout MemberOptions) throws(NetworkError) {

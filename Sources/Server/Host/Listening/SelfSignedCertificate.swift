@@ -27,12 +27,12 @@ public struct SelfSignedCertificate: Sendable {
         for path in ["\(dataDirectory)/fixtures", directory] { mkdir(path, 0o700) }
         // A crash must not leave the old certificate beside the new key.
         unlink(certificate)
-        try write(pair.key, to: key, mode: 0o600)
-        try write(pair.certificate, to: certificate, mode: 0o644)
+        try Self.write(pair.key, to: key, mode: 0o600)
+        try Self.write(pair.certificate, to: certificate, mode: 0o644)
         return try CredentialStore(files, policy: policy)
     }
 
-    private func write(_ text: String, to path: String, mode: mode_t) throws(TLSFailure) {
+    static func write(_ text: String, to path: String, mode: mode_t) throws(TLSFailure) {
         let draft = path + ".new"
         let file = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, mode)
         defer { if file >= 0 { close(file) } }

@@ -76,7 +76,7 @@ extension Cluster {
             let message = removes ? call.codec.encode(removal: request) : call.codec.encode(request)
             let token = call.visit?.token ?? call.exchange.metadata("token") ?? call.exchange.metadata("authorization")
             let patience = call.deadline == .never ? .seconds(60) : call.deadline - loop.now
-            callOut(for: call, to: leader.endpoint, token: token, path, message, within: patience) { result in
+            callOut(for: call, to: engine.node.route(to: leader.endpoint), token: token, path, message, within: patience) { result in
                 guard result.status.isOK else { return call.fail(result.status) }
                 let response = result.decoded { (span) throws(Wire.DecodeFailure) in try call.codec.decodeChangeResponse(span) }
                 call.value(of: response.mapError { _ in .noLeader }).map(then)

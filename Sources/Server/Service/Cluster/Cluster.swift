@@ -79,6 +79,7 @@ public final class Cluster {
         if engine.node.replica.leader == nil { return "no leader is known" }
         if engine.node.replica.isWarmingUp { return "this member has not caught up since it started" }
         if !engine.node.isListed { return "the member list does not show this member's role and URLs yet" }
+        if engine.awaitsRootPassword { return Failure.noRootPassword.message }
         // A leader stays ready. Otherwise all members could be unready at once.
         if engine.node.replica.hasBacklog, engine.node.replica.role != .leader {
             return "this member is over a second behind in applying its log"

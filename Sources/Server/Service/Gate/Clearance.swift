@@ -81,6 +81,7 @@ extension Clearance {
         "swiftwater.v1.Raft": [
             .peer: [
                 "Hello", "RequestVote", "AppendEntries", "InstallSnapshot", "TimeoutNow", "Propose", "ReadIndex", "Fetch", "ChangeMembers",
+                "Tunnel",
             ]
         ],
         "etcdserverpb.KV": [.data: ["Range", "RangeStream", "Put", "DeleteRange", "Txn"], .administer: ["Compact"]],

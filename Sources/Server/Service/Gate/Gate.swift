@@ -34,6 +34,7 @@ public final class Gate {
     /// Whether there is nothing to judge or audit, so that a call needs no `Visit`.
     public func isOpen(to caller: Caller, _ clearance: Clearance) -> Bool {
         !engine.node.replica.isAuthOn && !caller.isStranger && !audit.hasData && !clearance.isAlwaysAudited && catchUp.isSettled
+            && !engine.requiresAuth
     }
 
     /// For streams that go on for long.
@@ -44,6 +45,7 @@ public final class Gate {
 
     /// `decide` gets nil for a visit that may go on. It runs at once, unless this member must catch up first.
     public func judge(_ visit: Visit, _ decide: @escaping (Dismissal?) -> Void) {
+        if engine.awaitsRootPassword, visit.clearance != .probe { return decide(Dismissal(failure: .noRootPassword)) }
         visit.isAudited = visit.clearance.isAlwaysAudited || audit.hasData && visit.clearance == .data
         let showsKeys = [.data, .backup, .polledLog].contains(visit.clearance)
         let refusal = refusal(of: visit)
@@ -176,5 +178,6 @@ extension Failure {
     public static let overQuota = Failure(
         .resourceExhausted, "this user asks more than its quota allows: slow down", notApplied: false, reason: .rateLimited)
     static let unjudged = Failure(.unavailable, "this member cannot find out who you are without a leader: ask another", reason: .unjudged)
+    static let noRootPassword = Failure(.unavailable, "the root password is not in force yet", reason: .unjudged)
     public static let tooManyAttempts = Failure(.resourceExhausted, "too many attempts to sign in: wait a second", reason: .tooManySignIns)
 }

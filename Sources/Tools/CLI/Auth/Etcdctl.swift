@@ -39,6 +39,8 @@ struct Etcdctl {
         guard connection.user == nil, let user = self["USER"], let list = try list(covering: connection) else { return nil }
         var own = connection
         (own.user, own.password) = (user, self["PASSWORD"])
+        // A Kubernetes secret that was made from a file keeps its line end, which --root-password-file ignores too.
+        while ["\n", "\r", "\r\n"].contains(own.password?.last) { own.password?.removeLast() }
         guard try program.credentials(own) != nil || !list.needsTLS, let login = try own.login() else { return nil }
         let client = try program.client(own)
         defer { blocking { await client.close() } }

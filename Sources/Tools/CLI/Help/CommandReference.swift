@@ -299,6 +299,8 @@ extension CommandReference {
             name: "restore", chapter: .tools, synopsis: ["SOURCE --data-dir DIR …"],
             summary: "create a cluster from a backup, an archive, a data directory or etcd's files"),
         CommandReference(
+            name: "retire", chapter: .tools, synopsis: ["NAME=ADDR…"], summary: "remove members before scaling down"),
+        CommandReference(
             name: "etcd-snapshot", chapter: .tools, synopsis: ["SOURCE FILE"],
             summary: "write an etcd snapshot from a data directory, a backup or an archive"),
         CommandReference(name: "top", chapter: .tools, synopsis: ["[--once] …"], summary: "show the load by client, prefix and method"),

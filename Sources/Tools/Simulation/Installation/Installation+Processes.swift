@@ -33,7 +33,7 @@ extension Installation {
             var rendezvous = Rendezvous(
                 disk.identity, as: machine.listing, among: machine.others, clientURLs: machine.clientURLs, token: machine.token)
             rendezvous.sabotage = plan.nodeLimits.sabotage
-            machine.search = (rendezvous, disk)
+            machine.search = (isAutomatic ? automaticSearch(of: machine, disk.identity) : rendezvous, disk)
             search(machine)
         } catch {
             report("recovery", "\(machine.name) cannot start: \(error)")
@@ -47,6 +47,9 @@ extension Installation {
             note(machine, "pledges itself")
             if save(pledged, on: machine) { machine.search?.rendezvous.didSave() }
             return
+        }
+        if rendezvous.needsInspection(now: now) {
+            _ = machine.search?.rendezvous.inspected(installer.hasArchive ? .blocking("the archive holds data") : .nothing, now: now)
         }
         switch rendezvous.result {
         case nil:
@@ -97,10 +100,12 @@ extension Installation {
         let address = replica.configuration[disk.identity.member]?.address ?? machine.listing.address
         var limits = plan.nodeLimits
         limits.transferPatience = .seconds(1)
+        (limits.replacementGrace, limits.dialPatience, limits.rejoinPause) = (.milliseconds(50), .milliseconds(400), .seconds(3))
         var node = Node(replica, on: log, identity: disk.identity, address: address, limits: limits, now: now)
         node.advertisement = Advertisement(peerURLs: [machine.url], clientURLs: machine.clientURLs, token: machine.token)
         node.look(forPeersAt: machine.others.map(\.named))
-        node.claimReservation(through: machine.others.map(\.endpoint))
+        let contacts = machine.others.map(\.endpoint)
+        if isAutomatic { node.keepPlaceAutomatically(through: contacts) } else { node.claimReservation(through: contacts) }
         machine.process = SimulatedMember.Process(node)
         takeTurn(machine)
     }
@@ -122,6 +127,7 @@ extension Installation {
         machine.input.turn.wallMs = 1_700_000_000_000 + now.nanoseconds / 1_000_000
         process.node.step(&machine.input, into: &effects)
         if case .mustReload = effects.failure { return restart(machine) }
+        if case .mustRejoin = effects.failure { return setAside(process.node.identity.member, on: machine) }
         if let failure = effects.failure { return report("failure", "\(machine.name) stops: \(failure)") }
         check(machine, process)
         for message in effects.group.send { send(message, from: machine, process) }
@@ -132,7 +138,7 @@ extension Installation {
             guard let piece = machine.pieces.take(reply.call), machines[piece.sender - 1].incarnation == piece.incarnation else { continue }
             hear(.pieceAnswered(piece.transfer, .success(reply.result)), machines[piece.sender - 1])
         }
-        if process.node.replica.isRemoved, machine.isEnabled {
+        if process.node.replica.isRemoved, machine.isEnabled, !isAutomatic {
             note(machine, "exits, as it was removed")
             machine.isEnabled = false
             later(.milliseconds(100), on: machine) { machine.end() }
@@ -171,7 +177,25 @@ extension Installation {
     private static let unreachable = CallFailure("no answer", isUndone: true)
 
     private func listener(at endpoint: String, from caller: Machine) -> Machine? {
-        machines.first { $0.isUp && $0.side == caller.side && ($0.url == endpoint || $0.listing.address == endpoint) }
+        if let path = ReturnPath(address: endpoint) { return callers(of: caller).first { $0.process?.node.identity.member == path.peer } }
+        let other = machines.first { $0.isUp && $0.side == caller.side && ($0.url == endpoint || $0.listing.address == endpoint) }
+        return caller.oneWay == .dialsNobody || other?.oneWay == .acceptsNobody ? nil : other
+    }
+
+    /// The machines that offer this one a return path, on a connection of their own.
+    private func callers(of machine: Machine) -> [Machine] {
+        guard let id = machine.process?.node.identity.member else { return [] }
+        return machines.filter { other in
+            let link = other.links.first { $0.peer == id && !$0.isReturnPath }
+            return other.process?.node.reaches(id) == true && farEnd(of: link, from: other) === machine
+        }
+    }
+
+    private func maintainReturnPaths(of machine: Machine) {
+        let open = callers(of: machine).compactMap { $0.process?.node.identity.member }
+        for id in machine.returnPaths where !open.contains(id) { hear(.returnPath(id, isOpen: false), machine) }
+        for id in open where !machine.returnPaths.contains(id) { hear(.returnPath(id, isOpen: true), machine) }
+        machine.returnPaths = open
     }
 
     private func farEnd(of link: Machine.Link?, from caller: Machine) -> Machine? {
@@ -181,6 +205,7 @@ extension Installation {
     }
 
     func maintainLinks(of machine: Machine) {
+        if isAutomatic { maintainReturnPaths(of: machine) }
         for (place, link) in machine.links.enumerated() where farEnd(of: link, from: machine) == nil {
             let other = listener(at: link.endpoint, from: machine)
             machine.links[place].end = other.map { ($0.number, $0.incarnation) }
@@ -193,6 +218,7 @@ extension Installation {
     private func greet(_ endpoint: String, _ hello: Hello, from caller: Machine, then: @escaping (Result<Hello, CallFailure>) -> Void) {
         let other = listener(at: endpoint, from: caller)
         if let other { hear(.greetedBy(hello), other) }
+        other?.search?.rendezvous.greeted(by: hello)
         let answer = other?.hello(to: hello.from)
         later(.milliseconds(1 + dice.next(below: isStormy && oneIn(10) ? 400 : 10)), on: caller) {
             then(answer.map { .success($0) } ?? .failure(Self.unreachable))
@@ -212,7 +238,8 @@ extension Installation {
 
     private func obey(_ order: Order, of machine: Machine) {
         switch order {
-        case .connect(let id, let endpoint): machine.links.append(Machine.Link(peer: id, endpoint: endpoint))
+        case .connect(let id, let endpoint):
+            machine.links.append(Machine.Link(peer: id, endpoint: endpoint, isReturnPath: ReturnPath(address: endpoint) != nil))
         case .disconnect(let id): machine.links.removeAll { $0.peer == id }
         case .greet(let id, let hello):
             guard let link = machine.links.first(where: { $0.peer == id }) else { return }

@@ -11,6 +11,8 @@ import Replica
 /// machines of its own, which find each other by address.
 final class Installation {
     let plan: Plan
+    /// The members run with `--bootstrap auto`: see `Installation+Automatic`.
+    let isAutomatic: Bool
     private let sink: ((TraceLine) -> Void)?
     /// Added to the times that are reported.
     private let offset: Interval
@@ -30,15 +32,15 @@ final class Installation {
     private static let storm = Interval.seconds(20)
     var isStormy: Bool { now < .zero + Self.storm }
 
-    init(_ plan: Plan, after offset: Interval, sink: ((TraceLine) -> Void)?) {
-        (self.plan, self.offset, self.sink) = (plan, offset, sink)
-        dice = SplitMix64(seed: Stream.installation.seed(of: plan.seed))
+    init(_ plan: Plan, isAutomatic: Bool, after offset: Interval, sink: ((TraceLine) -> Void)?) {
+        (self.plan, self.isAutomatic, self.offset, self.sink) = (plan, isAutomatic, offset, sink)
+        dice = SplitMix64(seed: Stream.installation.seed(of: isAutomatic ? ~plan.seed : plan.seed))
         hash = TraceHash(seed: plan.seed)
     }
 
     func run() {
         let founders = (0..<[1, 3, 3, 3, 4, 5][Int(dice.next(below: 6))]).map { _ in addMachine() }
-        note(nil, "an installer sets up a new cluster of \(founders.count)")
+        note(nil, "an installer sets up a new cluster of \(founders.count)\(isAutomatic ? " that looks after itself" : "")")
         for founder in founders {
             (founder.others, founder.token) = (founders.filter { $0 !== founder }.map(\.listing), "token")
             later(.milliseconds(dice.next(below: oneIn(2) ? 50 : 5_000))) { self.enable(founder) }

@@ -29,14 +29,16 @@ struct Installer {
     var refused: [Int] = []
     var dismissed: [MemberID] = []
     var isFinished = false
+    var hasArchive = false
 }
 
 extension Installation {
-    private typealias Step = Installer.Step
-    private var members: Configuration { register.committed.configuration }
-    private var enlisted: [Machine] { machines.filter { members[name: $0.name] != nil } }
+    typealias Step = Installer.Step
+    var members: Configuration { register.committed.configuration }
+    var enlisted: [Machine] { machines.filter { members[name: $0.name] != nil } }
 
     func operate() {
+        if installer.steps.isEmpty, isAutomatic { installer.steps = isStormy ? nextMishap() : automaticFinale() }
         if installer.steps.isEmpty { installer.steps = isStormy ? nextErrand() : finale() }
         guard let step = installer.steps.first else { return }
         let isDone = step.attempt()
@@ -83,7 +85,7 @@ extension Installation {
         }
     }
 
-    private func pause(_ ticks: UInt64) -> Step {
+    func pause(_ ticks: UInt64) -> Step {
         var left = ticks + 1
         return Step("wait") {
             left -= 1
@@ -113,7 +115,7 @@ extension Installation {
         ]
     }
 
-    private func removal(of member: Configuration.Member) -> Step {
+    func removal(of member: Configuration.Member) -> Step {
         installer.dismissed.append(member.id)
         return Step("remove \(member.name)") { [unowned self] in
             ask(.remove(member.listedID, isForced: false), unless: members[member.id] == nil)
@@ -154,7 +156,7 @@ extension Installation {
 
     // MARK: After the storm
 
-    private func agreement() -> Step {
+    func agreement() -> Step {
         var target: Index?
         return Step("see every member listed, and applying new writes") { [unowned self] in
             let needed = target ?? register.commitIndex.next

@@ -9,6 +9,7 @@ final class Machine {
     struct Link {
         let peer: MemberID
         let endpoint: String
+        let isReturnPath: Bool
         /// Who is at the other end, while it is connected.
         var end: (machine: Int, incarnation: Int)?
     }
@@ -25,7 +26,7 @@ final class Machine {
 
     /// Counts the ends of its process.
     private(set) var incarnation = 0
-    var search: (rendezvous: Rendezvous, disk: Recovered)?
+    var search: (rendezvous: any ClusterSearch, disk: Recovered)?
     var process: SimulatedMember.Process?
     var input = NodeInput()
     var links: [Link] = []
@@ -37,6 +38,13 @@ final class Machine {
     var appliedIndex: Index = 0
     /// It talks only to machines on the same side.
     var side: UInt64 = 0
+    /// It cannot dial the others, or they cannot dial it. Connections that the other side makes work both ways.
+    var oneWay: OneWay?
+    enum OneWay { case dialsNobody, acceptsNobody }
+    /// The peers whose connections its node has heard of.
+    var returnPaths: [MemberID] = []
+    /// A disk that failed to mount, and may return.
+    var lostDisk: (disk: SimulatedDisk, durableIndex: Index)?
 
     init(_ number: Int) { self.number = number }
 
@@ -54,6 +62,7 @@ final class Machine {
         (search, process, links, turnAt) = (nil, nil, [], .never)
         input = NodeInput()
         pieces = Slots()
+        returnPaths = []
     }
 
     func stop() {

@@ -19,6 +19,10 @@ struct Register {
     /// By listed id, the members that were added as learners; and the commit index when their promotion was first asked for.
     var learners: [MemberID] = []
     var promotions: [MemberID: Index] = [:]
+    /// With `--bootstrap auto`: for each disk that does not vote yet, the commit index when it began empty.
+    var catchUps: [MemberID: Index] = [:]
+    /// While too many disks are lost for a quorum: the members at that time.
+    var frozenMembers: [MemberID]?
 
     /// The new cluster must agree with the old one on every entry that the survivor has applied and kept.
     mutating func fork(to new: ClusterID, through index: Index) {
@@ -53,6 +57,7 @@ extension Installation {
         }
         let configuration = process.node.replica.configuration
         checkPromotions(in: configuration)
+        if isAutomatic { checkNewcomers(in: configuration) }
         register.commitIndex = max(register.commitIndex, glance.commitIndex)
         let isNew = glance.configurationIndex > register.committed.index || register.committed.configuration.members.isEmpty
         guard isNew, glance.configurationIndex <= glance.commitIndex else { return }

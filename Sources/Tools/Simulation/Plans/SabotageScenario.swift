@@ -146,6 +146,7 @@ extension Sabotage {
 
     fileprivate var isOfInstallation: Bool {
         [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)
+            || [.newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive].contains(self)
     }
 
     private var isOfMembership: Bool {

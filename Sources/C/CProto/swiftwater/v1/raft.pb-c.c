@@ -1087,6 +1087,51 @@ void   swiftwater__v1__change_members_request__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__change_members_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__tunnel_message__init
+                     (Swiftwater__V1__TunnelMessage         *message)
+{
+  static const Swiftwater__V1__TunnelMessage init_value = SWIFTWATER__V1__TUNNEL_MESSAGE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__tunnel_message__get_packed_size
+                     (const Swiftwater__V1__TunnelMessage *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__tunnel_message__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__tunnel_message__pack
+                     (const Swiftwater__V1__TunnelMessage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__tunnel_message__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__tunnel_message__pack_to_buffer
+                     (const Swiftwater__V1__TunnelMessage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__tunnel_message__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__TunnelMessage *
+       swiftwater__v1__tunnel_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__TunnelMessage *)
+     protobuf_c_message_unpack (&swiftwater__v1__tunnel_message__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__tunnel_message__free_unpacked
+                     (Swiftwater__V1__TunnelMessage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__tunnel_message__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor swiftwater__v1__entry__field_descriptors[9] =
 {
   {
@@ -4314,6 +4359,135 @@ const ProtobufCMessageDescriptor swiftwater__v1__change_members_request__descrip
   swiftwater__v1__change_members_request__field_indices_by_name,
   1,  swiftwater__v1__change_members_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__change_members_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__tunnel_message__field_descriptors[8] =
+{
+  {
+    "cluster",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, cluster),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, group),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "from",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, from),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "to",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, to),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "term",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "accepts_tls",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, accepts_tls),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "accepts_plain",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, accepts_plain),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "data",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__TunnelMessage, data),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__tunnel_message__field_indices_by_name[] = {
+  6,   /* field[6] = accepts_plain */
+  5,   /* field[5] = accepts_tls */
+  0,   /* field[0] = cluster */
+  7,   /* field[7] = data */
+  2,   /* field[2] = from */
+  1,   /* field[1] = group */
+  4,   /* field[4] = term */
+  3,   /* field[3] = to */
+};
+static const ProtobufCIntRange swiftwater__v1__tunnel_message__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__tunnel_message__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.TunnelMessage",
+  "TunnelMessage",
+  "Swiftwater__V1__TunnelMessage",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__TunnelMessage),
+  8,
+  swiftwater__v1__tunnel_message__field_descriptors,
+  swiftwater__v1__tunnel_message__field_indices_by_name,
+  1,  swiftwater__v1__tunnel_message__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__tunnel_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue swiftwater__v1__install_status__enum_values_by_number[5] =

@@ -40,6 +40,7 @@ typedef struct Swiftwater__V1__Holdings Swiftwater__V1__Holdings;
 typedef struct Swiftwater__V1__LogPosition Swiftwater__V1__LogPosition;
 typedef struct Swiftwater__V1__Stretch Swiftwater__V1__Stretch;
 typedef struct Swiftwater__V1__ChangeMembersRequest Swiftwater__V1__ChangeMembersRequest;
+typedef struct Swiftwater__V1__TunnelMessage Swiftwater__V1__TunnelMessage;
 
 
 /* --- enums --- */
@@ -816,6 +817,29 @@ struct  Swiftwater__V1__ChangeMembersRequest
     , 0, 0, 0, 0, 0, SWIFTWATER__V1__CHANGE_MEMBERS_REQUEST__KIND__KIND_UNSPECIFIED, 0, 0,NULL, 0, 0, 0 }
 
 
+/*
+ * Only the caller's first message has fields other than data.
+ */
+struct  Swiftwater__V1__TunnelMessage
+{
+  ProtobufCMessage base;
+  uint64_t cluster;
+  uint64_t group;
+  uint64_t from;
+  uint64_t to;
+  uint64_t term;
+  /*
+   * What the caller's peer listener accepts.
+   */
+  protobuf_c_boolean accepts_tls;
+  protobuf_c_boolean accepts_plain;
+  ProtobufCBinaryData data;
+};
+#define SWIFTWATER__V1__TUNNEL_MESSAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__tunnel_message__descriptor) \
+    , 0, 0, 0, 0, 0, 0, 0, {0,NULL} }
+
+
 /* Swiftwater__V1__Entry methods */
 void   swiftwater__v1__entry__init
                      (Swiftwater__V1__Entry         *message);
@@ -1272,6 +1296,25 @@ Swiftwater__V1__ChangeMembersRequest *
 void   swiftwater__v1__change_members_request__free_unpacked
                      (Swiftwater__V1__ChangeMembersRequest *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__TunnelMessage methods */
+void   swiftwater__v1__tunnel_message__init
+                     (Swiftwater__V1__TunnelMessage         *message);
+size_t swiftwater__v1__tunnel_message__get_packed_size
+                     (const Swiftwater__V1__TunnelMessage   *message);
+size_t swiftwater__v1__tunnel_message__pack
+                     (const Swiftwater__V1__TunnelMessage   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__tunnel_message__pack_to_buffer
+                     (const Swiftwater__V1__TunnelMessage   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__TunnelMessage *
+       swiftwater__v1__tunnel_message__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__tunnel_message__free_unpacked
+                     (Swiftwater__V1__TunnelMessage *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Swiftwater__V1__Entry_Closure)
@@ -1346,6 +1389,9 @@ typedef void (*Swiftwater__V1__Stretch_Closure)
 typedef void (*Swiftwater__V1__ChangeMembersRequest_Closure)
                  (const Swiftwater__V1__ChangeMembersRequest *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__TunnelMessage_Closure)
+                 (const Swiftwater__V1__TunnelMessage *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -1378,6 +1424,7 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__log_position__descriptor
 extern const ProtobufCMessageDescriptor swiftwater__v1__stretch__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__change_members_request__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__change_members_request__kind__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__tunnel_message__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -1,0 +1,95 @@
+public import Base
+import Consensus
+import EventLoop
+import GRPC
+import Node
+import Replica
+
+/// Holds the requests of etcd's clients until this member is first ready, as etcd does. Confined to the member's loop.
+public final class StartHold {
+    public enum Need {
+        case quorum
+        /// Rescue without a quorum depends on these: serializable reads, snapshots, the member list.
+        case ownData
+        /// The member's own state, which is true as soon as it runs.
+        case status
+    }
+
+    /// For a request without a deadline.
+    public static let patience = Interval.seconds(60)
+    public static let reviewPause = Interval.milliseconds(20)
+
+    private let server: GRPCServer
+    private var timer: EventLoop.Timer?
+    private var isOver = false
+    /// Set once the member runs.
+    var store: Store?
+
+    init(_ server: GRPCServer) {
+        self.server = server
+        server.holdsCall = verdict
+        server.whileNotReady { Self.isRetriedByText($0) ? EtcdStatus.noConnection : nil }
+        timer = EventLoop.Timer(server.loop, review)
+        timer?.start(after: Self.reviewPause, repeating: Self.reviewPause)
+    }
+
+    public func holds(_ need: Need) -> Bool {
+        guard let store, !isOver else { return !isOver }
+        let cluster = store.cluster
+        isOver = cluster.isReady || cluster.isRemoved || store.isStopping
+        // These end only with an operator's help, so clients are better off with an error.
+        guard !isOver, !cluster.lagsByDisk else { return false }
+        guard !store.engine.awaitsRootPassword else { return true }
+        switch need {
+        case .quorum: return true
+        case .ownData: return cluster.leader != nil || cluster.configuration[cluster.memberID] == nil
+        case .status: return false
+        }
+    }
+
+    private func review() {
+        _ = holds(.quorum)
+        if isOver {
+            server.holdsCall = nil
+            timer.take()?.close()
+        }
+        server.reviewHeldCalls()
+    }
+
+    private func verdict(on call: ServerCall) -> HoldVerdict {
+        let path = call.path
+        guard [.shared, .client, .clientGRPC].contains(call.role), let need = Self.need(ofMethod: path), holds(need) else { return .pass }
+        guard call.age >= Self.patience(of: call) else { return .hold }
+        if Self.isRetriedByText(path) { return .refuse(EtcdStatus.noConnection) }
+        let reason = store?.cluster.whyNotReady ?? server.unknownMethod.message
+        return .refuse(Status(.unavailable, call.isStranger ? "this server is not ready" : reason))
+    }
+
+    /// etcd's Go client sends its calls to every member that accepts a connection, and repeats a refused call 100 times. Short holds let it
+    /// move on to a ready member, and add up to its deadline where it has no other. Other clients hear of the refusal just in time.
+    private static func patience(of call: ServerCall) -> Interval {
+        let timeout = (call.givenTimeout ?? patience).nanoseconds
+        guard call.metadata("client-api-version") == nil else { return min(.seconds(1), Interval(nanoseconds: timeout / 50)) }
+        return Interval(nanoseconds: timeout - min(timeout / 4, Interval.milliseconds(250).nanoseconds))
+    }
+
+    /// The Go client repeats a write only after `EtcdStatus.noConnection`.
+    private static func isRetriedByText(_ path: String) -> Bool {
+        ["KV", "Lease", "Auth", "Cluster"].contains { path.hasPrefix("/etcdserverpb.\($0)/") }
+    }
+
+    private static func need(ofMethod path: String) -> Need? {
+        guard ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb."].contains(where: path.hasPrefix) else { return nil }
+        if path == "/etcdserverpb.Maintenance/Status" { return .status }
+        let local = ["KV/Range", "Watch/", "Cluster/", "Maintenance/"]
+        return local.contains { path.hasPrefix("/etcdserverpb." + $0) } ? .ownData : .quorum
+    }
+
+    /// The same for etcd's JSON routes, under `/v3`, `/v3beta` or `/v3alpha`.
+    public static func need(ofRoute path: String) -> Need? {
+        guard path.hasPrefix("/v3") else { return nil }
+        let route = path.dropFirst().drop { $0 != "/" }
+        if route == "/maintenance/status" { return .status }
+        return ["/kv/range", "/watch", "/cluster/", "/maintenance/"].contains { route.hasPrefix($0) } ? .ownData : .quorum
+    }
+}

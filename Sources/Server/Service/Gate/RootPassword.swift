@@ -1,0 +1,50 @@
+import Base
+import EventLoop
+import Keyspace
+import Logging
+import Node
+import Replica
+import TLS
+
+/// `--root-password-file`: a member that finds authentication off at its start gives root that password, and turns authentication on.
+/// Each step follows from the current users, so several members can do this at once, and a crash leaves nothing half done.
+struct RootPassword {
+    private let password: Bytes
+    private let store: Store
+    private let log: Logger
+
+    init(_ password: Bytes, _ store: Store, log: Logger) { (self.password, self.store, self.log) = (password, store, log) }
+
+    /// `verified` is a hash that is known to match the password.
+    func enforce(verified: Bytes? = nil) {
+        guard !store.isStopping else { return }
+        store.engine.requiresAuth = true
+        store.gate.catchUp.wait { isCurrent in
+            guard isCurrent else { return retry() }
+            let known = store.engine.node.replica.auth[user: User.root]?.passwordHash ?? Bytes()
+            if known == verified { return step(with: known, from: known) }
+            _ = store.loop.work { [password, scheme = store.options.passwordHash] in
+                !known.isEmpty && Password.matches(password, known) ? known : Password.hash(password, as: scheme)
+            } then: {
+                step(with: $0, from: known)
+            }
+        }
+    }
+
+    private func step(with hash: Bytes, from known: Bytes) {
+        let auth = store.engine.node.replica.auth
+        guard auth[user: User.root]?.passwordHash ?? Bytes() == known else { return enforce() }
+        guard let change = auth.nextChange(toEnableWithRootHash: hash) else {
+            store.engine.requiresAuth = false
+            if hash != known { log.warning("root has another password than --root-password-file, and keeps it: use 'user passwd root'") }
+            return
+        }
+        store.requests.submitAsMember(.change(change)) { answer in
+            guard case .success = answer.result.applied() else { return retry() }
+            if change == .enable { log.notice("turned authentication on, with the password of --root-password-file") }
+            enforce(verified: hash)
+        }
+    }
+
+    private func retry() { OneShot(store.loop).start(after: .milliseconds(200)) { enforce() } }
+}

@@ -1,0 +1,159 @@
+@_spi(Sabotage) import Base
+import Consensus
+import LogFormat
+@_spi(Sabotage) import Node
+import Replica
+
+// A cluster with `--bootstrap auto`. Disks are lost and return, links work one way, and the number of machines changes. The installer only
+// ever removes a member, as the Helm chart does before it scales down.
+extension Installation {
+    func automaticSearch(of machine: Machine, _ identity: Identity) -> any ClusterSearch {
+        register.catchUps[identity.member] =
+            register.catchUps[identity.member] ?? (members[identity.member] == nil ? register.commitIndex : 0)
+        let own = Advertisement(peerURLs: [machine.url], clientURLs: machine.clientURLs, token: machine.token)
+        var search = AutoBootstrap(identity, as: machine.listing, founders: machine.others + [machine.listing], own, now: now)
+        search.sabotage = plan.nodeLimits.sabotage
+        return search
+    }
+
+    func setAside(_ id: MemberID, on machine: Machine) {
+        note(machine, "sets its data aside")
+        guard members.removed.contains(id) else { return report("membership", "\(machine.name) gives up its data, but was not removed") }
+        machine.wipe()
+        enable(machine)
+    }
+
+    /// For each configuration of a leader.
+    func checkNewcomers(in configuration: Configuration) {
+        for member in configuration.members {
+            if register.frozenMembers?.contains(member.id) == false {
+                return report("consent", "\(member.name) is replaced without a quorum of the old members")
+            }
+            guard member.isVoter, let needed = register.catchUps.removeValue(forKey: member.id) else { continue }
+            let machine = machines.first { $0.name == member.name }
+            // The disk that caught up may have been taken away just now.
+            if machine?.hello(to: 0)?.from == member.id, machine?.durableIndex ?? 0 < needed {
+                report("promotion", "\(member.name) votes with a new disk, but lacks entry \(needed)")
+            }
+        }
+    }
+
+    // MARK: Mishaps
+
+    private var running: [Machine] { machines.filter(\.isEnabled) }
+
+    private var isWhole: Bool {
+        !running.isEmpty && members.members.count == running.count
+            && running.allSatisfy { machine in
+                let own = machine.process.flatMap { members[$0.node.identity.member] }
+                return own?.isVoter == true && machine.process?.node.replica.appliedIndex ?? 0 > register.committed.index
+            }
+    }
+
+    private func recovery() -> Step { Step("see every machine vote") { [unowned self] in isWhole } }
+
+    func nextMishap() -> [Step] {
+        guard isWhole, let machine = running.randomly(&dice) else { return [recovery()] }
+        switch running.count < 3 ? 0 : dice.next(below: 7) {
+        case 0 where running.count < 5: return growth()
+        case 0, 1: return running.count > 3 ? shrinkage(by: machine) : growth()
+        case 2: return oneWayLinks(of: machine)
+        default: return diskLoss(on: machine)
+        }
+    }
+
+    private func loseDisk(of machine: Machine) {
+        note(machine, "loses its disk")
+        installer.dismissed += [machine.hello(to: 0)?.from].compactMap(\.self)
+        machine.disk.crash(.someSectors, &dice)
+        machine.lostDisk = (machine.disk, machine.durableIndex)
+        machine.wipe()
+        enable(machine)
+    }
+
+    private func returnDisk(of machine: Machine) {
+        guard let lost = machine.lostDisk.take() else { return }
+        note(machine, "gets its old disk back")
+        machine.wipe()
+        (machine.disk, machine.durableIndex) = lost
+        enable(machine)
+    }
+
+    /// The old disk may return before, during or after its replacement.
+    private func diskLoss(on machine: Machine) -> [Step] {
+        loseDisk(of: machine)
+        let comeback = Step.once("mount the old disk of \(machine.name)") { [unowned self] in returnDisk(of: machine) }
+        return (oneIn(2) ? [oneIn(2) ? pause(dice.next(below: 10)) : recovery(), comeback, pause(5)] : []) + [recovery()]
+    }
+
+    /// A machine that was scaled away comes back with its removed member's disk.
+    private func growth() -> [Step] {
+        let added = (0..<(running.count == 4 ? 1 : 1 + dice.next(below: 2))).map { _ in
+            let machine = machines.first { !$0.isEnabled } ?? addMachine()
+            machine.isEnabled = true
+            return machine
+        }
+        for machine in running { (machine.others, machine.token) = (running.filter { $0 !== machine }.map(\.listing), "token") }
+        for machine in added { enable(machine) }
+        return [recovery()]
+    }
+
+    /// The machine may join again before it is stopped, so the removal is repeated afterwards.
+    private func shrinkage(by machine: Machine) -> [Step] {
+        let remove = Step("remove \(machine.name)") { [unowned self] in
+            members[name: machine.name].map { removal(of: $0).attempt() } ?? true
+        }
+        let stop = Step.once("stop \(machine.name)") { [unowned self] in
+            machine.stop()
+            for other in running { other.others.removeAll { $0.name == machine.name } }
+        }
+        return [remove, stop, Step("do without \(machine.name)") { [unowned self] in remove.attempt() && isWhole }]
+    }
+
+    private func oneWayLinks(of machine: Machine) -> [Step] {
+        machine.oneWay = oneIn(2) ? .dialsNobody : .acceptsNobody
+        note(machine, machine.oneWay == .dialsNobody ? "cannot dial" : "cannot be dialled")
+        crash(machine)
+        return [
+            Step("see all members connected both ways") { [unowned self] in
+                running.allSatisfy { each in
+                    members.members.allSatisfy { $0.name == each.name || each.process?.node.reaches($0.id) == true }
+                }
+            },
+            agreement(),
+            .once("mend the links of \(machine.name)") { machine.oneWay = nil },
+            Step("see direct connections again") { [unowned self] in !running.contains { $0.links.contains(where: \.isReturnPath) } },
+        ]
+    }
+
+    // MARK: After the storm
+
+    /// Every run has a one-way link, a replacement and a returning disk. Then the quorum is lost and returns, and at last all is lost.
+    func automaticFinale() -> [Step] {
+        guard isWhole, let machine = running.randomly(&dice) else { return [recovery()] }
+        guard running.count >= 3 else { return growth() }
+        return oneWayLinks(of: machine) + [
+            .once("take a disk away") { [unowned self] in loseDisk(of: machine) }, recovery(),
+            .once("bring it back") { [unowned self] in returnDisk(of: machine) }, recovery(), agreement(),
+            .once("take the quorum's disks away") { [unowned self] in loseQuorum() }, pause(28),
+            .once("bring them back") { [unowned self] in
+                register.frozenMembers = nil
+                for machine in running { returnDisk(of: machine) }
+            }, pause(5), recovery(), agreement(),
+            .once("take all disks away") { [unowned self] in
+                installer.hasArchive = true
+                for machine in running { loseDisk(of: machine) }
+            }, pause(30),
+            .once("finish") { [unowned self] in installer.isFinished = true },
+        ]
+    }
+
+    /// The leader survives, and may be cut off.
+    private func loseQuorum() {
+        register.frozenMembers = members.members.map(\.id)
+        for machine in machines { machine.lostDisk = nil }
+        let leader = running.first { $0.process?.node.replica.role == .leader }
+        for machine in running.filter({ $0 !== leader }).prefix(running.count - members.quorum + 1) { loseDisk(of: machine) }
+        if let leader, oneIn(2) { isolate(leader) }
+    }
+}
