@@ -72,6 +72,8 @@ spec:
             - {name: SWIFTWATER_DATA_DIR, value: /var/lib/swiftwater/data}
             - {name: SWIFTWATER_LISTEN, value: "0.0.0.0:7401"}
             - {name: SWIFTWATER_ADVERTISE, value: "$(SWIFTWATER_NAME).swiftwater-members:7401"}
+            # A pod with an empty volume founds, joins or takes its own place again.
+            - {name: SWIFTWATER_BOOTSTRAP, value: auto}
             - name: SWIFTWATER_INITIAL_CLUSTER
               value: "swiftwater-0=swiftwater-0.swiftwater-members:7401,\
                 swiftwater-1=swiftwater-1.swiftwater-members:7401,\

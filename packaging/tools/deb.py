@@ -67,7 +67,8 @@ def content(programs):
     }
     sources |= {f"usr/lib/systemd/system/{unit.name}": unit for unit in [*SOURCE.glob("*.service"), *SOURCE.glob("*.timer")]}
     # Laid out as in the repository, so that the links between them hold.
-    for pattern in ["README.md", "SECURITY.md", "docs/**/*.*", "proto/**/*.proto", "packaging/kubernetes/*", "packaging/monitoring/*.*"]:
+    for pattern in ["README.md", "SECURITY.md", "docs/**/*.*", "proto/**/*.proto", "packaging/kubernetes/*",
+                    "packaging/helm/values.yaml", "packaging/monitoring/*.*"]:
         sources |= {f"{DOCS}/{path.relative_to(ROOT)}": path for path in ROOT.glob(pattern)}
     files = {path: source.read_bytes() for path, source in sources.items()}
     unit = files["usr/lib/systemd/system/swiftwater.service"]

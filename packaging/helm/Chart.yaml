@@ -1,0 +1,7 @@
+apiVersion: v2
+name: swiftwater
+description: A key/value store with etcd's API, whose members replace themselves
+type: application
+version: 0.2.0
+appVersion: 0.2.0
+keywords: [etcd, key-value, raft]

@@ -1,0 +1,191 @@
+# Alerts for Prometheus. They take one job for one cluster, with a name that begins with "swiftwater".
+# docs/operate/monitoring.md says what to do about each. Tests/python/operations/test_monitoring.py causes each fault.
+groups:
+  - name: swiftwater
+    rules:
+      - alert: SwiftwaterQuorumLost
+        expr: (max by (job) (swiftwater_leader) or 0 * max by (job) (up{job=~"swiftwater.*"})) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The cluster {{ $labels.job }} has no leader, and takes no writes.'
+
+      - alert: SwiftwaterMemberDown
+        expr: up{job=~"swiftwater.*"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} does not answer Prometheus.'
+
+      - alert: SwiftwaterNoLeader
+        expr: swiftwater_has_quorum == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} knows no leader, and serves only local reads.'
+
+      - alert: SwiftwaterPeerUnreachable
+        expr: swiftwater_peer_connected == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has no connection to {{ $labels.peer }}.'
+
+      - alert: SwiftwaterFollowerBehind
+        expr: swiftwater_peer_match_index < ignoring (peer) group_left swiftwater_commit_index offset 1m
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.peer }} lacks entries that were committed over a minute ago.'
+
+      - alert: SwiftwaterFrequentLeaderChanges
+        expr: max by (job) (increase(swiftwater_leader_changes_total[15m])) > 4.5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster {{ $labels.job }} has changed its leader {{ $value | printf "%.0f" }} times in 15 minutes.'
+
+      - alert: SwiftwaterRestarting
+        expr: changes(process_start_time_seconds{job=~"swiftwater.*"}[30m]) > 2
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has restarted {{ $value }} times in 30 minutes.'
+
+      - alert: SwiftwaterRequestsFailing
+        expr: >-
+          sum by (job, instance) (rate(swiftwater_request_duration_seconds_count{code=~"UNKNOWN|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED|INTERNAL|UNAVAILABLE|DATA_LOSS"}[5m]))
+          / sum by (job, instance) (rate(swiftwater_request_duration_seconds_count[5m])) > 0.05
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail.'
+
+      - alert: SwiftwaterRequestsSlow
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(swiftwater_request_duration_seconds_bucket{code="OK"}[5m]))) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'One request in a hundred to {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.'
+
+      - alert: SwiftwaterNetworkSlow
+        expr: histogram_quantile(0.9, rate(swiftwater_peer_round_trip_seconds_bucket[5m])) > 0.2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'One round trip in ten from {{ $labels.instance }} to {{ $labels.peer }} takes over {{ $value | humanizeDuration }}.'
+
+      - alert: SwiftwaterDiskSlow
+        expr: histogram_quantile(0.99, rate(swiftwater_fsync_duration_seconds_bucket[5m])) > 0.2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'One sync in a hundred on {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.'
+
+      - alert: SwiftwaterDiskStalled
+        expr: swiftwater_fsync_pending_seconds > 2
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has been waiting for its disk for {{ $value | humanizeDuration }}.'
+
+      - alert: SwiftwaterDiskAlmostFull
+        expr: swiftwater_disk_free_bytes < 0.1 * swiftwater_disk_size_bytes or swiftwater_disk_free_bytes < 2 * swiftwater_snapshot_bytes
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left.'
+
+      - alert: SwiftwaterDiskFull
+        expr: swiftwater_disk_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is full: this member takes no writes.'
+
+      - alert: SwiftwaterQuotaAlmostFull
+        expr: max by (job) (swiftwater_store_bytes / (swiftwater_quota_bytes > 0)) > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster {{ $labels.job }} uses {{ $value | humanizePercentage }} of its quota.'
+
+      - alert: SwiftwaterQuotaFull
+        expr: max by (job) (swiftwater_store_bytes / (swiftwater_quota_bytes > 0)) >= 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The cluster {{ $labels.job }} has reached its quota, and refuses writes that grow the store.'
+
+      - alert: SwiftwaterPrefixQuotaAlmostFull
+        expr: max by (job, prefix, resource) (swiftwater_prefix_quota_used / (swiftwater_prefix_quota_limit > 0)) > 0.8
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The prefix {{ $labels.prefix }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.resource }}.'
+
+      - alert: SwiftwaterDiskDamaged
+        expr: swiftwater_disk_damage_found_total > 0 or swiftwater_disk_repairing == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} has damaged or lost data.'
+
+      - alert: SwiftwaterArchiveBehind
+        # A follower's view can be two intervals old.
+        expr: max by (job) (swiftwater_archive_lag_seconds > 15 unless swiftwater_archive_lag_seconds < 13 + 2 * swiftwater_archive_interval_seconds)
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The archive of the cluster {{ $labels.job }} is {{ $value | humanizeDuration }} behind.'
+
+      - alert: SwiftwaterArchiveFailing
+        expr: swiftwater_archive_failing == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'An operation of {{ $labels.instance }} on the archive keeps failing.'
+
+      - alert: SwiftwaterArchiveGap
+        expr: >-
+          (swiftwater_archive_gaps_total > 0 unless swiftwater_archive_gaps_total offset 60m == swiftwater_archive_gaps_total)
+          or (swiftwater_archive_forks_total > 0 unless swiftwater_archive_forks_total offset 60m == swiftwater_archive_forks_total)
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} found entries missing from the archive, or another history in its timeline.'
+
+      - alert: SwiftwaterFileDescriptorsLow
+        expr: process_open_fds{job=~"swiftwater.*"} / process_max_fds > 0.7
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors.'
+
+      - alert: SwiftwaterCertificateExpiring
+        expr: swiftwater_certificate_left_seconds < 14 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.'

@@ -1,0 +1,14 @@
+"""The Helm chart as an archive, like that of `helm package`."""
+
+import re
+
+from common import ROOT, gzipped, tar
+
+
+def make(version: str) -> bytes:
+    source = ROOT / "packaging/helm"
+    files = {f"swiftwater/{path.relative_to(source)}": path.read_bytes() for path in source.rglob("*") if path.is_file()}
+    text = re.sub(r"(?m)^version: .*", f'version: "{version}"', (source / "Chart.yaml").read_text())
+    # The image's tag.
+    text = re.sub(r"(?m)^appVersion: .*", f'appVersion: "{version.replace("+", "-")}"', text)
+    return bytes(gzipped(tar(files | {"swiftwater/Chart.yaml": text.encode()})))
