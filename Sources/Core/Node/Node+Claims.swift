@@ -90,7 +90,7 @@ extension Node {
         claim?.asking.removeAll { $0 == endpoint }
         guard case .success(let hello) = answer, hello.cluster == identity.cluster, let placed = hello.configuration else { return }
         if hello.isReceiverRemoved { turn.removedAt = placed.index }
-        if hello.isReceiverRemoved, AutoState(hello) == .led { claim?.isRemovalConfirmed = true }
+        if hello.isReceiverRemoved, AutoState(hello) == .led { claim.update { $0.isRemovalConfirmed = true } }
         if !placed.configuration.members.isEmpty, placed.index >= claim?.known?.index ?? 0 { claim.update { $0.known = placed } }
     }
 

@@ -15,6 +15,7 @@ CONSTANTS = {
     "Members": "Configuration+Change.maxMembers",
     "Member list with URLs": "Configuration+Change.maxBytes",
     "Bytes in a member name": "PeerLocation.maxNameBytes",
+    "Connections tunnelled through one peer's connection": "OfferedTunnels.mostPerPeer",
     "Peer or client URLs of a member, of up to 512 bytes each": "PeerLocation.maxURLs",
     "Quotas for prefixes": "PrefixQuota.mostRules",
     "Prefix of a quota": "PrefixQuota.mostPrefixBytes",

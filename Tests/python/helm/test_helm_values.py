@@ -85,6 +85,7 @@ def test_a_parents_values_give_valid_settings_and_render_the_same_every_time(rig
     ("archive.url=file:///bitnami/etcd", "s3://"), ("forceNewClusterOn=db-swiftwater-3", "must name a pod"),
     ("extraEnvVars[0].name=ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD"),
     ("extraEnvVars[0].name=ETCD_FORCE_NEW_CLUSTER", "FORCE_NEW_CLUSTER"),
+    ("persistence.enabled=null", "enabled"), ("auth.rbac.create=null", "create"),
     ("extraEnvVarsSecret=x", "extraEnvVarsSecret"), ("preUpgradeJob.enabled=false", "preUpgradeJob")])
 def test_a_value_that_cannot_be_honoured_fails_the_rendering(rig, value, named):
     assert named in rig.run(program("helm"), "template", "db", CHART, "--set", value, status=1).stderr

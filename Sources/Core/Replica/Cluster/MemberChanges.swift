@@ -64,6 +64,7 @@ struct MemberChanges: ~Copyable {
                 continue
             }
             do throws(Configuration.ChangeFailure) {
+                if let returned = returnedMember(of: changes[place], core) { throw .nameTaken(returned) }
                 let next = try core.raft.configuration.after(changes[place].change, planting: core.limits.sabotage)
                 changes[place].newcomer = changes[place].change.newcomer(in: next)
                 guard next == core.raft.configuration else {
@@ -89,6 +90,14 @@ struct MemberChanges: ~Copyable {
                 endChange(place, .failed(Failure(error)), &core, into: &effects)
             }
         }
+    }
+
+    /// The member that is to be replaced, if it has answered meanwhile: its disk is back.
+    private func returnedMember(of pending: PendingChange, _ core: borrowing ReplicaCore) -> Configuration.Member? {
+        guard case .replace(let id, _) = pending.change,
+            core.raft.view.peers.contains(where: { $0.id == id && $0.lastContact > pending.check.asked })
+        else { return nil }
+        return core.raft.configuration[id]
     }
 
     /// A removal commits with the quorum of the remaining voters (4.1), which may be only half of the old ones. No operator has asked for

@@ -47,6 +47,7 @@ extension Installation {
             && running.allSatisfy { machine in
                 let own = machine.process.flatMap { members[$0.node.identity.member] }
                 return own?.isVoter == true && machine.process?.node.replica.appliedIndex ?? 0 > register.committed.index
+                    && machine.process?.node.replica.configurationIndex == register.committed.index
             }
     }
 
