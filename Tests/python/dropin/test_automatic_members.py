@@ -6,6 +6,7 @@ import shutil
 import pytest
 from etcd_rig import SCALE, NativeMember, http_get, initial_cluster
 from expect import eventually
+from installer_pki import authority
 
 pytestmark = pytest.mark.suite(seconds=110)
 AUTO = {"initial-cluster-state": "auto"}
@@ -77,6 +78,20 @@ def test_a_lost_disk_is_replaced_and_set_aside_when_it_returns(etcd, founders):
     assert value(lost) == "new"
     (kept,) = lost.data.glob("removed-*")
     assert f"{SCALE + 1} keys" in etcd.swiftwater("restore", kept, "--data-dir", "rescued", status=0).stdout
+
+
+def test_replacement_on_a_shared_port_with_tls_and_users(etcd):
+    members, ca = native(etcd), authority(etcd.directory)
+    root = ca.issue("root", usage="clientAuth")
+    (etcd.directory / "password").write_text("secret")
+    for member in members:
+        member.arguments += [*ca.issue(member.name).for_swiftwater, "--root-password-file=password"]
+        member.client_url, member.ctl_flags = f"https://{member.endpoint}", root.for_etcdctl
+    etcd.start(members)[0].ctl("put", "k", "v")
+    wipe(members[0])
+    says(members[0], "ready to serve client requests")
+    members[1].stop()
+    assert value(members[0].wait_until_ready()) == "v"
 
 
 def test_two_empty_members_found_nothing(etcd):

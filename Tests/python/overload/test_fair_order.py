@@ -6,6 +6,7 @@ import http.client
 import json
 import select
 import statistics
+import time
 
 import pytest
 from expect import equal, eventually, true
@@ -254,6 +255,7 @@ def test_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
         with contextlib.ExitStack() as stack:
             host, port = cluster.endpoints[0].split(":")
             clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(host, port, timeout=60))) for _ in range(61)]
+            start = time.monotonic()
             for client in clients[1:]:
                 client.request("POST", "/v1/kv/transact", body)
             counts = []
@@ -262,8 +264,9 @@ def test_costly_requests_over_http_wait_in_the_queues_of_costly_calls(cluster):
                 metrics = dict(line.rsplit(" ", 1) for line in clients[0].getresponse().read().decode().splitlines() if line)
                 queued = int(metrics['swiftwater_scheduler_queue_depth{class="bulk"}'])
                 counts.append(int(metrics["swiftwater_requests_in_flight"]) - queued)
-            # On a busy machine the last ones outlast the gateway's timeout.
-            equal({client.getresponse().status for client in clients[1:]} - {503}, {200})
+            # On a busy machine the last ones outlast their deadline. The scheduler (429) or the gateway (503) may notice it first.
+            statuses = {client.getresponse().status for client in clients[1:]}
+            equal(statuses - ({429, 503} if time.monotonic() - start >= 4.5 else set()), {200})
         return counts if len(counts) >= 5 else []
     fill(cluster, 5_000)
     for operation in {"get": {"key": "k00001"}}, {"delete": {"key": "a"}}:
