@@ -163,7 +163,9 @@ public actor Member {
         if case .diverged = failure {
             do { try threads.disk.directory.removeSnapshots() } catch { failure = .storage(.disk(error)) }
         }
-        if case .mustRejoin = failure { directory.markRemoved() }
+        if case .mustRejoin = failure {
+            do { try directory.markRemoved() } catch { failure = .storage(.disk(error)) }
+        }
         onFailure.take()?(failure)
     }
 

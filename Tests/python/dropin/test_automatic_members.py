@@ -154,6 +154,17 @@ def test_members_join_retire_and_return(etcd):
     wait_for_votes([first, third])
 
 
+def test_a_member_that_cannot_set_its_data_aside_exits(etcd):
+    first, _, removed = members = etcd.start(native(etcd))
+    wait_for_votes(members)
+    removed.stop()
+    etcd.swiftwater("--endpoints", first.endpoint, "--timeout=30s", "remove-server", "m3", status=0)
+    # A marker is read through a link, but not written.
+    (etcd.directory / "empty").touch()
+    (removed.data / "setting-aside").symlink_to(etcd.directory / "empty")
+    assert removed.start(wait=False).wait_for_exit() == 74 and removed.log().count("cannot mark") == 1
+
+
 def test_data_that_was_set_aside_blocks_founding(etcd):
     member = etcd.member(flags=AUTO).start()
     member.stop()

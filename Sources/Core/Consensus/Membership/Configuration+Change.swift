@@ -64,8 +64,8 @@ extension Configuration {
         return Configuration(members: members.filter { $0.id != member.id }, removed: removed + [member.id], reservations: reservations)
     }
 
-    /// With a new disk in the place of a lost one. "A server that loses its persistent state cannot safely rejoin the cluster with its
-    /// prior identity" (dissertation 3.8): the newcomer has its own id, and votes only once it has caught up.
+    /// With a new disk in the place of a lost one. A server that has lost its persistent state must not rejoin under its
+    /// old identity (dissertation 3.8): the newcomer has its own id, and votes only once it has caught up.
     public func replacing(_ id: MemberID, by newcomer: MemberID) throws(ChangeFailure) -> Configuration {
         guard var member = self[id] else { throw .unknownID }
         (member.id, member.claimed) = (newcomer, nil)

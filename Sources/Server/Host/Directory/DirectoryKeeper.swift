@@ -5,6 +5,7 @@ import LogFormat
 import Logging
 import Node
 import Replica
+import Storage
 
 /// Looks after the parts of a running member's data directory that exist for other programs: the guard and the copy floor.
 final class DirectoryKeeper {
@@ -31,9 +32,10 @@ final class DirectoryKeeper {
     func raiseCopyFloor() { floor?.raise(to: engine.node.durableSequence, on: loop) }
 
     /// Has the next start set this member's data aside.
-    func markRemoved() {
+    func markRemoved() throws(DiskError) {
         do { try RemovedData(in: directory.survey.root).mark(engine.node.identity.member) } catch {
             log.error("cannot mark \(directory.path) as a removed member's: \(error)")
+            if case .disk(_, let cause) = error { throw cause }
         }
     }
 

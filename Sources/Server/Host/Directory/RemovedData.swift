@@ -16,7 +16,7 @@ struct RemovedData {
 
     static func isFolder(_ name: String) -> Bool { name.hasPrefix(prefix) }
 
-    func mark(_ member: MemberID) throws {
+    func mark(_ member: MemberID) throws(RealDirectory.Failure) {
         // A copy of the same data may have been set aside before.
         var name = "\(Self.prefix)\(member)"
         while (root / name).exists { name += "-again" }
