@@ -147,7 +147,9 @@ def test_members_join_retire_and_return(etcd):
     third.stop()
     first.stop()
     assert "removed nobody" in retire(second, third)
-    says(third.start(wait=False), "keeps its data until")
+    third.start(wait=False)
+    # It may have stopped before its disk recorded that the removal was committed.
+    eventually(lambda: "keeps its data until" in third.log() or "no leader for" in third.log(), "m3 says why it waits")
     assert not list(third.data.glob("removed-*"))
     retire(third, status=3)
     first.start()
