@@ -29,7 +29,10 @@ def descriptors(member):
 
 
 def arrival(connection):
-    """The first unread byte, and when the kernel received it. That time does not depend on when this process gets to run."""
+    """The first unread byte, and when the kernel received it. That time does not depend on when this process gets to run.
+
+    The kernel moves it forward when the member closes the connection, which it does 5 s after answering a hello.
+    """
     with socket.socket(fileno=os.dup(connection.fileno())) as wire:
         wire.settimeout(PATIENCE)
         byte, [(_, _, stamp)], _, _ = wire.recvmsg(1, 64, socket.MSG_PEEK)
@@ -154,12 +157,14 @@ def test_many_handshakes(shared, certificates):
             connection.sendall(hello)
         connected.sendall(probe)
         leader.resume()
+        # Newest first, as the member answers: it may close the newest connection before it gets to the oldest.
+        (_, newest), (_, probed) = arrival(connections[-1]), arrival(connected)
         set_key(kv_of(channel), b"meanwhile")
-        answers = [arrival(connection) for connection in connections]
+        answers = [arrival(connection) for connection in reversed(connections)]
         equal({byte for byte, _ in answers}, {bytes([22])})
         late = sorted(moment for _, moment in answers)[-100]
-        true(arrival(connected)[1] < late, "the connected client waited for the handshakes")
-        true(answers[-1][1] < late, "the newest client waited for the handshakes")
+        true(probed < late, "the connected client waited for the handshakes")
+        true(newest < late, "the newest client waited for the handshakes")
         equal(connected.recv(12), b"HTTP/1.1 200")
     equal(leader.status().term, before)
 
