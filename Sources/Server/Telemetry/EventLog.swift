@@ -48,7 +48,7 @@ final class EventLog {
             log.info("the members are \(engine.node.replica.configuration.summary)")
         case .promoting(let peer):
             log.notice("\(name(of: peer)) has caught up and becomes a voter")
-        case .removed(let index) where !store.options.membership.exitsWhenRemoved:
+        case .removed(let index) where !store.options.membership.exitsWhenRemoved && store.options.membership.start != .auto:
             log.warning(
                 """
                 this member was removed from its cluster and serves only stale local data. Stop it; to add it again, start it \

@@ -145,6 +145,7 @@ def test_members_join_retire_and_return(etcd):
     assert retire(second, third) == "none of them is a member\n"
     says(third, "Stop it, or it joins again in 300 s")
     third.stop()
+    assert "--join" not in third.log()
     first.stop()
     assert "removed nobody" in retire(second, third)
     third.start(wait=False)
