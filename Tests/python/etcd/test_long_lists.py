@@ -3,38 +3,56 @@
 import grpc
 import pytest
 from etcd import rpc_pb2 as rpc
+from etcd import rpc_pb2_grpc as stubs
 from expect import equal, true
 from sized import Sized, fill
+from work import calls_ended
 
-pytestmark = pytest.mark.suite(seconds=10)
+pytestmark = pytest.mark.suite(seconds=40)
 
 KEYS, SIZE = 12_000, 4096
 
 
 @pytest.fixture
-def store():
+def cluster():
     with Sized(1, ["--memory", "256MiB"]) as cluster:
-        fill(cluster.stores[0], b"pods/", KEYS, SIZE)
-        cluster.stores[0].cli = cluster.cli
-        yield cluster.stores[0]
+        yield cluster
 
 
-def open_stream(store, **more):
-    stream = store.kv.RangeStream(rpc.RangeRequest(**store.all(b"pods/"), **more), timeout=120)
-    return stream, list(next(stream).range_response.kvs)
+@pytest.fixture
+def store(cluster):
+    fill(cluster.stores[0], b"pods/", KEYS, SIZE)
+    return cluster.stores[0]
+
+
+@pytest.fixture
+def open_stream(cluster, store):
+    """The client's window stays small, so the member notices each read."""
+    with grpc.insecure_channel(cluster.endpoints[0], [("grpc.http2.bdp_probe", 0)]) as channel:
+        def start():
+            stream = stubs.KVStub(channel).RangeStream(rpc.RangeRequest(**store.all(b"pods/")))
+            return stream, list(next(stream).range_response.kvs)
+        yield start
+
+
+def read_a_little(streams):
+    """A member resets a stream that stays unread for a minute, and the writes may take longer than that."""
+    for stream, pairs in streams:
+        pairs += next(stream).range_response.kvs
 
 
 @pytest.mark.parametrize("history", ["0", "1GiB"])
-def test_a_stream_shows_one_revision_whatever_is_written_meanwhile(store, history):
-    store.cli("history", "--bytes", history)
+def test_a_stream_shows_one_revision_whatever_is_written_meanwhile(cluster, store, open_stream, history):
+    cluster.cli("history", "--bytes", history)
     revision = store.put(b"other")
-    streams = [open_stream(store) for _ in range(3)]
-    for _ in range(400):
-        store.put(b"other", bytes(1 << 20))
-    for _ in range(50):
-        store.put(b"pods/%07d" % (KEYS - 1), bytes(1 << 20))
+    streams = [open_stream() for _ in range(3)]
+    for number in range(450):
+        store.put(b"other" if number < 400 else b"pods/%07d" % (KEYS - 1), bytes(1 << 20))
+        if number % 25 == 0:
+            read_a_little(streams)
     store.delete(b"pods/%07d" % (KEYS - 2))
     store.put(b"pods/new")
+    equal(calls_ended(cluster[0], "/etcdserverpb.KV/RangeStream"), 0)
     for stream, pairs in streams:
         responses = [response.range_response for response in stream]
         pairs += [pair for response in responses for pair in response.kvs]
@@ -63,14 +81,15 @@ def compare(store, revision, more):
     true(list(whole.kvs[1500:1600]) == list(store.kv.Range(page, timeout=60).kvs), "a page differs from the range")
 
 
-def test_a_stream_that_keeps_too_much_can_be_retried(store):
+def test_a_stream_that_keeps_too_much_can_be_retried(store, open_stream):
     streams = []
-    for _ in range(6):
-        streams.append(open_stream(store))
-        fill(store, b"pods/", KEYS, SIZE)
     with pytest.raises(grpc.RpcError, match="do not fit in --memory") as failure:
+        for _ in range(6):
+            streams.append(open_stream())
+            fill(store, b"pods/", KEYS, SIZE)
+            read_a_little(streams)
         for stream, _ in streams:
             list(stream)
     equal(failure.value.code(), grpc.StatusCode.UNAVAILABLE)
-    stream, pairs = open_stream(store)
+    stream, pairs = open_stream()
     equal(len(pairs) + sum(len(response.range_response.kvs) for response in stream), KEYS)

@@ -94,7 +94,7 @@ def test_campaigns_pay_for_their_values_while_they_wait(cluster, store):
     request, waiting = election_pb2.CampaignRequest(name=b"office", lease=store.grant(600).ID, value=bytes(1 << 20)), []
     with contextlib.suppress(grpc.RpcError):
         while len(waiting) < 700 and not any(first.done() for first in waiting[:1]):
-            waiting += [store.elections.Campaign.future(request, timeout=120, compression=grpc.Compression.Gzip)]
+            waiting += [store.elections.Campaign.future(request, compression=grpc.Compression.Gzip)]
             store.put(b"pace")
     equal(waiting[0].exception(60).code(), grpc.StatusCode.UNAVAILABLE)
 
