@@ -132,10 +132,13 @@ def fail_over(servers, cluster, kill_primary, kill_leader):
 
 
 def main():
+    cases = [("the primary dies", True, False), ("the store's leader dies", False, True), ("both die", True, True)]
     with store_under_test(failover=True, binaries=sys.argv[1]) as cluster, Servers(cluster) as servers:
-        for title, *victims in [("the primary dies", True, False), ("the store's leader dies", False, True), ("both die", True, True)]:
+        for title, *victims in cases:
             print(title, flush=True)
             fail_over(servers, cluster, *victims)
+    # scripts/test reads these totals. A failure raises before they are printed.
+    print(f"{len(cases)} passed, 0 failed")
 
 
 if __name__ == "__main__":
