@@ -62,7 +62,6 @@ extension Raft {
         let fresh = effects.write?.entries ?? []
         for place in peers.indices { serve(place, fresh: fresh, into: &effects) }
         finishTransfer(into: &effects)
-        retireIfRemoved(into: &effects)
     }
 
     private mutating func serve(_ place: Int, fresh: [Entry], into effects: inout Effects) {

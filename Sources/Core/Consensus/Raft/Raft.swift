@@ -152,6 +152,7 @@ public struct Raft: ~Copyable {
         advanceCommit(into: &effects)
         if input.electionTimerExpires { electionDeadline = min(electionDeadline, now) }
         fireTimers(into: &effects)
+        retireIfRemoved(into: &effects)
         promoteNewcomers(into: &effects)
         if !input.proposals.isEmpty { propose(input.proposals, into: &effects) }
         if let configuration = input.configuration {
