@@ -77,7 +77,7 @@ final class EtcdWatch: WatchListener {
     var isProgressDue: Bool { feed.isProgressDue(at: Loop.now) && stream.output.isWritable }
 
     func sendLastProgress() {
-        guard let revision = feed.lastProgress(known: store.watches.progress(of: feed.id)) else { return }
+        guard let revision = stream.state.lastProgress(of: feed, known: store.watches.progress(of: feed.id)) else { return }
         stream.send(Wire.Etcd.WatchResponse(call.header(revision), id: id))
     }
 }

@@ -21,6 +21,8 @@ public struct WatchFeed: Sendable {
     var resumesAt: UInt64 = 0
     /// All its changes through this revision are sent. Nil until the store has reported since the watch last began.
     var sentThrough: UInt64?
+    /// How many common progress reports its stream had sent when it began.
+    var earlierReports = 0
     var sentAt = Instant.zero
     /// The client has only a part of a revision. The history cannot resume there.
     var isWithinRevision = false
@@ -30,13 +32,6 @@ public struct WatchFeed: Sendable {
     }
 
     public func isProgressDue(at now: Instant) -> Bool { progressInterval.map { now - sentAt >= $0 } ?? false }
-
-    /// The progress to send before the stream ends, if it takes the client further. `known`: see `WatchSet.progress(of:)`.
-    public func lastProgress(known: UInt64?) -> UInt64? {
-        guard let sentThrough, !isCompacted else { return nil }
-        let revision = known ?? sentThrough
-        return revision >= resumesAt ? revision : nil
-    }
 
     func begin(from revision: UInt64) -> WatchInput { .begin(id, request, from: revision, by: caller, client: client) }
 

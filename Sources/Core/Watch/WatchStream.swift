@@ -27,6 +27,8 @@ public struct WatchStream: Sendable {
     private var paused = Line<Pause>()
     /// A watch has begun since the client last asked for the common progress: the question does not know of it.
     private var isGrowing = false
+    /// The common progress reports that were sent, and the revision of the last. Each speaks for all watches that had begun by then.
+    private var reports: (count: Int, revision: UInt64) = (0, 0)
     @_spi(Sabotage) public var sabotage: Sabotage?
 
     public init() {}
@@ -36,6 +38,7 @@ public struct WatchStream: Sendable {
     /// `present`: the store's revision when the client asked. It matters only to a feed without a `start`.
     public mutating func begin(_ feed: inout WatchFeed, present: UInt64, now: Instant) -> WatchInput {
         (isGrowing, feed.sentAt, feed.resumesAt) = (true, now, feed.start == 0 ? present : feed.start)
+        feed.earlierReports = reports.count
         return feed.begin(from: feed.start == 0 ? present + 1 : feed.start)
     }
 
@@ -54,8 +57,12 @@ public struct WatchStream: Sendable {
             (isGrowing, feed.sentThrough) = (true, nil)
             return .tell(feed.begin(from: news.revision + 1))
         }
-        // As from etcd, the client gets no answer while one of its watches is behind.
-        if news.isCommon { return paused.isEmpty && !isGrowing || sabotage == .progressPassesPaused ? .commonProgress : .nothing }
+        if news.isCommon {
+            // As from etcd, the client gets no answer while one of its watches is behind.
+            guard paused.isEmpty && !isGrowing || sabotage == .progressPassesPaused else { return .nothing }
+            reports = (reports.count + 1, news.revision)
+            return .commonProgress
+        }
         if let last = news.large?.revision ?? news.changes.last?.revision {
             guard feed.isWithinRevision || hasRoom() else {
                 return pause(&feed, at: sabotage == .resumeSkipsChanges ? last : news.changes.first?.revision ?? last)
@@ -67,6 +74,14 @@ public struct WatchStream: Sendable {
         guard feed.isProgressDue(at: now), news.revision >= feed.start, isWritable() else { return .nothing }
         (feed.sentAt, feed.resumesAt) = (now, news.revision + 1)
         return .progress
+    }
+
+    /// The progress to send before the stream ends, if it takes the client further. `known`: see `WatchSet.progress(of:)`.
+    public func lastProgress(of feed: WatchFeed, known: UInt64?) -> UInt64? {
+        guard let sentThrough = feed.sentThrough, !feed.isCompacted else { return nil }
+        let revision = known ?? sentThrough
+        let reported = reports.count > feed.earlierReports ? reports.revision : 0
+        return revision >= max(feed.resumesAt, reported) ? revision : nil
     }
 
     private mutating func pause(_ feed: inout WatchFeed, at revision: UInt64) -> Step {

@@ -74,7 +74,7 @@ private final class WatchCall: WatchListener {
 
     /// Clients resume from the last revision that they were told, so it should be recent.
     func end(_ failure: Failure) {
-        if let revision = feed.lastProgress(known: watches.progress(of: feed.id)) {
+        if let revision = stream.lastProgress(of: feed, known: watches.progress(of: feed.id)) {
             send(SharedNews(WatchNews(progress: revision, of: feed.id)))
         }
         finish(failure)

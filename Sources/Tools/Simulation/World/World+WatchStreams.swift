@@ -78,7 +78,8 @@ extension World {
 
     func sayFarewell(to client: WatchClient, _ member: SimulatedMember) {
         for feed in client.feeds {
-            guard let revision = feed.lastProgress(known: member.process?.node.replica.progress(of: feed.id)) else { continue }
+            let known = member.process?.node.replica.progress(of: feed.id)
+            guard let revision = client.stream.lastProgress(of: feed, known: known) else { continue }
             send(.news(WatchNews(progress: revision, of: feed.id)), to: client)
         }
     }
