@@ -47,6 +47,16 @@ struct RunTests {
         for kind in Fault.Kind.allCases where kind.group == .membership { #expect(statistics.count(of: kind) > 0, "\(kind)") }
     }
 
+    @Test("A machine that is admitted after it was scaled away gets no vote, and can be removed again")
+    func lateApplicant() {
+        var wasAdmitted = false
+        var simulation = Simulation(Recipe(seed: 910_121, storm: .seconds(1)).plan) { line in
+            if line.text.hasPrefix("was admitted after it had stopped") { wasAdmitted = true }
+        }
+        #expect(simulation.run().violation == nil)
+        #expect(wasAdmitted, "the seed no longer reaches this case: find another one")
+    }
+
     @Test("Appends that are asked for again and again are there once, also when members come and go")
     func appends() {
         var recipe = Recipe(seed: 2, storm: .seconds(8))

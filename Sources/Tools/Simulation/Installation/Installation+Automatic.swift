@@ -108,7 +108,23 @@ extension Installation {
             machine.stop()
             for other in running { other.others.removeAll { $0.name == machine.name } }
         }
-        return [remove, stop, Step("do without \(machine.name)") { [unowned self] in remove.attempt() && isWhole }]
+        let finish = Step("do without \(machine.name)") { [unowned self] in
+            guard remove.attempt(), isWhole else { return false }
+            installer.retired.append(machine.number)
+            return true
+        }
+        return [remove, stop, finish]
+    }
+
+    /// A stopped machine's last answer may reach the leader late, and get it admitted. It never catches up, so it never votes, and the
+    /// operator's next `retire` removes it.
+    func removeLateApplicants() {
+        installer.retired.removeAll { machines[$0 - 1].isEnabled }
+        for machine in installer.retired.map({ machines[$0 - 1] }) {
+            guard let member = members[name: machine.name], !member.isVoter else { continue }
+            note(machine, "was admitted after it had stopped, and is removed again")
+            _ = removal(of: member).attempt()
+        }
     }
 
     private func oneWayLinks(of machine: Machine) -> [Step] {

@@ -28,6 +28,8 @@ struct Installer {
     /// Machines whose start was refused, and disks whose removal was asked for.
     var refused: [Int] = []
     var dismissed: [MemberID] = []
+    /// Machines that were scaled away.
+    var retired: [Int] = []
     var isFinished = false
     var hasArchive = false
 }
@@ -38,6 +40,7 @@ extension Installation {
     var enlisted: [Machine] { machines.filter { members[name: $0.name] != nil } }
 
     func operate() {
+        removeLateApplicants()
         if installer.steps.isEmpty, isAutomatic { installer.steps = isStormy ? nextMishap() : automaticFinale() }
         if installer.steps.isEmpty { installer.steps = isStormy ? nextErrand() : finale() }
         guard let step = installer.steps.first else { return }
