@@ -34,8 +34,15 @@ func system(_ name: String, pkgConfig: String, apt: String) -> Target {
 /// A module is named after its folder: Core/Node is `Node`, and API/Etcd is `EtcdAPI`.
 func moduleName(_ folder: String) -> String { String(folder.split(separator: "/").last!) + (folder.hasPrefix("API/") ? "API" : "") }
 
-func room(_ folder: String, _ dependencies: [Target.Dependency], exclude: [String] = []) -> Target {
-    .target(name: moduleName(folder), dependencies: dependencies, path: "Sources/\(folder)", exclude: exclude, swiftSettings: settings)
+func room(_ folder: String, _ dependencies: [Target.Dependency]) -> Target {
+    .target(name: moduleName(folder), dependencies: dependencies, path: "Sources/\(folder)", swiftSettings: settings)
+}
+
+/// For modules outside the request path. `scripts/build` does not optimize them; every other release build does.
+let cold = settings + [.define("COLD")]
+
+func coldRoom(_ folder: String, _ dependencies: [Target.Dependency], exclude: [String] = []) -> Target {
+    .target(name: moduleName(folder), dependencies: dependencies, path: "Sources/\(folder)", exclude: exclude, swiftSettings: cold)
 }
 
 /// A room of classes that every request passes through. Only debug builds check for overlapping access at run time: the checks took a
@@ -139,39 +146,67 @@ let package = Package(
         busyRoom("IO/Disk", ["Base", "LogFormat", "Storage", "EventLoop", "CFiles"]),
         room("IO/EtcdFiles", ["Base", "Keyspace", "Wire"]),
         room("IO/ArchiveStores", ["Base", "Archive", "EventLoop", "TLS", "CCurl"]),
+        room("IO/Platform", ["Keyspace"]),
+        coldRoom(
+            "MemberFiles",
+            [
+                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive", "EventLoop", "TLS", "Disk",
+                "EtcdFiles", "Platform", logging,
+            ]),
         busyRoom(
             "Server",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "EventLoop", "TLS",
-                "GRPC", "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", deque, logging,
+                "GRPC", "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", "Platform", "MemberFiles", deque, logging,
+            ]),
+        coldRoom(
+            "Startup",
+            [
+                "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", "Node", "Archive", "EventLoop", "TLS",
+                "GRPC", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server", deque, logging,
             ]),
         busyRoom("API/Native", ["Base", "Keyspace", "Watch", "EventLoop", "GRPC", "Wire", "Server"]),
         busyRoom("API/Etcd", ["Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "GRPC", "Wire", "Server", deque]),
         .target(
             name: "Gateway",
             dependencies: [
-                "Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Server", "CPage", deque,
-                logging,
+                "Base", "Consensus", "Keyspace", "Admission", "Watch", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Platform", "Server",
+                "CPage", deque, logging,
             ],
             path: "Sources/API", exclude: ["Native", "Etcd", "Dashboard/page"], swiftSettings: settings),
-        room("Tools/ClientCompat", ["Base", "Keyspace"]),
-        room("Tools/Client", ["ClientCompat", "Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
-        room(
-            "Tools",
+        coldRoom("Tools/ClientCompat", ["Base", "Keyspace"]),
+        coldRoom("Tools/Client", ["ClientCompat", "Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", deque]),
+        room("Tools/Console", ["Base", "Keyspace", "EventLoop", "Wire", "Client"]),
+        coldRoom(
+            "Tools/CLI",
             [
-                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Simulation", "EventLoop", "TLS", "GRPC",
-                "HTTP", "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", "Server", "Client", "CEdit", histogram, argumentParser,
-            ], exclude: ["Client", "ClientCompat", "Simulation"]),
+                "Base", "Consensus", "Keyspace", "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Platform", "Client", "Console", "CEdit",
+                argumentParser,
+            ]),
+        room(
+            "Tools/Bench", ["Base", "Keyspace", "EventLoop", "TLS", "GRPC", "Wire", "Client", "Console", "CLI", histogram, argumentParser]),
+        coldRoom(
+            "Tools/Lab",
+            ["Base", "Consensus", "Keyspace", "Simulation", "EventLoop", "GRPC", "Wire", "Client", "Console", "CLI", argumentParser]),
+        coldRoom(
+            "Tools/Migrate",
+            [
+                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive", "EventLoop", "TLS", "GRPC", "Wire",
+                "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Client", "Console", "CLI", argumentParser,
+            ]),
+        coldRoom(
+            "Tools", ["CLI", "Bench", "Lab", "Migrate"],
+            exclude: ["Simulation", "ClientCompat", "Client", "Console", "CLI", "Bench", "Lab", "Migrate"]),
         .executableTarget(
             name: "swiftwaterd",
             dependencies: [
                 "CArguments", "CJemalloc", "CMemory", "CSanitizer", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base",
-                "EventLoop", "TLS", "Wire", "EtcdFiles", logging, argumentParser,
+                "EventLoop", "TLS", "Wire", "EtcdFiles", "Platform", "MemberFiles", "Startup", logging, argumentParser,
             ],
-            swiftSettings: settings, linkerSettings: [hotFunctionsFirst]),
+            swiftSettings: cold, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(
-            name: "swiftwater", dependencies: ["CArguments", "CJemalloc", "CSanitizer", "Tools", "Client", "Base", argumentParser],
-            swiftSettings: settings),
+            name: "swiftwater", dependencies: ["CArguments", "CJemalloc", "CSanitizer", "Tools", "CLI", "Console", "Base"],
+            swiftSettings: cold),
 
         // The targets of swiftwater-client/Package.swift, repeated because SwiftPM cannot fetch a package from a subdirectory.
         .target(
@@ -225,7 +260,7 @@ let package = Package(
             "ServerTests",
             [
                 "Server", "VirtualDisk", "GRPC", "Wire", "Node", "Watch", "Admission", "LogFormat", "EventLoop", "Storage", "Replica",
-                "Keyspace", "Consensus", "Base", logging,
+                "Keyspace", "Consensus", "Base", "Platform", "MemberFiles", logging,
             ]),
         tests("ClientTests", ["TestSupport", "Client", "FakeMember", "GRPC", "EventLoop", "Wire", "Keyspace", "Base"]),
         // Without package access, these tests see only what another package would.
@@ -235,11 +270,13 @@ let package = Package(
         tests(
             "ToolsTests",
             [
-                "TestSupport", "Tools", "Client", "FakeMember", "Disk", "Server", "Storage", "LogFormat", "Replica", "Consensus",
-                "Simulation", "EventLoop", "GRPC", "Wire", "Keyspace", "Base",
+                "TestSupport", "Tools", "Console", "CLI", "Bench", "Lab", "Migrate", "Client", "FakeMember", "Disk", "MemberFiles",
+                "Storage", "LogFormat", "Replica", "Consensus", "Simulation", "EventLoop", "GRPC", "Wire", "Keyspace", "Base",
             ]),
         tests("HTTPTests", ["HTTP", "GRPC", "EventLoop", "Admission", "Base"]),
-        tests("GatewayTests", ["Gateway", "Server", "GRPC", "Wire", "Node", "Keyspace", "Replica", "Consensus", "Admission", "Base"]),
+        tests(
+            "GatewayTests",
+            ["Gateway", "Platform", "Server", "GRPC", "Wire", "Node", "Keyspace", "Replica", "Consensus", "Admission", "Base"]),
         tests("ClusterTests", ["TestSupport", "Consensus", "Simulation", "Client", "EventLoop", "GRPC", "Wire", "Keyspace", "Base"]),
         tests("HouseTests", ["TestSupport"]),
     ],

@@ -1,4 +1,6 @@
 import Base
+import CLI
+import Console
 import Glibc
 import Tools
 

@@ -2,8 +2,11 @@ import ArgumentParser
 import Base
 import FoundationEssentials
 import Gateway
+import MemberFiles
+import Platform
 import Replica
 import Server
+import Startup
 import TLS
 
 /// `swiftwaterd`: one Raft member.

@@ -1,3 +1,4 @@
+import MemberFiles
 import Replica
 import Base
 import EtcdAPI
@@ -7,6 +8,7 @@ import Glibc
 import Logging
 import NativeAPI
 import Server
+import Startup
 
 /// The life of the process: one loop on a thread of its own, signals, and the exit code that says how it ended.
 enum Process {

@@ -2,6 +2,7 @@ import Server
 import Testing
 
 @testable import Gateway
+@testable import Platform
 
 @Suite struct GatewayLimitsTests {
     @Test func `the largest request fits in base64, however small the budget`() {

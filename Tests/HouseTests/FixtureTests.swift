@@ -29,6 +29,7 @@ import Testing
             ("Client", "import CProto"), ("swiftwater", "import CEdit"), ("LogFormat", "@preconcurrency import Storage"),
             ("API/Native", "import Replica"), ("API/Etcd", "import Node"), ("API/JSON", "import Replica"), ("API/JSON", "import EtcdAPI"),
             ("IO/Disk", "import Replica"), ("Core/Admission", "import EventLoop"), ("Server/Service", "import NativeAPI"),
+            ("Tools/Migrate", "import Server"), ("Tools/CLI", "import Bench"), ("Server/Host", "import Startup"),
         ])
     func importFound(room: String, line: String) {
         #expect(importFindings(in: source(room, "// first\n\(line)\n")).map(\.line) == [2])
@@ -38,7 +39,7 @@ import Testing
         "An import from above is let pass",
         arguments: [
             ("Consensus", "import Base"), ("Storage", "import DequeModule"), ("Wire", "import CProto\nimport CProtobufC"),
-            ("EventLoop", "import CUV\nimport Glibc"), ("Server", "import Wire"), ("Tools", "import CEdit\nimport Client"),
+            ("EventLoop", "import CUV\nimport Glibc"), ("Server", "import Wire"), ("Tools/CLI", "import CEdit\nimport Client"),
             ("Consensus", "// import Foundation\nlet s = \"import Foundation\""),
         ])
     func importPasses(room: String, text: String) {

@@ -3,8 +3,9 @@
 enum Rooms {
     static let order = [
         "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation",
-        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Server", "NativeAPI", "EtcdAPI", "ClientCompat",
-        "Client", "Gateway", "Tools", "swiftwaterd", "swiftwater",
+        "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server", "Startup",
+        "NativeAPI", "EtcdAPI", "ClientCompat", "Client", "Gateway", "Console", "CLI", "Bench", "Lab", "Migrate", "Tools", "swiftwaterd",
+        "swiftwater",
     ]
     static let pure: Set = [
         "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation",
@@ -13,11 +14,11 @@ enum Rooms {
 
     /// An API reaches the member through `Store` alone.
     static let apis: Set = ["NativeAPI", "EtcdAPI", "Gateway"]
-    static let behindStore: Set = ["Node", "Replica", "Storage", "LogFormat", "Disk", "Archive", "Simulation"]
+    static let behindStore: Set = ["Node", "Replica", "Storage", "LogFormat", "Disk", "Archive", "Simulation", "MemberFiles", "Startup"]
 
     /// A sealed border: the only room that sees a C library.
     static let seals = [
-        "CProto": "Wire", "CProtobufC": "Wire", "CUV": "EventLoop", "CNGHTTP2": "GRPC", "COpenSSL": "TLS", "CEdit": "Tools",
+        "CProto": "Wire", "CProtobufC": "Wire", "CUV": "EventLoop", "CNGHTTP2": "GRPC", "COpenSSL": "TLS", "CEdit": "CLI",
         "CJemalloc": "swiftwaterd", "CYAML": "swiftwaterd", "CISAL": "Base", "CSHA256": "Base", "CCrypt": "TLS",
         "NIOHTTP1": "HTTP", "NIOEmbedded": "HTTP", "CCurl": "ArchiveStores", "CPage": "Gateway", "CFiles": "Disk",
     ]
@@ -61,6 +62,9 @@ func importFindings(in file: SourceFile) -> [Finding] {
         }
         if file.path.hasPrefix("Sources/IO/") && ["Node", "Replica"].contains(module) {
             return Finding(file: file.path, line: line, message: "IO decides nothing, and may not import \(module)")
+        }
+        if file.path.hasPrefix("Sources/Tools/") && Rooms.apis.union(["Server", "Startup"]).contains(module) {
+            return Finding(file: file.path, line: line, message: "the tools build without the server, and may not import \(module)")
         }
         if Rooms.knowsBaseAlone.contains(room) && module != "Base" {
             return Finding(file: file.path, line: line, message: "\(room) imports Base alone, not \(module)")

@@ -31,7 +31,8 @@ struct SourceFile {
         guard let layer = folders.first else { return "" }
         let inner = folders.dropFirst().first ?? ""
         return switch (layer, inner) {
-        case ("C", _), ("Core", _), ("IO", _), ("Tools", "Client"), ("Tools", "ClientCompat"), ("Tools", "Simulation"): inner
+        case ("Tools", ""): layer
+        case ("C", _), ("Core", _), ("IO", _), ("Tools", _): inner
         case ("API", "Native"), ("API", "Etcd"): inner + "API"
         case ("API", _): "Gateway"
         default: layer

@@ -1,6 +1,7 @@
 import Replica
 import Testing
 
+@testable import Platform
 @testable import Server
 
 @Suite struct MemoryBudgetTests {

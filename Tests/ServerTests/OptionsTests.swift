@@ -1,6 +1,7 @@
 import Base
 import Testing
 
+@testable import MemberFiles
 @testable import Server
 
 @Suite("How a member is started")

@@ -7,7 +7,9 @@ import Keyspace
 import TestSupport
 import Testing
 
-@testable import Tools
+@testable import Bench
+@testable import CLI
+@testable import Console
 
 @Suite("Bench")
 struct BenchTests {

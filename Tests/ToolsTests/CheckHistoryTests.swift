@@ -2,6 +2,9 @@ import Base
 import Foundation
 import Testing
 
+@testable import CLI
+@testable import Console
+@testable import Lab
 @testable import Tools
 
 @Suite("check-history")

@@ -2,7 +2,8 @@ import Base
 import Glibc
 import Testing
 
-@testable import Tools
+@testable import CLI
+@testable import Console
 
 @Suite("Completion")
 struct CompletionTests {

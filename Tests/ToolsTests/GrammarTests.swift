@@ -4,7 +4,8 @@ import Keyspace
 import Testing
 import Wire
 
-@testable import Tools
+@testable import CLI
+@testable import Console
 
 extension Grammar {
     func parse(line: String) throws(UsageError) -> Command? { try parse(line: line.utf8) }

@@ -1,6 +1,8 @@
 import Base
 import Testing
 
+@testable import CLI
+@testable import Console
 @testable import Tools
 
 @Suite("Habits from etcdctl and redis-cli")

@@ -4,10 +4,12 @@ import Consensus
 import Foundation
 import Keyspace
 import LogFormat
-import Server
 import Storage
 import Testing
 
+@testable import CLI
+@testable import Console
+@testable import Migrate
 @testable import Tools
 
 /// `inspect` over directories of the real disk.

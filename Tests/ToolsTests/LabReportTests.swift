@@ -2,7 +2,9 @@ import Base
 import Testing
 import Wire
 
-@testable import Tools
+@testable import Console
+@testable import Lab
+@testable import Migrate
 
 @Suite("The laboratory's report")
 struct LabReportTests {

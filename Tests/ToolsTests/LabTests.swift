@@ -5,7 +5,8 @@ import GRPC
 import Testing
 import Wire
 
-@testable import Tools
+@testable import CLI
+@testable import Console
 
 @Suite("The laboratory's commands")
 struct LabTests {

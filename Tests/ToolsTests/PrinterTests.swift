@@ -6,7 +6,8 @@ import Keyspace
 import Testing
 import Wire
 
-@testable import Tools
+@testable import CLI
+@testable import Console
 
 @Suite("How the cluster and its logs are printed")
 struct PrinterTests {

@@ -7,6 +7,8 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import CLI
+@testable import Console
 @testable import Tools
 
 @Suite("The program's words")

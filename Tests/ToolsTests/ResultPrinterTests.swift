@@ -3,7 +3,7 @@ import Client
 import Keyspace
 import Testing
 
-@testable import Tools
+@testable import Console
 
 @Suite("How results are printed")
 struct ResultPrinterTests {

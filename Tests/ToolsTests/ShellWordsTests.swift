@@ -1,7 +1,7 @@
 import Base
 import Testing
 
-@testable import Tools
+@testable import Console
 
 @Suite("Words and statements of a line")
 struct ShellWordsTests {

@@ -3,7 +3,10 @@ import Glibc
 import Simulation
 import Testing
 
-@testable import Tools
+@testable import CLI
+@testable import Console
+@testable import Lab
+@testable import Migrate
 
 @Suite("swiftwater simulate")
 struct SimulateTests {

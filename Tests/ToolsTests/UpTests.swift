@@ -7,7 +7,8 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import Tools
+@testable import CLI
+@testable import Console
 
 @Suite("What up plans")
 struct UpPlanTests {

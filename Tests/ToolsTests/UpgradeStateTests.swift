@@ -3,7 +3,8 @@ import Consensus
 import Testing
 import Wire
 
-@testable import Tools
+@testable import CLI
+@testable import Console
 
 @Suite struct UpgradeStateTests {
     /// Of a cluster of three, whose first members answer with these levels.

@@ -9,7 +9,8 @@ import TestSupport
 import Testing
 import Wire
 
-@testable import Tools
+@testable import CLI
+@testable import Console
 
 @Suite("Watching from a shell", .timeLimit(.minutes(1)))
 struct WatchingTests {

@@ -1,5 +1,6 @@
 import Base
 import HTTP
+import Platform
 import Server
 
 /// Limits on one JSON request.

@@ -1,11 +1,12 @@
 import Archive
 import ArchiveStores
 public import Base
+import MemberFiles
 
 /// `--archive` and its companions. Making it checks the settings, but does not touch the archive.
 public struct ArchiveOptions: Sendable {
-    let url: ArchiveURL
-    let archive: Archive
+    package let url: ArchiveURL
+    package let archive: Archive
     let neighbor: DiskNeighbor
     var limits = ArchiveLimits()
     /// With `--bootstrap auto`: restore the cluster if every member is empty.

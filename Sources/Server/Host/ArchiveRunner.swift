@@ -6,6 +6,7 @@ import Keyspace
 import LogFormat
 import Logging
 import Node
+import Platform
 import Replica
 import Synchronization
 import Wire

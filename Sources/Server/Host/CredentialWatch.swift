@@ -6,7 +6,7 @@ import TLS
 /// Reads certificates again when their files change, and warns while there is time before they end.
 ///
 /// Confined to the member's loop.
-final class CredentialWatch {
+package final class CredentialWatch {
     private let loop: Loop
     private let store: CredentialStore
     private let log: Logger
@@ -14,7 +14,7 @@ final class CredentialWatch {
     private var warnAt = Instant.zero
 
     private static let pause = Interval.seconds(1)
-    static let complaint = "the changed certificates cannot be used; keeping the old ones"
+    package static let complaint = "the changed certificates cannot be used; keeping the old ones"
 
     init(_ loop: Loop, _ store: CredentialStore, log: Logger) {
         (self.loop, self.store, self.log) = (loop, store, log)
@@ -22,7 +22,7 @@ final class CredentialWatch {
         timer.start(after: .zero)
     }
 
-    func close() { timer.close() }
+    package func close() { timer.close() }
 
     private func look() {
         // Files may lie on a disk that does not answer.

@@ -1,8 +1,10 @@
 import EventLoop
 import Glibc
+import MemberFiles
+import Platform
 
 /// How many I/O threads a member runs (docs/operate/sizing.md).
-enum IOThreadCount {
+package enum IOThreadCount {
     static let most = 64
     /// With more, the member's own thread limits all but large responses.
     static let mostByDefault = 4
@@ -13,7 +15,7 @@ enum IOThreadCount {
     static func standard(forCores cores: Int) -> Int { min(max(cores - 2, 0), mostByDefault) }
 
     /// The smallest of the online cores, the affinity mask and the control groups' quotas, which are rounded down.
-    static func availableCores(
+    package static func availableCores(
         online: Int = sysconf(Int32(_SC_NPROCESSORS_ONLN)), reading lines: (String) -> [String] = MemoryBudget.lines
     ) -> Int {
         let field = "Cpus_allowed:"
@@ -37,11 +39,11 @@ enum IOThreadCount {
     }
 
     /// For the ledger, whose reserve covers the default number of threads.
-    static func descriptors(beside threads: Int) -> Int { openFileLimit() - max(0, threads - mostByDefault) * descriptorsEach }
+    package static func descriptors(beside threads: Int) -> Int { openFileLimit() - max(0, threads - mostByDefault) * descriptorsEach }
 }
 
 extension MemberOptions {
-    var ownIOThreads: Int {
+    package var ownIOThreads: Int {
         ioThreads ?? min(IOThreadCount.standard(forCores: IOThreadCount.availableCores()), IOThreadCount.mostForDescriptors)
     }
 

@@ -7,7 +7,9 @@ import EventLoop
 import GRPC
 import Keyspace
 import Logging
+import MemberFiles
 import Node
+import Platform
 import Replica
 import Storage
 
@@ -43,7 +45,7 @@ public actor Member {
     private var onFailure: (@Sendable (ReplicaFailure) -> Void)?
 
     /// Called on the loop's thread.
-    init(_ started: consuming StartedMember, options: MemberOptions, log: Logger) {
+    package init(_ started: consuming StartedMember, options: MemberOptions, log: Logger) {
         let (loop, server, audit, faults) = (started.loop, started.server, started.audit, started.faults)
         let (directory, health, wasDamaged) = (started.directory, started.health, started.wasDamaged)
         hold = started.hold
@@ -69,7 +71,7 @@ public actor Member {
 
     /// Begins to serve. `onFailure` is called once when the member cannot go on: the process must then end at once,
     /// without syncing anything again.
-    func run(apis: @Sendable (Methods, Store) -> Void, onFailure: @escaping @Sendable (ReplicaFailure) -> Void) {
+    package func run(apis: @Sendable (Methods, Store) -> Void, onFailure: @escaping @Sendable (ReplicaFailure) -> Void) {
         self.onFailure = onFailure
         if let password = store.options.rootPassword { RootPassword(password, store, log: log).enforce() }
         let methods = Methods()

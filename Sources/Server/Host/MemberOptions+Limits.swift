@@ -1,5 +1,7 @@
 import GRPC
 import Keyspace
+import MemberFiles
+import Platform
 import Replica
 import Wire
 
@@ -30,7 +32,7 @@ extension MemberOptions {
     /// A share of the memory budget that holds at least two of the largest messages.
     func buffer(_ divisor: Int, atMost most: Int) -> Int { max(memory.share(divisor, atMost: most), 2 * maxMessageBytes) }
 
-    var fittedReplicaLimits: ReplicaLimits {
+    package var fittedReplicaLimits: ReplicaLimits {
         var limits = replicaLimits
         limits.memoryBytes = memory.bytes
         limits.retainedBytes = memory.share(6, atMost: limits.retainedBytes)

@@ -1,6 +1,8 @@
 public import Base
 import Consensus
 public import Keyspace
+import MemberFiles
+import Platform
 public import Replica
 import Storage
 public import TLS
@@ -75,7 +77,7 @@ public struct MemberOptions: Sendable {
     public init() {}
 
     /// Raft's parameters from the flags.
-    var parameters: Parameters {
+    package var parameters: Parameters {
         var parameters = Parameters()
         parameters.heartbeatInterval = heartbeatInterval
         parameters.electionTimeout =
@@ -147,7 +149,7 @@ public struct MemberOptions: Sendable {
     }
 
     /// For a member that has no cluster yet. Later it may move, and keep its old `--initial-cluster`.
-    func checkFirstAddress(of own: String) throws(StartFailure) {
+    package func checkFirstAddress(of own: String) throws(StartFailure) {
         try checkInitialPeers(of: own)
         guard let advertise, let listed = initialCluster.first(where: { $0.name == own }), advertise != listed.address else { return }
         throw .usage("--advertise says \(advertise), but --initial-cluster has '\(own)' at \(listed.address)")

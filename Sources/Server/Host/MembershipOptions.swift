@@ -1,6 +1,7 @@
 public import Base
 import Consensus
 import LogFormat
+import MemberFiles
 public import Node
 
 /// How a member gets into its cluster, how it is listed there, and which changes it passes on.
@@ -54,12 +55,12 @@ public struct MembershipOptions: Sendable {
 }
 
 extension MemberOptions {
-    var founders: [Founder] { membership.initialPeers + initialCluster.map { Founder($0) } }
+    package var founders: [Founder] { membership.initialPeers + initialCluster.map { Founder($0) } }
 
     /// Not on a shared port, where certificates identify members by name, nor where an empty member finds its place by name.
     var mayRename: Bool { [.majority, .existing].contains(membership.start) && listeners.hasPeerListener }
 
-    func checkName(of identity: Identity) throws(StartFailure) {
+    package func checkName(of identity: Identity) throws(StartFailure) {
         if let name, name != identity.name, !mayRename {
             throw .usage(
                 """
@@ -132,9 +133,11 @@ extension MemberOptions {
     }
 
     /// The list's spelling comes first, because the other members use it.
-    func peerURLs(of name: String) -> [String] { membership.initialPeers.first { $0.name == name }?.peerURLs ?? membership.peerURLs }
+    package func peerURLs(of name: String) -> [String] {
+        membership.initialPeers.first { $0.name == name }?.peerURLs ?? membership.peerURLs
+    }
 
-    func advertisement(of name: String, at address: HostPort) -> Advertisement {
+    package func advertisement(of name: String, at address: HostPort) -> Advertisement {
         let clients =
             membership.clientURLs.isEmpty ? Array(clientURLs(at: address.host).prefix(Configuration.maxURLs)) : membership.clientURLs
         return Advertisement(peerURLs: peerURLs(of: name), clientURLs: clients, token: membership.foundingToken)

@@ -1,5 +1,6 @@
 import Base
 import Glibc
+import Platform
 import Replica
 
 /// Measures the memory that this process uses, as often as the replica needs to know.

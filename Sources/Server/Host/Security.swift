@@ -3,13 +3,14 @@ import Consensus
 import EventLoop
 import GRPC
 import Logging
+import MemberFiles
 import TLS
 
 extension MemberOptions {
-    var security: ServerSecurity? { credentials.map { ServerSecurity($0, takesPlain: isInsecure) } }
+    package var security: ServerSecurity? { credentials.map { ServerSecurity($0, takesPlain: isInsecure) } }
 
     /// The others would refuse everything that a member says by a certificate that is not its own.
-    func checkCertificate(of name: String) throws(StartFailure) {
+    package func checkCertificate(of name: String) throws(StartFailure) {
         guard !listeners.hasPeerListener, let own = credentials?.current.own else { return }
         guard own.name == name else {
             throw .usage("this member is called '\(name)', and --cert is '\(own.name)'s (its common name)")
@@ -33,13 +34,13 @@ extension MemberOptions {
 
 extension Fetch {
     /// Entries and snapshots go only to members of the configuration, also while there is no leader.
-    func isAllowed(to call: ServerCall, in configuration: Configuration?) -> Bool {
+    package func isAllowed(to call: ServerCall, in configuration: Configuration?) -> Bool {
         !isForData || call.certificate.map { configuration?[name: $0.name] != nil } ?? true
     }
 }
 
 extension Status {
-    static let noMember = Status(.permissionDenied, "this certificate does not belong to a member")
+    package static let noMember = Status(.permissionDenied, "this certificate does not belong to a member")
 }
 
 extension MemberOptions {
@@ -73,7 +74,7 @@ extension MemberOptions {
     }
 
     /// Must run before recovery converts the state file. The exemption ends when the member first requires TLS.
-    func recordExemption(log: Logger) {
+    package func recordExemption(log: Logger) {
         if PlaintextExemption(directory: dataDirectory)?.record(isKept: credentials == nil || isInsecure) == false {
             log.warning("cannot update the .plaintext marker in \(dataDirectory); the next start without TLS may need --insecure")
         }

@@ -25,7 +25,7 @@ public final class StartHold {
     /// Set once the member runs.
     var store: Store?
 
-    init(_ server: GRPCServer) {
+    package init(_ server: GRPCServer) {
         self.server = server
         server.holdsCall = verdict
         server.whileNotReady { Self.isRetriedByText($0) ? EtcdStatus.noConnection : nil }

@@ -10,7 +10,7 @@ public final class StartProgress: Sendable {
         public var isWaiting = false
         /// Nil if the work is not measured.
         public var bytes: Int?
-        var total: Int?
+        package var total: Int?
 
         public var description: String { bytes.map { ProgressLog.text(name, bytes: $0, of: total) } ?? name }
     }
@@ -18,15 +18,15 @@ public final class StartProgress: Sendable {
     private let current = Mutex(Phase(name: "starting"))
     private let lines: Mutex<ProgressLog>
 
-    init(log: Logger) { lines = Mutex(ProgressLog(log)) }
+    package init(log: Logger) { lines = Mutex(ProgressLog(log)) }
 
     public var phase: Phase { current.withLock { $0 } }
 
-    func enter(_ name: String, bytes: Int? = nil, of total: Int? = nil) {
+    package func enter(_ name: String, bytes: Int? = nil, of total: Int? = nil) {
         current.withLock { $0 = Phase(name: name, bytes: bytes, total: total) }
     }
 
-    func wait(for what: String) { current.withLock { $0 = Phase(name: "waiting for \(what)", isWaiting: true) } }
+    package func wait(for what: String) { current.withLock { $0 = Phase(name: "waiting for \(what)", isWaiting: true) } }
 
     /// For a timer, so that a stalled start is logged too. A wait logs its own reasons.
     public func logIfDue() {

@@ -1,14 +1,5 @@
 import Archive
-import Glibc
+import Platform
 
-/// Milliseconds since 1970. The log's time begins with it; else it is for people to read, and decides nothing.
-public func wallMilliseconds() -> UInt64 { wallNanoseconds() / 1_000_000 }
-
-func wallNanoseconds() -> UInt64 {
-    var time = timespec()
-    clock_gettime(CLOCK_REALTIME, &time)
-    return UInt64(max(0, time.tv_sec)) * 1_000_000_000 + UInt64(time.tv_nsec)
-}
-
-/// The same as RFC 3339 writes it: 2026-12-24T18:30:00.250Z.
+/// The current time as RFC 3339 writes it: 2026-12-24T18:30:00.250Z.
 public func wallTimeText() -> String { WallTime.text(wallMilliseconds()) }

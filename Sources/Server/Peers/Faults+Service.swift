@@ -32,7 +32,7 @@ extension Faults {
         if let name = names.first(where: { !isPeer($0) }) { throw .stranger(name) }
     }
 
-    func register(on server: GRPCServer) {
+    package func register(on server: GRPCServer) {
         register(Wire.Path.faultSetLinks, on: server, codec.decodeSetLinks, setLinks)
         register(Wire.Path.faultDropNext, on: server, codec.decodeDropNext, dropNext)
         register(Wire.Path.faultHeal, on: server, codec.decodeHeal, healLinks)

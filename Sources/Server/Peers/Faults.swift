@@ -10,8 +10,8 @@ import Wire
 ///
 /// Confined to the member's loop.
 public final class Faults: @unchecked Sendable {
-    let loop: Loop
-    let log: Logger
+    package let loop: Loop
+    package let log: Logger
     let codec = Wire.Codec()
     private var links: [String: Wire.Link] = [:]
     private var drops: [Wire.Drop] = []
@@ -33,7 +33,7 @@ public final class Faults: @unchecked Sendable {
     /// How long a dead connection goes unnoticed: its keepalive's interval and timeout.
     static let silence = Interval.seconds(4)
 
-    init(loop: Loop, log: Logger, isPeer: @escaping (String) -> Bool) {
+    package init(loop: Loop, log: Logger, isPeer: @escaping (String) -> Bool) {
         self.loop = loop
         self.log = log
         self.isPeer = isPeer
@@ -42,7 +42,7 @@ public final class Faults: @unchecked Sendable {
     // MARK: What the member asks
 
     /// Whether a message of this kind that the member sends reaches the link to `peer`; when not, an order is used up.
-    func admits(_ kind: Wire.MessageKind, to peer: String) -> Bool {
+    package func admits(_ kind: Wire.MessageKind, to peer: String) -> Bool {
         guard links[peer]?.dropsTo != true, !isOrdered(kind, to: peer) else {
             dropped += 1
             return false
@@ -51,7 +51,7 @@ public final class Faults: @unchecked Sendable {
     }
 
     /// Whether what comes from `peer` is heard.
-    func hears(_ peer: String) -> Bool {
+    package func hears(_ peer: String) -> Bool {
         guard links[peer]?.dropsFrom == true else { return true }
         dropped += 1
         return false
@@ -61,11 +61,11 @@ public final class Faults: @unchecked Sendable {
     func link(to peer: String) -> Wire.Link? { links[peer] }
 
     /// Whether a Hello is heard and answered.
-    func answersHello(of peer: String) -> Bool { hears(peer) && admits(.hello, to: peer) }
+    package func answersHello(of peer: String) -> Bool { hears(peer) && admits(.hello, to: peer) }
 
     /// Sends a message now, later, or never. False when it is lost already.
     @discardableResult
-    func send(_ kind: Wire.MessageKind, to peer: String, _ deliver: @escaping () -> Void) -> Bool {
+    package func send(_ kind: Wire.MessageKind, to peer: String, _ deliver: @escaping () -> Void) -> Bool {
         guard admits(kind, to: peer) else { return false }
         let delay = links[peer]?.delayMs ?? 0
         // What is sent without delay does not overtake what is still on its way.
@@ -110,7 +110,7 @@ public final class Faults: @unchecked Sendable {
     }
 
     /// False when too many stand already.
-    func add(_ drop: Wire.Drop) -> Bool {
+    package func add(_ drop: Wire.Drop) -> Bool {
         guard drops.count < Self.maxDrops else { return false }
         drops.append(drop)
         log.warning("fault: the next \(drop.count) \(drop.kind) to \(drop.peer.isEmpty ? "anybody" : drop.peer) will be dropped")

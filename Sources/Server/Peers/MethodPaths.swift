@@ -4,13 +4,13 @@ import Wire
 
 // Made once: a path is bytes, ready to be sent and compared.
 extension MethodPath {
-    static let hello = MethodPath(Wire.Path.raftHello)
+    package static let hello = MethodPath(Wire.Path.raftHello)
     static let appendEntries = MethodPath(Wire.Path.raftAppendEntries)
     static let requestVote = MethodPath(Wire.Path.raftRequestVote)
     static let readIndex = MethodPath(Wire.Path.raftReadIndex)
     static let timeoutNow = MethodPath(Wire.Path.raftTimeoutNow)
     static let installSnapshot = MethodPath(Wire.Path.raftInstallSnapshot)
-    static let fetch = MethodPath(Wire.Path.raftFetch)
+    package static let fetch = MethodPath(Wire.Path.raftFetch)
     static let propose = MethodPath(Wire.Path.raftPropose)
     static let tunnel = MethodPath(Wire.Path.raftTunnel)
 

@@ -6,8 +6,8 @@ import Node
 import Wire
 
 /// A call to an address that may never be called again: over a connection that is made for it, and closed with its answer.
-enum OneCall {
-    static func make(
+package enum OneCall {
+    package static func make(
         on loop: Loop, to address: String, named name: String? = nil, by member: MemberOptions, token: String? = nil, _ path: MethodPath,
         _ message: Bytes, metadata: Metadata = Metadata(), timeout: Interval, completion: @escaping (UnaryResult) -> Void
     ) {
@@ -25,7 +25,7 @@ enum OneCall {
     }
 
     /// The answer is nil when the call fails.
-    static func fetch(
+    package static func fetch(
         _ fetch: Fetch, _ header: Header, on loop: Loop, at address: String, named name: String?, by member: MemberOptions,
         completion: @escaping (Fetched?) -> Void
     ) {
@@ -39,7 +39,7 @@ enum OneCall {
 
 extension UnaryResult {
     /// Another member's answer, or why there is none.
-    func decoded<Answer>(_ decode: (RawSpan) throws(Wire.DecodeFailure) -> Answer) -> Result<Answer, CallFailure> {
+    package func decoded<Answer>(_ decode: (RawSpan) throws(Wire.DecodeFailure) -> Answer) -> Result<Answer, CallFailure> {
         guard status.isOK else {
             return .failure(CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1"))
         }
@@ -50,7 +50,7 @@ extension UnaryResult {
         }
     }
 
-    var hello: Result<Hello, CallFailure> {
+    package var hello: Result<Hello, CallFailure> {
         decoded { (span) throws(Wire.DecodeFailure) in try Wire.Codec().decodeHello(span) }
     }
 }

@@ -12,7 +12,7 @@ import Wire
 /// Raft sends again.
 ///
 /// Confined to the member's loop.
-final class PeerConnection {
+package final class PeerConnection {
     private let id: MemberID
     private let address: String
     private unowned let peers: Peers
@@ -23,7 +23,7 @@ final class PeerConnection {
     /// How long the answer to a RequestVote may take.
     private static let voteTimeout = Interval.seconds(10)
     /// How long the answer to a Hello may take.
-    static let helloTimeout = Interval.seconds(2)
+    package static let helloTimeout = Interval.seconds(2)
 
     init(to id: MemberID, at address: String, of peers: Peers) {
         self.id = id
@@ -48,7 +48,7 @@ final class PeerConnection {
         peers.engine.input.heard.append(.disconnected(id))
     }
 
-    func close() {
+    package func close() {
         stream = nil
         channel.onStateChange = nil
         channel.close()
@@ -92,7 +92,7 @@ final class PeerConnection {
         channel.unary(.propose, message: request, completion: completion)
     }
 
-    func send(_ message: Message) {
+    package func send(_ message: Message) {
         guard case .appendEntries = message.body else { return ask(message) }
         let stream = stream ?? openStream()
         if let pieces = peers.codec.encodeInPieces(message) {

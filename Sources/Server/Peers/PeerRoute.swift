@@ -7,12 +7,14 @@ import Node
 import TLS
 
 /// How to connect to another member.
-struct PeerRoute {
-    let target: HostPort
-    var options = ChannelOptions()
+package struct PeerRoute {
+    package let target: HostPort
+    package var options = ChannelOptions()
     var returnPath: ReturnPath?
 
-    func channel(on loop: Loop) -> Channel {
+    package init(target: HostPort) { self.target = target }
+
+    package func channel(on loop: Loop) -> Channel {
         let channel = Channel(loop: loop, host: target.host, port: target.port, options: options)
         channel.connectionSource = connectionSource(on: loop)
         return channel
@@ -23,7 +25,7 @@ struct PeerRoute {
     }
 
     /// For a member without certificates, as in etcd. Loaded on first use, because the system has many authorities.
-    static let systemTrust: Credentials = {
+    package static let systemTrust: Credentials = {
         var policy = TLSPolicy()
         policy.trust = .system
         do { return try Credentials(CredentialFiles(certificate: nil, key: nil, authorities: ""), policy: policy) } catch {
@@ -34,7 +36,7 @@ struct PeerRoute {
 
 extension MemberOptions {
     /// `address` may also be a `ReturnPath`. Then the two members' listeners decide on TLS, because the peer's URL may be what is wrong.
-    func route(toPeerAt address: String, named name: String?, on loop: Loop) -> PeerRoute {
+    package func route(toPeerAt address: String, named name: String?, on loop: Loop) -> PeerRoute {
         guard let path = ReturnPath(address: address) else { return route(toPeerAt: address, named: name) }
         var route = route(toExactly: "https://\(path.endpoint.endpointAddress)", named: name)
         if OfferedTunnels.on(loop)?.usesTLS(to: path.peer) == false { route.options.credentials = nil }
@@ -43,7 +45,9 @@ extension MemberOptions {
     }
 
     /// `address` is a URL, or a HOST:PORT that has the scheme of this member's first peer listener, unless the flags list it with https.
-    func route(toPeerAt address: String, named name: String? = nil) -> PeerRoute { route(toExactly: respelled(address), named: name) }
+    package func route(toPeerAt address: String, named name: String? = nil) -> PeerRoute {
+        route(toExactly: respelled(address), named: name)
+    }
 
     private func route(toExactly address: String, named name: String?) -> PeerRoute {
         let url = address.contains("/") ? ListenURL(address) : nil

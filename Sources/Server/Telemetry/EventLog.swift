@@ -207,7 +207,7 @@ extension IgnoreReason {
 
 extension Configuration {
     /// "n1, n2, n3 (joining)": for the log.
-    var summary: String {
+    package var summary: String {
         let started: [String] = members.sorted { $0.name < $1.name }.map { member in
             switch member.standing {
             case .voter: member.name

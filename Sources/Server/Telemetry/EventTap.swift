@@ -1,6 +1,7 @@
 public import Base
 public import Consensus
 import EventLoop
+import Platform
 public import Wire
 
 /// What a member does, for those who watch it: gathered on its loop, handed out every few milliseconds. What happens for

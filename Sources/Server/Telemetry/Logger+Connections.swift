@@ -3,7 +3,7 @@ import Logging
 
 extension Logger {
     /// The address is a field, so that `LogRepeats` knows a client that fails again and again.
-    func note(_ event: ConnectionEvent) {
+    package func note(_ event: ConnectionEvent) {
         switch event.kind {
         case .opened, .closed: debug("\(event)")
         case .dropped(let reason) where event.unfinishedAt ?? .shared != .shared:

@@ -3,6 +3,7 @@ import EventLoop
 import Keyspace
 import Logging
 import Node
+import Platform
 import Replica
 
 /// Logs the quota in force, the writes that it refuses, and what the member does when memory is short.

@@ -8,6 +8,7 @@ import Keyspace
 import LogFormat
 import Logging
 import Node
+import Platform
 import Replica
 import Storage
 import TLS

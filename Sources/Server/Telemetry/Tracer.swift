@@ -4,6 +4,7 @@ import GRPC
 import LogFormat
 import Logging
 import Node
+import Platform
 import Replica
 
 /// Decides which requests are traced, and remembers their spans until they end. A member without `--trace-endpoint` has none.

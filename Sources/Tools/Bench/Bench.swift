@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import EventLoop
 import Glibc
 
@@ -24,7 +25,7 @@ struct Bench: Sendable {
         }.reduce(0, +)
         if connected > 0 {
             if settings.fill {
-                progress("preloading \(BenchReport.grouped(UInt64(settings.keys))) keys …")
+                progress("preloading \(grouped(UInt64(settings.keys))) keys …")
                 _ = await onEach(pairs) { number, load, done in
                     load.fill(first: number, step: pairs.count) { done(()) }
                 }

@@ -1,4 +1,6 @@
 import Base
+import CLI
+import Console
 
 /// What a bench tells: while it runs, and when it is over.
 struct BenchReport: Sendable {
@@ -34,9 +36,9 @@ struct BenchReport: Sendable {
             for (name, kind) in rows {
                 let rate = kind.rate(seconds: seconds)
                 table.add(
-                    [name, Self.grouped(UInt64(rate.rounded())), Self.grouped(kind.slowestSecond(seconds: seconds))]
+                    [name, grouped(UInt64(rate.rounded())), grouped(kind.slowestSecond(seconds: seconds))]
                         + Self.percentiles.map { Durations.text(kind.percentile($0.percent)) }
-                        + [Durations.text(kind.longest), Self.grouped(kind.count)])
+                        + [Durations.text(kind.longest), grouped(kind.count)])
             }
             lines += table.lines
         } else {
@@ -46,11 +48,11 @@ struct BenchReport: Sendable {
             lines += ["", "\(connected) of \(settings.clients) connections were open when the load began"]
         }
         if statistics.repeated > 0 {
-            lines += ["", "\(Self.grouped(statistics.repeated)) retries went to another endpoint"]
+            lines += ["", "\(grouped(statistics.repeated)) retries went to another endpoint"]
         }
         if statistics.failed == 0 { return lines + ["", "no errors"] }
-        lines += ["", "\(Self.grouped(statistics.failed)) errors:"]
-        for (error, count) in statistics.sortedErrors { lines.append("  \(Self.grouped(count))  \(error)") }
+        lines += ["", "\(grouped(statistics.failed)) errors:"]
+        for (error, count) in statistics.sortedErrors { lines.append("  \(grouped(count))  \(error)") }
         return lines
     }
 
@@ -79,16 +81,6 @@ struct BenchReport: Sendable {
     static func rounded(_ number: Double) -> Double { (number * 100).rounded() / 100 }
 
     private static func microseconds(_ interval: Interval) -> Double { Double(interval.nanoseconds / 100) / 10 }
-
-    /// 1,234,567
-    static func grouped(_ number: UInt64) -> String {
-        var result = ""
-        for (place, digit) in String(number).reversed().enumerated() {
-            if place > 0, place % 3 == 0 { result.append(",") }
-            result.append(digit)
-        }
-        return String(result.reversed())
-    }
 
     /// The line that is written again every second.
     static func progress(second: Int, of seconds: Double, last: UInt64, p99: Interval, errors: UInt64) -> String {

@@ -1,5 +1,7 @@
 import Base
+import CLI
 import Client
+import Console
 import Keyspace
 import TLS
 import Wire
@@ -55,9 +57,9 @@ struct BenchSettings: Equatable, Sendable {
     }
 
     var summary: String {
-        let size = valueSize == 1 ? "1 byte" : "\(BenchReport.grouped(UInt64(valueSize))) bytes"
-        return "\(BenchReport.grouped(UInt64(clients))) \(clients == 1 ? "client" : "clients") × \(inflight) in flight, "
-            + "values of \(size), \(BenchReport.grouped(UInt64(keys))) \(keys == 1 ? "key" : "keys"), "
+        let size = valueSize == 1 ? "1 byte" : "\(grouped(UInt64(valueSize))) bytes"
+        return "\(grouped(UInt64(clients))) \(clients == 1 ? "client" : "clients") × \(inflight) in flight, "
+            + "values of \(size), \(grouped(UInt64(keys))) \(keys == 1 ? "key" : "keys"), "
             + "\(Durations.fixed(reads * 100, places: 0)) % reads"
             + (consistency == .linearizable ? "" : " (\(consistency.name))")
     }

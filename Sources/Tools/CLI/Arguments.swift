@@ -1,10 +1,11 @@
 import Base
 import Client
+import Console
 import Glibc
 import Wire
 
 /// How answers are printed.
-enum OutputFormat: String, Sendable {
+package enum OutputFormat: String, Sendable {
     case text, json
 
     /// `simple` and `table` are etcdctl's names.
@@ -181,9 +182,9 @@ extension Wire.Consistency {
     static let all: [Self] = [.linearizable, .lease, .local]
 
     /// As it is typed.
-    var name: String { "\(self)" }
+    package var name: String { "\(self)" }
 
-    init(named name: String) throws(UsageError) {
+    package init(named name: String) throws(UsageError) {
         guard let known = Self.all.first(where: { $0.name == name.lowercased() }) else {
             throw UsageError("--consistency must be linearizable, lease or local, not '\(name)'")
         }
@@ -193,7 +194,7 @@ extension Wire.Consistency {
 
 extension Grammar.Connection {
     /// Reads the connection's options out of a tool's words, up to `--`. Returns the other words.
-    mutating func take(from words: [String]) throws(UsageError) -> [String] {
+    package mutating func take(from words: [String]) throws(UsageError) -> [String] {
         var (rest, others) = (words[...], [String]())
         while let word = rest.first, word != "--" {
             if try !takeOption(from: &rest) { others.append(rest.removeFirst()) }
@@ -213,7 +214,7 @@ extension Grammar.Connection {
     }
 
     /// Takes over one of the connection's options; false when `name` is none of them.
-    mutating func read(_ name: String, _ value: String) throws(UsageError) -> Bool {
+    package mutating func read(_ name: String, _ value: String) throws(UsageError) -> Bool {
         switch name {
         case "--endpoints":
             let list = try EndpointList(value, of: name)

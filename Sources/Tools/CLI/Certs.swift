@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import Console
 import Glibc
 import TLS
 

@@ -1,4 +1,5 @@
 import Base
+import Console
 import Keyspace
 
 /// `if`, as one types it: `if revision K = 5`, `if value K != V`, `if absent K`; with `--prefix`, of every key that begins with K.

@@ -1,16 +1,17 @@
 import Base
 import Client
+import Console
 
 /// Members as a user names them: `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`, with commas between.
-struct EndpointList: Equatable, Sendable {
-    let endpoints: [Endpoint]
+package struct EndpointList: Equatable, Sendable {
+    package let endpoints: [Endpoint]
     /// A URL says `https`, so nothing may be sent in the clear.
     let needsTLS: Bool
     /// Every URL says `http`.
     let isPlain: Bool
 
     /// `option` names the source of `text` in an error.
-    init(_ text: String, of option: String) throws(UsageError) {
+    package init(_ text: String, of option: String) throws(UsageError) {
         var (addresses, schemes) = ([Substring](), [String]())
         for part in text.split(whereSeparator: { $0 == "," || $0.isWhitespace }) {
             guard let separator = part.firstRange(of: "://") else {

@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import Keyspace
 import Wire
 
@@ -7,27 +8,27 @@ import Wire
 ///
 /// Options stand between a command and its first other word; for commands without free values they may stand
 /// anywhere. `--` ends them. So `append counter -1` stores `-1`, and nobody has to think about it.
-struct Grammar: Sendable {
+package struct Grammar: Sendable {
     /// What a command line can hold beside its request: set once, for the program or for this command.
-    struct Connection: Sendable, Equatable {
-        var endpoints: [Endpoint]?
+    package struct Connection: Sendable, Equatable {
+        package var endpoints: [Endpoint]?
         /// An endpoint was given as an `https` URL.
         var needsTLS = false
-        var timeout: Interval?
-        var output: OutputFormat?
+        package var timeout: Interval?
+        package var output: OutputFormat?
         /// Where certificates are, for members with TLS.
-        var certificate: String?
-        var key: String?
-        var authorities: String?
+        package var certificate: String?
+        package var key: String?
+        package var authorities: String?
         /// NAME or NAME:PASSWORD, and what signing in gave.
-        var user: String?
-        var password: String?
-        var token: String?
+        package var user: String?
+        package var password: String?
+        package var token: String?
         /// `--etcdctl-endpoints`
         var takesEtcdctlEndpoints = false
     }
 
-    enum Command: Equatable, Sendable {
+    package enum Command: Equatable, Sendable {
         case request(Request)
         /// `transaction` without operations: they come from standard input.
         case transactionFromInput
@@ -36,14 +37,14 @@ struct Grammar: Sendable {
         case exit
     }
 
-    struct Line: Equatable, Sendable {
+    package struct Line: Equatable, Sendable {
         var command: Command
         var connection: Connection
     }
 
-    enum Place: Sendable { case prompt, commandLine }
+    package enum Place: Sendable { case prompt, commandLine }
 
-    let place: Place
+    package let place: Place
     /// How many transactions the words stand in.
     let depth: Int
 
@@ -53,7 +54,7 @@ struct Grammar: Sendable {
     }
 
     /// A line typed at the prompt: nil when it is empty. Several statements are a transaction.
-    func parse(line: some Collection<UInt8>) throws(UsageError) -> Command? {
+    package func parse(line: some Collection<UInt8>) throws(UsageError) -> Command? {
         var statements = try Self.statements(line)
         guard let first = statements.first else { return nil }
         if statements.count == 1, first[0].keyword != "transaction" { return try parse(words: first).command }
@@ -69,7 +70,7 @@ struct Grammar: Sendable {
     }
 
     /// The words of one command.
-    func parse(words: [Bytes]) throws(UsageError) -> Line {
+    package func parse(words: [Bytes]) throws(UsageError) -> Line {
         let words = Habits.translated(words)
         guard let first = words.first else { throw UsageError("missing command", hint: "try: help") }
         var name = first.keyword
@@ -287,7 +288,7 @@ extension Grammar {
     }
 
     /// 1 byte to 64 KiB.
-    static func key(_ word: Bytes) throws(UsageError) -> Bytes {
+    package static func key(_ word: Bytes) throws(UsageError) -> Bytes {
         guard !word.isEmpty else { throw UsageError("a key cannot be empty") }
         guard word.count <= 64 << 10 else {
             throw UsageError("key exceeds the limit of 64 KiB: \(word.count) bytes")
@@ -312,14 +313,14 @@ extension Grammar {
     }
 
     /// Refuses invalid UTF-8, because repairing it would make different inputs equal. The error omits the word, which may be a secret.
-    static func utf8(_ word: Bytes, _ name: String) throws(UsageError) -> String {
+    package static func utf8(_ word: Bytes, _ name: String) throws(UsageError) -> String {
         guard let text = word.utf8String else {
             throw UsageError("\(name) is not valid UTF-8", hint: "convert it with iconv, or set the terminal to UTF-8")
         }
         return text
     }
 
-    static func text(_ word: Bytes) throws(UsageError) -> String {
+    package static func text(_ word: Bytes) throws(UsageError) -> String {
         guard let text = word.utf8String, !text.isEmpty else { throw UsageError("'\(word)' is not a name") }
         return text
     }

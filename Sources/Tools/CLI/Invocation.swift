@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import Console
 import Glibc
 
 /// `swiftwater up …`
@@ -34,10 +35,10 @@ struct UpArguments: ParsableCommand {
 }
 
 /// A tool's subcommand, in any letter case.
-protocol Subcommand: ExpressibleByArgument, CaseIterable, RawRepresentable where RawValue == String {}
+package protocol Subcommand: ExpressibleByArgument, CaseIterable, RawRepresentable where RawValue == String {}
 
 extension Subcommand {
-    init?(argument: String) {
+    package init?(argument: String) {
         // etcdctl's grant-role, revoke-permission and so on.
         let parts = argument.lowercased().split(separator: "-")
         let isEtcdName = parts.count == 2 && ["grant", "revoke"].contains(parts[0]) && ["role", "permission"].contains(parts[1])

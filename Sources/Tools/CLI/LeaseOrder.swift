@@ -1,9 +1,10 @@
 import Base
 import Client
+import Console
 import Keyspace
 
 /// What `lease` and `leases` do.
-enum LeaseOrder: Equatable, Sendable {
+package enum LeaseOrder: Equatable, Sendable {
     case grant(ttl: Interval)
     /// Until it is lost.
     case keepAlive(id: UInt64)
@@ -59,7 +60,7 @@ extension Arguments {
 }
 
 extension Runner {
-    func run(_ order: LeaseOrder) async throws(ClientError) -> Printed {
+    package func run(_ order: LeaseOrder) async throws(ClientError) -> Printed {
         switch order {
         case .grant(let ttl):
             let lease = try await client.grant(ttl: ttl)

@@ -1,28 +1,30 @@
 import ArgumentParser
 import Base
 import Client
+import Console
 import Glibc
-import Server
+import Platform
 import TLS
 
 /// The program `swiftwater`, from its words to its exit code.
-public struct Program: Sendable {
-    static let version = softwareVersion
+package struct Program: Sendable {
+    package static let version = softwareVersion
     static let defaultEndpoint = Endpoint(host: "127.0.0.1", port: 7401)
     static let environmentVariable = "SWIFTWATER_ENDPOINTS"
 
-    let environment: @Sendable (String) -> String?
+    fileprivate let tools: [String: any Tool.Type]
+    package let environment: @Sendable (String) -> String?
     var etcdctl: Etcdctl { Etcdctl(program: self) }
 
-    public init(
-        environment: @escaping @Sendable (String) -> String? = { getenv($0).map { String(cString: $0) } }
-    ) {
+    /// `tools` adds the commands of other modules, by name.
+    package init(tools: [[String: any Tool.Type]], environment: @escaping @Sendable (String) -> String?) {
+        self.tools = Dictionary(uniqueKeysWithValues: ([Self.ownTools] + tools).joined().map { ($0.key, $0.value) })
         self.environment = environment
     }
 
     /// `words` are the program's arguments without its own name, byte for byte. To be called on the program's first
     /// thread, which it keeps.
-    public func run(_ words: [Bytes]) -> ExitCode {
+    package func run(_ words: [Bytes]) -> ExitCode {
         // Looked for first, so that a usage error is JSON too.
         let options = words.prefix { $0 != "--" }.flatMap {
             $0.hasPrefix("-") ? $0.keyword.split(separator: "=").map(String.init) : [$0.keyword]
@@ -46,14 +48,10 @@ public struct Program: Sendable {
         case tool(String, [String], Grammar.Connection)
     }
 
-    static var tools: [String: any Tool.Type] {
+    private static var ownTools: [String: any Tool.Type] {
         [
-            "up": UpArguments.self, "bench": BenchArguments.self, "simulate": SimulateArguments.self,
-            "check-history": CheckHistoryArguments.self, "inspect": InspectArguments.self, "backup": BackupArguments.self,
-            "restore": RestoreArguments.self, "certs": CertsArguments.self, "import": ImportArguments.self, "mirror": MirrorArguments.self,
-            "lab report": LabReportArguments.self, "auth": AuthArguments.self, "user": UserArguments.self, "role": RoleArguments.self,
-            "login": LoginArguments.self, "logout": LogoutArguments.self, "whoami": WhoAmIArguments.self, "export": ExportArguments.self,
-            "archive": ArchiveArguments.self, "revert": RevertArguments.self, "etcd-snapshot": EtcdSnapshotArguments.self,
+            "up": UpArguments.self, "certs": CertsArguments.self, "auth": AuthArguments.self, "user": UserArguments.self,
+            "role": RoleArguments.self, "login": LoginArguments.self, "logout": LogoutArguments.self, "whoami": WhoAmIArguments.self,
             "top": TopArguments.self, "dashboard": DashboardArguments.self, "retire": RetireArguments.self,
         ]
     }
@@ -79,7 +77,7 @@ public struct Program: Sendable {
         guard !command.isEmpty else { return .prompt(connection) }
         let count = names == ["lab", "report"] ? 2 : 1
         let tool = names.prefix(count).joined(separator: " ")
-        if Self.tools[tool] != nil {
+        if tools[tool] != nil {
             let texts = try command.dropFirst(count).enumerated().map { each throws(UsageError) in
                 try Grammar.utf8(each.element, "\(tool): argument \(each.offset + 1)")
             }
@@ -99,7 +97,7 @@ public struct Program: Sendable {
 
     func help(about name: String?) throws(UsageError) -> [String] {
         guard let name else { return Help(.commandLine).overview }
-        if let tool = Self.tools[name] { return tool.help }
+        if let tool = tools[name] { return tool.help }
         guard let lines = Help(.commandLine).about(name) else {
             let near = CommandReference.nearest(to: name, in: CommandReference.oneShot).map { "did you mean: \($0)" }
             throw UsageError("unknown command '\(name)'", hint: near ?? "try: swiftwater help")
@@ -119,7 +117,7 @@ public struct Program: Sendable {
             let printed = if let failure = try signIn(&connection) { failure } else { try one(command, connection) }
             return etcdctl.addingHint(to: printed, of: connection)
         case .tool(let name, let words, let connection):
-            return try Self.tools[name]!.run(words, in: self, connection)
+            return try tools[name]!.run(words, in: self, connection)
         }
     }
 
@@ -164,7 +162,7 @@ public struct Program: Sendable {
 
     // MARK: Settings
 
-    func endpoints(_ connection: Grammar.Connection) throws(UsageError) -> [Endpoint] {
+    package func endpoints(_ connection: Grammar.Connection) throws(UsageError) -> [Endpoint] {
         if let endpoints = connection.endpoints { return endpoints }
         return try environmentEndpoints()?.endpoints ?? [Self.defaultEndpoint]
     }
@@ -174,7 +172,7 @@ public struct Program: Sendable {
         return try EndpointList(text, of: Self.environmentVariable)
     }
 
-    func client(_ connection: Grammar.Connection) throws(UsageError) -> Client {
+    package func client(_ connection: Grammar.Connection) throws(UsageError) -> Client {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
         options.credentials = try credentials(connection)
         options.token = try token(connection)
@@ -182,7 +180,7 @@ public struct Program: Sendable {
     }
 
     /// The endpoints that the user named, or else all members of the default cluster.
-    func cluster(_ connection: Grammar.Connection, _ options: ClientOptions) throws(UsageError) -> [Endpoint] {
+    package func cluster(_ connection: Grammar.Connection, _ options: ClientOptions) throws(UsageError) -> [Endpoint] {
         let named = connection.endpoints == nil ? try environmentEndpoints()?.endpoints : connection.endpoints
         return named ?? Self.defaultCluster(options)
     }
@@ -201,7 +199,7 @@ public struct Program: Sendable {
     }
 
     /// Nil: without TLS.
-    func credentials(_ connection: Grammar.Connection) throws(UsageError) -> CredentialStore? {
+    package func credentials(_ connection: Grammar.Connection) throws(UsageError) -> CredentialStore? {
         var certificate = connection.certificate ?? environment("SWIFTWATER_CERT")
         var key = connection.key ?? environment("SWIFTWATER_KEY")
         let borrowed = try etcdctl.file("CACERT", for: connection)
@@ -227,7 +225,7 @@ public struct Program: Sendable {
 }
 
 /// A command with options of its own: `swiftwater bench …`.
-protocol Tool: ParsableCommand {
+package protocol Tool: ParsableCommand, SendableMetatype {
     /// Whether a terminal shows a moving bar while the tool is silent.
     static var showsActivity: Bool { get }
 
@@ -241,16 +239,16 @@ protocol Tool: ParsableCommand {
 }
 
 extension Tool {
-    static var showsActivity: Bool { false }
+    package static var showsActivity: Bool { false }
 
-    var signsInItself: Bool { false }
+    package var signsInItself: Bool { false }
 
-    static func rearranged(_ words: [String]) -> [String] { words }
+    package static func rearranged(_ words: [String]) -> [String] { words }
 
-    static var help: [String] { [helpMessage(), "For --endpoints, --timeout, --output and certificates, see swiftwater help."] }
+    package static var help: [String] { [helpMessage(), "For --endpoints, --timeout, --output and certificates, see swiftwater help."] }
 
     /// `before`: the options that stood before the tool's name.
-    static func run(_ words: [String], in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
+    package static func run(_ words: [String], in program: Program, _ before: Grammar.Connection) throws(UsageError) -> Printed {
         var connection = before
         var words = try connection.take(from: words)
         for place in words.prefix(while: { $0 != "--" }).indices where words[place].hasPrefix("--") {
@@ -274,7 +272,9 @@ extension UpArguments: Tool {
         if memory != nil || program.environment("SWIFTWATER_MEMORY") == nil { plan.memberMemory = try memoryShare(of: plan.members.count) }
         plan.usesTLS = tls || plan.certificates.hasAuthority
         let isJSON = connection.output == .json
-        let up = Up(plan: plan, server: Program.siblingProgram("swiftwaterd"), request: try request(), style: isJSON ? .json : .plain) {
+        let up = Up(
+            plan: plan, server: Program.siblingProgram("swiftwaterd"), request: try request(in: program), style: isJSON ? .json : .plain
+        ) {
             line in
             _ = writeAll(Printed(line: isJSON ? JSONText.of([("message", line)]).text : line).output)
         }
@@ -290,10 +290,10 @@ extension UpArguments: Tool {
         return total / UInt64(members)
     }
 
-    private func request() throws(UsageError) -> Request? {
+    private func request(in program: Program) throws(UsageError) -> Request? {
         guard !command.isEmpty else { return nil }
         let words = Habits.translated(command.map(Bytes.init(utf8:)))
-        guard Program.tools[words[0].keyword] == nil, !words.map(\.keyword).starts(with: ["lab", "report"]),
+        guard program.tools[words[0].keyword] == nil, !words.map(\.keyword).starts(with: ["lab", "report"]),
             case .request(let request) = try Grammar(.commandLine).parse(words: words).command
         else { throw UsageError("up runs a request, such as set or get: run '\(command[0])' in another terminal") }
         return request
@@ -302,7 +302,7 @@ extension UpArguments: Tool {
 
 extension Program {
     /// The path of a program that lies beside this one.
-    static func siblingProgram(_ name: String) -> String {
+    package static func siblingProgram(_ name: String) -> String {
         let own = Up.program(of: getpid()) ?? CommandLine.arguments[0]
         if let slash = own.lastIndex(of: "/") { return own[...slash] + name }
         // Without /proc, as in a chroot, look where the shell found this program.

@@ -1,9 +1,10 @@
 import Base
 import Client
+import Console
 import Keyspace
 
 /// `quota set`, `quota list` and `quota remove`
-enum QuotaOrder: Equatable, Sendable {
+package enum QuotaOrder: Equatable, Sendable {
     case set(PrefixQuota)
     case list
     case remove(Bytes)
@@ -55,7 +56,7 @@ enum QuotaOrder: Equatable, Sendable {
 }
 
 extension Runner {
-    func run(_ order: QuotaOrder) async throws(ClientError) -> Printed {
+    package func run(_ order: QuotaOrder) async throws(ClientError) -> Printed {
         switch order {
         case .list:
             let uses = try await client.quotas()
@@ -78,7 +79,7 @@ extension Runner {
 }
 
 extension QuotaUse: JSONValue {
-    var json: JSONText {
+    package var json: JSONText {
         .of([
             ("prefix", ResultPrinter.json(quota.prefix)), ("bytes", quota.bytes), ("keys", quota.keys), ("each", quota.isForEach),
             ("used_bytes", used.bytes), ("used_keys", used.keys), ("folders", folders),
@@ -87,7 +88,7 @@ extension QuotaUse: JSONValue {
 }
 
 extension [QuotaUse] {
-    var lines: [String] {
+    package var lines: [String] {
         var table = TextTable([("USED", .right), ("SIZE", .right), ("KEYS", .right), ("QUOTA ON", .left)])
         func add(_ size: KeySize, _ quota: PrefixQuota, _ label: String) {
             func cell(_ used: Int, _ limit: Int?, _ text: (UInt64) -> String) -> String {
@@ -95,7 +96,7 @@ extension [QuotaUse] {
             }
             let percent = Int(Swift.min(quota.fullness(of: size) * 100, 99_999))
             table.add(
-                ["\(percent)%", cell(size.bytes, quota.bytes, ProgressBar.size), cell(size.keys, quota.keys, BenchReport.grouped)],
+                ["\(percent)%", cell(size.bytes, quota.bytes, ProgressBar.size), cell(size.keys, quota.keys, grouped)],
                 note: label)
         }
         for use in self {

@@ -3,7 +3,7 @@ import Keyspace
 import Wire
 
 /// What a user can ask of a cluster, in one command: the same when typed at the prompt and in a shell.
-enum Request: Equatable, Sendable {
+package enum Request: Equatable, Sendable {
     case operation(Operation)
     /// A get, strln or keys that is as fresh as this.
     case read(Operation, Wire.Consistency)
@@ -50,39 +50,4 @@ enum Request: Equatable, Sendable {
         default: "waiting for the cluster"
         }
     }
-}
-
-/// What is wrong with a command line, and how it would be right. Exit code 64.
-struct UsageError: Error, Equatable, Sendable, CustomStringConvertible {
-    var message: String
-    var hint: String?
-
-    init(_ message: String, hint: String? = nil) {
-        self.message = message.abridged
-        self.hint = hint?.withAbridgedLines
-    }
-
-    var description: String { hint.map { "\(message)\n\($0)" } ?? message }
-}
-
-/// What `swiftwater` ends with (docs: the contract's exit codes); `lock` and `elect` end with what their command ended with.
-public struct ExitCode: RawRepresentable, Sendable, Comparable {
-    public var rawValue: Int32
-    public init(rawValue: Int32) { self.rawValue = rawValue }
-
-    static let done = ExitCode(rawValue: 0)
-    static let noSuchKey = ExitCode(rawValue: 1)
-    static let clusterError = ExitCode(rawValue: 2)
-    static let noAnswer = ExitCode(rawValue: 3)
-    static let usage = ExitCode(rawValue: 64)
-    /// `inspect`, `restore`: what was read is damaged, or newer than this program.
-    static let damaged = ExitCode(rawValue: 65)
-    /// Somebody else has it.
-    static let unavailable = ExitCode(rawValue: 69)
-    static let diskError = ExitCode(rawValue: 74)
-
-    /// `simulate`: a seed fails.
-    static let seedFailed = ExitCode.noSuchKey
-
-    public static func < (a: ExitCode, b: ExitCode) -> Bool { a.rawValue < b.rawValue }
 }

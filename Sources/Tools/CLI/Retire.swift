@@ -2,6 +2,7 @@ import ArgumentParser
 import Base
 import Client
 import Consensus
+import Console
 import EventLoop
 import Wire
 

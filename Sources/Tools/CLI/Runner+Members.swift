@@ -1,6 +1,7 @@
 import Base
 import Client
 import Consensus
+import Console
 import EventLoop
 import GRPC
 import Wire

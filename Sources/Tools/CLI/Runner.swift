@@ -1,19 +1,24 @@
 import Base
 import Client
+import Console
 import GRPC
 import Keyspace
 import Synchronization
 import Wire
 
 /// Carries out requests on a cluster and prints what comes of them.
-struct Runner: Sendable {
-    let client: Client
-    let style: Style
+package struct Runner: Sendable {
+    package let client: Client
+    package let style: Style
     /// Where standard output goes; false when nobody reads it any more.
-    let write: @Sendable ([UInt8]) -> Bool
+    package let write: @Sendable ([UInt8]) -> Bool
+
+    package init(client: Client, style: Style, write: @escaping @Sendable ([UInt8]) -> Bool) {
+        (self.client, self.style, self.write) = (client, style, write)
+    }
 
     /// Never throws: an error is printed like everything else.
-    func run(_ request: Request) async -> Printed {
+    package func run(_ request: Request) async -> Printed {
         var printed = await perform(request)
         guard style != .json, case .operation(let operation) = request else { return printed }
         if case .deleteRange(let keys, _) = operation, printed == Printed(line: "0") {
@@ -163,7 +168,7 @@ struct Runner: Sendable {
     }
 
     /// An error, and the exit code that stands for it.
-    func printed(_ error: ClientError) -> Printed {
+    package func printed(_ error: ClientError) -> Printed {
         let code: ExitCode
         switch error.kind {
         case .rejected, .sessionExpired, .badAnswer, .noSuchMember, .sameName: code = .clusterError

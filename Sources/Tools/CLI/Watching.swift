@@ -1,14 +1,15 @@
 import Base
 import Client
+import Console
 import Dispatch
 import Glibc
 import Keyspace
 
 /// What `watch` asks for.
-struct WatchOrder: Equatable, Sendable {
-    var keys: KeyRange
+package struct WatchOrder: Equatable, Sendable {
+    package var keys: KeyRange
     /// The first revision whose changes are wanted; 0: those from now on.
-    var from: UInt64 = 0
+    package var from: UInt64 = 0
     var wantsPrevious = false
     var only: KeyChange.Kind?
     /// What the shell runs for each change, instead of a line for it.
@@ -40,7 +41,7 @@ struct WatchOrder: Equatable, Sendable {
 
 extension Runner {
     /// Until it is cancelled, or nobody reads what it prints.
-    func watch(_ order: WatchOrder) async throws(ClientError) -> Printed {
+    package func watch(_ order: WatchOrder) async throws(ClientError) -> Printed {
         var errors = ""
         if style != .json, order.keys.only == nil, order.keys.bounds.start.array.last == UInt8(ascii: "*") {
             writeErrors("watch takes a prefix, not a wildcard pattern: this * matches only a literal *\n")
@@ -108,7 +109,7 @@ extension Request {
 }
 
 /// Waits for a task that ends when it is cancelled: by Ctrl-C, or because nobody reads standard output any more.
-func blockingUntilInterrupted(_ body: @escaping @Sendable () async -> Printed) -> Printed {
+package func blockingUntilInterrupted(_ body: @escaping @Sendable () async -> Printed) -> Printed {
     // The body begins when the signals are handled: somebody may send one as soon as it has printed a line.
     let (waiting, begin) = AsyncStream<Void>.makeStream()
     let task = Task.detached {

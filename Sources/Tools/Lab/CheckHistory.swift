@@ -1,5 +1,7 @@
 import ArgumentParser
 import Base
+import CLI
+import Console
 import Glibc
 import Simulation
 

@@ -1,5 +1,7 @@
 import ArgumentParser
 import Base
+import CLI
+import Console
 import Simulation
 
 /// `swiftwater simulate …`
@@ -87,7 +89,7 @@ struct SimulateArguments: ParsableCommand {
         guard seed == nil else { throw UsageError("--seed and --seeds are mutually exclusive") }
         guard let range = Self.range(seeds, separator: ".."), range.count <= SimulateSettings.maxSeeds else {
             throw UsageError(
-                "--seeds takes a range of at most \(BenchReport.grouped(UInt64(SimulateSettings.maxSeeds))) seeds, like "
+                "--seeds takes a range of at most \(grouped(UInt64(SimulateSettings.maxSeeds))) seeds, like "
                     + "1..100, not '\(seeds)'"
             )
         }

@@ -1,4 +1,6 @@
 import Base
+import CLI
+import Console
 import Simulation
 
 /// How a run came to fail: the small run, and what led to it.
@@ -49,10 +51,10 @@ struct SimulateReport: Sendable {
     private var figures: [String] {
         let statistics = totals.statistics
         func count(_ number: Int, _ name: String) -> String {
-            "\(BenchReport.grouped(UInt64(number))) \(name)"
+            "\(grouped(UInt64(number))) \(name)"
         }
         let kinds = Fault.Kind.allCases.filter { statistics.count(of: $0) > 0 }.map {
-            "\($0.words) \(BenchReport.grouped(UInt64(statistics.count(of: $0))))"
+            "\($0.words) \(grouped(UInt64(statistics.count(of: $0))))"
         }
         var lines = [
             "virtual time  \(Durations.fixed(Double(statistics.virtualTime.nanoseconds) / 1e9, places: 1)) s",
@@ -96,7 +98,7 @@ struct SimulateReport: Sendable {
         var table = TextTable([("FAULT, AND WHOM IT MET", .left)] + standings.map { ($0.words.uppercased(), .right) })
         for kind in Fault.Kind.allCases {
             let counts = standings.map { totals.coverage.count(of: kind, meeting: $0) }
-            table.add([kind.words] + counts.map { $0 == 0 ? "." : BenchReport.grouped(UInt64($0)) })
+            table.add([kind.words] + counts.map { $0 == 0 ? "." : grouped(UInt64($0)) })
         }
         return table.lines
     }
@@ -123,7 +125,7 @@ struct SimulateReport: Sendable {
     private var speed: String {
         guard settings.isRange, seconds > 0 else { return "" }
         let statistics = totals.statistics
-        return "\(BenchReport.grouped(UInt64(totals.seeds))) seeds in \(Durations.fixed(seconds, places: 1)) s: "
+        return "\(grouped(UInt64(totals.seeds))) seeds in \(Durations.fixed(seconds, places: 1)) s: "
             + "\(Durations.fixed(Double(totals.seeds) / seconds, places: 2)) seeds/s, virtual time "
             + "\(Durations.fixed(Double(statistics.virtualTime.nanoseconds) / 1e9 / seconds, places: 0)) times as fast as real time\n"
     }

@@ -1,4 +1,5 @@
 import Base
+import Console
 import Dispatch
 import Keyspace
 import Simulation
@@ -104,7 +105,6 @@ final class SeedRace: Sendable {
     }
 
     private func progressLine(_ totals: SeedTotals, seconds: Double) -> String {
-        let grouped = BenchReport.grouped
         let rate = Durations.fixed(Double(totals.seeds) / seconds, places: 1)
         let hours = Durations.fixed(Double(totals.statistics.virtualTime.nanoseconds) / 3600e9, places: 1)
         return "\(grouped(UInt64(totals.seeds)))/\(grouped(UInt64(settings.seeds.count))) seeds  \(rate) seeds/s  "

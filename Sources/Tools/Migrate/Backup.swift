@@ -1,10 +1,12 @@
 import ArgumentParser
 import Base
+import CLI
 import Client
+import Console
 import EventLoop
 import Glibc
 import Keyspace
-import Server
+import MemberFiles
 import Synchronization
 import Wire
 
@@ -158,7 +160,7 @@ final class BackupTarget: Sendable {
                 }
                 let (keys, total) = (UInt64(state.decoder.keyCount), UInt64(state.decoder.contentHead?.keyCount ?? 0))
                 let size = ProgressBar.size(state.decoder.byteCount)
-                bar.show(keys, of: total, "\(BenchReport.grouped(keys)) of \(BenchReport.grouped(total)) keys, \(size)")
+                bar.show(keys, of: total, "\(grouped(keys)) of \(grouped(total)) keys, \(size)")
             }
             return true
         }
@@ -226,7 +228,7 @@ struct BackupSummary: Equatable {
     func lines(_ file: String?) -> [String] {
         let took = milliseconds.map { " in \(Durations.fixed(Double($0) / 1_000, places: 1)) s" } ?? ""
         return [
-            "\(file ?? "standard output"): \(BenchReport.grouped(UInt64(content.keyCount))) keys, "
+            "\(file ?? "standard output"): \(grouped(UInt64(content.keyCount))) keys, "
                 + "\(ProgressBar.size(bytes))\(took), checksum \(InspectReport.hexadecimal(checksum))",
             "cluster \(head.cluster) as of entry \(head.index), revision \(content.revision), "
                 + "\(content.sessionCount) sessions",

@@ -1,4 +1,5 @@
 import Base
+import Console
 import EtcdFiles
 import Glibc
 import Keyspace
@@ -71,7 +72,7 @@ final class BackupFile {
             do throws(BackupFault) { try decoder.feed(piece) } catch { throw damaged(error) }
             bar.show(
                 decoder.byteCount, of: size ?? 0,
-                "\(ProgressBar.size(decoder.byteCount)), \(BenchReport.grouped(UInt64(decoder.keyCount))) keys")
+                "\(ProgressBar.size(decoder.byteCount)), \(grouped(UInt64(decoder.keyCount))) keys")
         }
         do throws(BackupFault) {
             let content = try decoder.finishChecking()

@@ -1,9 +1,11 @@
 import ArgumentParser
 import Base
+import CLI
 import Client
+import Console
 import EtcdFiles
 import Keyspace
-import Server
+import MemberFiles
 
 /// `swiftwater import --file FILE` and `swiftwater import --from-etcd SOURCE --data-dir DIR`
 struct ImportArguments: ParsableCommand {

@@ -1,5 +1,8 @@
+import CLI
+import Console
 import Disk
 import EtcdFiles
+import MemberFiles
 import Node
 import ArgumentParser
 import Base
@@ -7,7 +10,6 @@ import Consensus
 import Keyspace
 import LogFormat
 import Replica
-import Server
 import Storage
 import Wire
 
@@ -91,7 +93,7 @@ extension InspectArguments: Tool {
         var keyspace = Keyspace()
         let source = try RestoreSource(etcd: BoltFile.at(path), into: &keyspace)
         guard format == .text else { return Printed(line: source.json.1.text) }
-        let summary = "\(path): \(BenchReport.grouped(UInt64(source.keyCount))) keys at revision \(source.revision), from etcd"
+        let summary = "\(path): \(grouped(UInt64(source.keyCount))) keys at revision \(source.revision), from etcd"
         return Printed(lines: [summary, ""] + (source.remarks.isEmpty ? ["everything checks out"] : source.remarks))
     }
 

@@ -1,5 +1,7 @@
 import Base
+import CLI
 import Consensus
+import Console
 import Keyspace
 import LogFormat
 import Storage
@@ -58,7 +60,7 @@ struct InspectReport {
             lines.append("\(directory): a member whose identity cannot be read")
         }
         if let bootstrap = inspection.bootstrap, !bootstrap.members.isEmpty {
-            lines.append("initial members: \(Self.text(bootstrap))")
+            lines.append("initial members: \(ConfigurationPrinter.text(bootstrap))")
         }
         if let state = inspection.hardState {
             let vote = state.votedFor.map { "voted for \(name(of: $0))" } ?? "no vote"
@@ -115,7 +117,7 @@ struct InspectReport {
         let configurations = snapshots.compactMap { snapshot -> String? in
             guard let configuration = snapshot.configuration, let head = snapshot.head else { return nil }
             return "\(snapshot.header.index) has the configuration of entry \(head.configurationIndex): "
-                + Self.text(configuration)
+                + ConfigurationPrinter.text(configuration)
         }
         return table.lines + configurations
     }
@@ -139,11 +141,6 @@ struct InspectReport {
 
     private var isStartable: Bool { inspection.starts && !(snapshots.last.map { $0.failure != nil } ?? false) }
 
-    static func text(_ configuration: Configuration) -> String {
-        configuration.members.sorted { $0.name < $1.name }
-            .map { "\($0.name)=\($0.address)\($0.isVoter ? "" : " (learner)")" }.joined(separator: ", ")
-    }
-
     static func hexadecimal(_ checksum: UInt32) -> String { String(Base.hexadecimal(UInt64(checksum)).suffix(8)) }
 }
 
@@ -153,7 +150,7 @@ extension InspectReport {
         if let identity = inspection.identity {
             members += [("name", identity.name), ("member_id", "\(identity.member)"), ("cluster_id", "\(identity.cluster)")]
         }
-        if let bootstrap = inspection.bootstrap { members.append(("first_configuration", Self.json(bootstrap))) }
+        if let bootstrap = inspection.bootstrap { members.append(("first_configuration", ConfigurationPrinter.json(bootstrap))) }
         if let state = inspection.hardState {
             members += [("term", state.term), ("voted_for", state.votedFor?.description)]
         }
@@ -186,16 +183,9 @@ extension InspectReport {
                 ("configuration_index", head.configurationIndex),
             ]
         }
-        if let configuration = snapshot.configuration { members.append(("configuration", json(configuration))) }
+        if let configuration = snapshot.configuration { members.append(("configuration", ConfigurationPrinter.json(configuration))) }
         members.append(("checksum", snapshot.checksum.map(hexadecimal)))
         return .of(members)
-    }
-
-    static func json(_ configuration: Configuration) -> JSONText {
-        .array(
-            configuration.members.map { member in
-                .of([("name", member.name), ("address", member.address), ("id", "\(member.id)"), ("voter", member.isVoter)])
-            })
     }
 
     private static func json(_ damage: Damage) -> JSONText {

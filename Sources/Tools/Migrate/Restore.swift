@@ -1,11 +1,14 @@
 import Archive
 import ArgumentParser
 import Base
+import CLI
 import Client
+import Console
 import EtcdFiles
 import Keyspace
+import MemberFiles
+import Platform
 import Replica
-import Server
 
 /// `swiftwater restore SOURCE --data-dir DIR`
 struct RestoreArguments: ParsableCommand {
@@ -129,7 +132,7 @@ struct RestoreSource {
     var isIntact = true
     var parentage: Parentage?
 
-    var headline: String { "\(BenchReport.grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
+    var headline: String { "\(grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
 
     /// Puts what a backup, a snapshot of etcd's or a stopped member's directory holds into `keyspace`.
     init(_ path: String, bufferedNear directory: String, into keyspace: inout Keyspace) throws(Failure) {

@@ -1,6 +1,8 @@
 import Archive
 import ArchiveStores
 import ArgumentParser
+import CLI
+import Console
 import Keyspace
 
 /// The store that an offline command reads.

@@ -1,10 +1,12 @@
+import Console
 import Disk
 import Base
 import Consensus
 import Keyspace
 import LogFormat
+import MemberFiles
+import Platform
 import Replica
-import Server
 import Wire
 
 /// The store of a member that does not run, as far as its directory can be read, and what may be missing in it.

@@ -1,4 +1,5 @@
-import Server
+import Console
+import MemberFiles
 
 extension StoreLocation {
     static func of(_ path: String) throws(Failure) -> StoreLocation {
@@ -19,5 +20,11 @@ extension StoreLocation {
                 code: .usage)
         }
         return file
+    }
+}
+
+extension Failure {
+    init(_ failure: StartFailure) {
+        self.init(failure.description, code: ExitCode(rawValue: failure.exitCode))
     }
 }

@@ -1,7 +1,10 @@
 import Base
 import EtcdFiles
 import Glibc
+import MemberFiles
+import Platform
 import Server
+import Startup
 import TLS
 
 /// `etcd --dry-run`: reports what a switch with these settings would refuse and need. It changes nothing, so etcd may be running.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import Glibc
+import Platform
 import Server
 
 /// The daemon under the name `etcd`: translates the settings, then starts as `swiftwaterd` does.

@@ -1,5 +1,6 @@
 import Base
 import Glibc
+import Platform
 import Server
 
 /// Turns etcd's settings and defaults into native settings.

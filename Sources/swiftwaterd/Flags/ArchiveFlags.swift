@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import MemberFiles
 import Server
 
 struct ArchiveFlags: ParsableArguments {

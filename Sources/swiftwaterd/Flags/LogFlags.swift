@@ -2,6 +2,7 @@ import ArgumentParser
 import Base
 import Glibc
 import Logging
+import MemberFiles
 import Server
 
 struct LogFlags: ParsableArguments {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Base
+import MemberFiles
 import Server
 
 extension MembershipOptions.Start: ExpressibleByArgument {}

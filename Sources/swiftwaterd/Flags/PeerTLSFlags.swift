@@ -1,4 +1,5 @@
 import ArgumentParser
+import MemberFiles
 import Server
 import TLS
 

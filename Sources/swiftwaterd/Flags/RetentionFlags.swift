@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import Keyspace
+import MemberFiles
 import Replica
 import Server
 

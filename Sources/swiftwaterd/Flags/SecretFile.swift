@@ -1,5 +1,6 @@
 import Base
 import Glibc
+import MemberFiles
 import Server
 
 /// Reads a file that holds one secret. A byte order mark and line ends after the secret are not part of it.

@@ -2,13 +2,13 @@ public import Base
 
 /// `http://HOST:PORT` or `unix://PATH`; `https` and `unixs` add TLS.
 public struct ListenURL: Sendable, Hashable, CustomStringConvertible {
-    enum Place: Hashable {
+    package enum Place: Hashable {
         case tcp(HostPort)
         case socket(path: String)
     }
 
     public let isSecure: Bool
-    var place: Place
+    package var place: Place
 
     public init?(_ text: String) {
         let scheme = text.prefix { $0 != ":" }.lowercased()

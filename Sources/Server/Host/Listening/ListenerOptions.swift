@@ -28,7 +28,7 @@ public struct ListenerOptions: Sendable {
 
     /// etcd lets any certificate without hosts pass, which includes kubeadm's client certificates. A peer's can lack them only if it
     /// is just for dialling.
-    var sourceRule: SourceRule? {
+    package var sourceRule: SourceRule? {
         guard checksPeerAddress else { return nil }
         return dialCredentials != nil || peerCredentials?.current.policy.allowedNames.isEmpty == false ? .thoseWithHosts : .all
     }
@@ -45,7 +45,7 @@ extension MemberOptions {
     }
 
     /// Where browsers reach a member that has a peer listener.
-    func dashboardAddress(at host: String) -> HostPort? {
+    package func dashboardAddress(at host: String) -> HostPort? {
         Self.reachable(listeners.clientHTTP.isEmpty ? listeners.clients : listeners.clientHTTP, at: host)
             .first { $0.socketPath == nil }?.address
     }

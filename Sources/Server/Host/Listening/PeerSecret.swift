@@ -15,7 +15,7 @@ public struct PeerSecret: Sendable {
     public init(_ secret: Bytes, policy: TLSPolicy) { (seed, self.policy) = (Sealing.hmac("peer authority", key: secret), policy) }
 
     /// Writes only for a new secret or new hosts, so that a member with a full disk still starts.
-    func load(in dataDirectory: String, for hosts: [String]) throws(TLSFailure) -> CredentialStore {
+    package func load(in dataDirectory: String, for hosts: [String]) throws(TLSFailure) -> CredentialStore {
         let hosts = Set(hosts).sorted()
         let name = hexadecimal(Sealing.hmac(Bytes(utf8: hosts.joined(separator: ",")), key: seed).sha1Prefix)
         let directory = "\(dataDirectory)/fixtures/peer-\(name)"

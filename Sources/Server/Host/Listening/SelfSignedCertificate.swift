@@ -12,7 +12,7 @@ public struct SelfSignedCertificate: Sendable {
     public init(with files: CredentialFiles, policy: TLSPolicy, days: Int) { (self.files, self.policy, self.days) = (files, policy, days) }
 
     /// Makes a new certificate unless `fixtures/NAME` holds one that has not expired.
-    func load(_ name: String, in dataDirectory: String, for urls: [ListenURL]) throws(TLSFailure) -> CredentialStore {
+    package func load(_ name: String, in dataDirectory: String, for urls: [ListenURL]) throws(TLSFailure) -> CredentialStore {
         let directory = "\(dataDirectory)/fixtures/\(name)"
         let (certificate, key) = ("\(directory)/cert.pem", "\(directory)/key.pem")
         var files = files

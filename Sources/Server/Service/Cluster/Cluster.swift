@@ -5,6 +5,7 @@ import EventLoop
 import Keyspace
 import LogFormat
 import Node
+import Platform
 import Replica
 import TLS
 import Wire

@@ -13,7 +13,7 @@ extension Status {
 
 extension Metadata {
     /// Says that nothing was applied, and so that trying again is safe.
-    static let notApplied: Metadata = {
+    package static let notApplied: Metadata = {
         var metadata = Metadata()
         metadata.add(notAppliedName, "1")
         return metadata
@@ -30,18 +30,18 @@ extension Metadata {
 }
 
 extension ServerCall {
-    func fail(_ failure: Failure) {
+    package func fail(_ failure: Failure) {
         fail(Status(failure), trailers: failure.notApplied ? .notApplied : Metadata())
     }
 
-    func fail(_ failure: Wire.DecodeFailure) {
+    package func fail(_ failure: Wire.DecodeFailure) {
         fail(Status(.invalidArgument, failure.message), trailers: .notApplied)
     }
 }
 
 extension GRPCServer {
     /// A call with one request. One that cannot be read is refused.
-    func register(
+    package func register(
         reading path: String, maxMessageBytes: Int? = nil,
         _ handle: @escaping (ServerCall, RawSpan) throws(Wire.DecodeFailure) -> Void
     ) {

@@ -2,9 +2,10 @@ import Base
 import EventLoop
 import Glibc
 import Logging
+import MemberFiles
 
 /// Who did what, from where, with which outcome: one line of JSON for each, without values and without secrets (docs/operate/users.md).
-struct AuditTrail {
+package struct AuditTrail {
     /// Lines for reads and writes too.
     let hasData: Bool
     private let log: Logger
@@ -20,7 +21,7 @@ struct AuditTrail {
     private var pollers: Set<[Bytes]> = []
     private static let mostPollers = 1_000
 
-    init(_ options: MemberOptions, log: Logger) throws(StartFailure) {
+    package init(_ options: MemberOptions, log: Logger) throws(StartFailure) {
         (hasData, self.log) = (options.auditsData, log)
         guard let target = options.auditLog else {
             (changes, others) = (nil, nil)
@@ -37,7 +38,7 @@ struct AuditTrail {
     }
 
     /// `outcome`: the name of a status code of gRPC's.
-    mutating func record(_ visit: Visit, at member: String, outcome: String, now: Instant) {
+    package mutating func record(_ visit: Visit, at member: String, outcome: String, now: Instant) {
         let isRefused = outcome == "UNAUTHENTICATED" || outcome == "PERMISSION_DENIED"
         // Anybody can sign in vain, as often as they like.
         let isChange = visit.isAdmitted && visit.clearance.isAlwaysAudited && visit.clearance != .signIn

@@ -40,7 +40,7 @@ public enum Clearance: UInt8, Sendable {
 
     var isAlwaysAudited: Bool { self == .signIn || self == .administer || self == .backup || self == .polledLog || self == .root }
 
-    var policy: MethodPolicy { MethodPolicy(self == .peer ? .member : self == .probe ? .stranger : .client, label: rawValue) }
+    package var policy: MethodPolicy { MethodPolicy(self == .peer ? .member : self == .probe ? .stranger : .client, label: rawValue) }
 }
 
 extension Clearance {
@@ -53,7 +53,7 @@ extension Clearance {
         self = rule.key
     }
 
-    static func policy(of method: String) -> MethodPolicy {
+    package static func policy(of method: String) -> MethodPolicy {
         var policy = Clearance(method: method).policy
         // For `--join`, and for changes that a follower passes on: see `MemberCalls`.
         policy.isAlsoForPeers = [Wire.Path.clusterAddServer, Wire.Path.clusterRemoveServer].contains(method)

@@ -5,7 +5,9 @@ import GRPC
 import Keyspace
 import LogFormat
 import Logging
+import MemberFiles
 import Node
+import Platform
 import Replica
 import TLS
 import Wire
@@ -80,13 +82,5 @@ public final class Backups {
             streams.append(stream)
             call.whenEnded { [self] in streams.removeAll { $0 === stream } }
         }
-    }
-}
-
-extension AuthTable {
-    /// For whoever saves these users in etcd's format.
-    public var etcdLockoutWarning: String? {
-        guard isOn, let hash = self[user: User.root]?.passwordHash, !hash.isEmpty, Password.bcryptCost(of: hash) == nil else { return nil }
-        return "etcd cannot verify root's password in this snapshot: to restore into etcd, set passwords again under --password-hash bcrypt"
     }
 }

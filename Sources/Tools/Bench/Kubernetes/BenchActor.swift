@@ -1,4 +1,5 @@
 import Base
+import Console
 import EventLoop
 
 /// Runs the Kubernetes workload on the thread of its connections, so that no request changes threads.

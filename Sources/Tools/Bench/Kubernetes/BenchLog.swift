@@ -1,4 +1,5 @@
 import Base
+import Console
 import EventLoop
 
 /// Collects the measurements and findings of a run, and shows its progress on standard error.

@@ -1,6 +1,6 @@
 import Base
 import EventLoop
-import Server
+import GRPC
 
 /// Kubernetes events: each is created once, shares a lease with its neighbours, and expires with that lease.
 @BenchActor

@@ -1,7 +1,6 @@
 import Base
 import EventLoop
 import GRPC
-import Server
 
 /// Compacts as kube-apiserver does: at each interval, up to the revision of the interval before. Compaction affects the whole store, so
 /// by default it runs only while nobody else has data there.

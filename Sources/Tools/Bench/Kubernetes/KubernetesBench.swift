@@ -1,8 +1,9 @@
 import Base
+import CLI
+import Console
 import EventLoop
 import GRPC
 import Glibc
-import Server
 
 /// `swiftwater bench --workload kubernetes`: preload, load, verify, clean up.
 @BenchActor
@@ -174,5 +175,5 @@ final class KubernetesBench {
 
 extension Int {
     /// 1,234,567
-    var grouped: String { BenchReport.grouped(UInt64(self)) }
+    var grouped: String { Console.grouped(UInt64(self)) }
 }

@@ -1,4 +1,6 @@
 import Base
+import CLI
+import Console
 
 /// The result of the Kubernetes workload, as text or JSON.
 @BenchActor
@@ -92,7 +94,7 @@ struct KubernetesReport {
             ("failed attempts", Int(log.statistics.failed)),
         ]
         return counts.filter { $0.1 > 0 }.map { "\($0): \($1.grouped)" }
-            + log.statistics.sortedErrors.map { "  \(BenchReport.grouped($1))  \($0)" }
+            + log.statistics.sortedErrors.map { "  \(grouped($1))  \($0)" }
     }
 
     private var verdict: [String] {

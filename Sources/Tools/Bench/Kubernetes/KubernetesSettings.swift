@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 
 /// The options of `bench --workload kubernetes`.
 struct KubernetesSettings: Sendable {

@@ -1,6 +1,7 @@
 import Base
+import Console
 import EventLoop
-import Server
+import GRPC
 
 /// The operations of kube-apiserver on one resource. Each checks its response against the model.
 @BenchActor

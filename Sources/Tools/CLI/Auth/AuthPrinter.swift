@@ -1,4 +1,5 @@
 import Base
+import Console
 import Keyspace
 import Wire
 
@@ -53,5 +54,5 @@ struct AuthPrinter {
 
 extension Permission.Kind {
     /// As it is typed.
-    var name: String { "\(self)".lowercased() }
+    package var name: String { "\(self)".lowercased() }
 }

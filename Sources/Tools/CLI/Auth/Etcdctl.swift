@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import GRPC
 
 /// etcdctl's environment variables. They often name a production cluster, so its endpoints are used only on request, and its

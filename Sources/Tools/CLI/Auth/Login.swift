@@ -1,3 +1,4 @@
+import Console
 import GRPC
 import ArgumentParser
 import Base
@@ -67,7 +68,7 @@ struct WhoAmIArguments: Tool {
 
 extension Program {
     /// What names the user, where no certificate does.
-    func token(_ connection: Grammar.Connection) throws(UsageError) -> String? {
+    package func token(_ connection: Grammar.Connection) throws(UsageError) -> String? {
         if let token = connection.token ?? environment("SWIFTWATER_TOKEN") {
             guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN is not a valid token") }
             return token.isEmpty ? nil : token
@@ -96,7 +97,7 @@ extension Program {
 
 extension Grammar.Connection {
     /// The user of `--user`. Asks for the password if none was given.
-    func login() throws(UsageError) -> EtcdLogin? {
+    package func login() throws(UsageError) -> EtcdLogin? {
         guard let user else { return nil }
         if let password { return EtcdLogin(user: user, password: password) }
         let parts = user.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
@@ -105,7 +106,7 @@ extension Grammar.Connection {
 }
 
 /// From the terminal, unseen; else one line of standard input.
-func readPassword(of name: String, isNew: Bool = false) throws(UsageError) -> String {
+package func readPassword(of name: String, isNew: Bool = false) throws(UsageError) -> String {
     func ask(_ prompt: String) -> [UInt8]? { getpass(prompt).map { Array(UnsafeRawBufferPointer(start: $0, count: strlen($0))) } }
     let isTerminal = isatty(STDIN_FILENO) == 1
     let typed = isTerminal ? ask("\(isNew ? "New password" : "Password") for \(name): ") : try TextReader.standardInput.nextLine()

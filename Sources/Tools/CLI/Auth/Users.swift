@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import Client
+import Console
 import Keyspace
 import Wire
 
@@ -155,7 +156,8 @@ struct RoleArguments: Tool {
 
 extension Program {
     /// Does something with a client of its own. An error is printed like everything else.
-    func ask(_ connection: Grammar.Connection, _ work: @escaping @Sendable (Client) async throws(ClientError) -> Printed) throws(UsageError)
+    package func ask(_ connection: Grammar.Connection, _ work: @escaping @Sendable (Client) async throws(ClientError) -> Printed)
+        throws(UsageError)
         -> Printed
     {
         let client = try client(connection)

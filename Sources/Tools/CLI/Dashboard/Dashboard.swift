@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import Client
+import Console
 import EventLoop
 import Glibc
 import Wire

@@ -1,7 +1,7 @@
 /// Finds the word that somebody probably meant.
-enum Nearest {
+package enum Nearest {
     /// The one candidate of which `word` is a likely typo. Nil if several are equally near.
-    static func to(_ word: String, among candidates: [String]) -> String? {
+    package static func to(_ word: String, among candidates: [String]) -> String? {
         func letters(_ text: String) -> [Unicode.Scalar] { Array(text.lowercased().unicodeScalars.drop { $0 == "-" }) }
         let typed = letters(word)
         let limit = typed.count < 8 ? 1 : min(3, typed.count / 3)

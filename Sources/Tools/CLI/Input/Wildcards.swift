@@ -1,4 +1,5 @@
 import Base
+import Console
 import Glibc
 
 /// Explains an empty result to a user who expected a pattern to match. `*` is a valid byte in a key, so the request itself is literal.

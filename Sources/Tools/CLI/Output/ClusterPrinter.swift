@@ -1,3 +1,4 @@
+import Console
 import TLS
 import Base
 import Client
@@ -6,15 +7,15 @@ import Keyspace
 import Wire
 
 /// Turns what members say of themselves into what is printed.
-struct ClusterPrinter: Sendable {
-    let style: Style
+package struct ClusterPrinter: Sendable {
+    package let style: Style
 
     init(_ style: Style) { self.style = style }
 
     // MARK: status
 
     /// A row for each member: what it says of itself, or why it says nothing.
-    func status(_ reports: [MemberReport]) -> Printed {
+    package func status(_ reports: [MemberReport]) -> Printed {
         let code = reports.contains(where: \.hasAnswered) ? ExitCode.done : .noAnswer
         // Older members report neither their feature level nor their quota.
         let hasLevels = reports.contains { $0.status?.featureLevel ?? 0 > 0 }
@@ -129,7 +130,7 @@ struct ClusterPrinter: Sendable {
         .of([("name", loss.name), ("through_index", loss.through.rawValue), ("restored", loss.isRestored)])
     }
 
-    static func role(_ status: Wire.Status) -> String {
+    package static func role(_ status: Wire.Status) -> String {
         if status.isRemoved { return "removed" }
         return switch status.role {
         case .unspecified: "unknown"
@@ -144,7 +145,7 @@ struct ClusterPrinter: Sendable {
     // MARK: history
 
     /// How much of the past is kept.
-    func history(_ status: Wire.Status) -> Printed {
+    package func history(_ status: Wire.Status) -> Printed {
         let history = status.history
         guard style != .json else {
             return Printed(
@@ -162,7 +163,7 @@ struct ClusterPrinter: Sendable {
 
     // MARK: members
 
-    func members(_ members: [Configuration.Member], unstarted: [Configuration.Reservation] = [], leader: String) -> Printed {
+    package func members(_ members: [Configuration.Member], unstarted: [Configuration.Reservation] = [], leader: String) -> Printed {
         let members = members.sorted { $0.name < $1.name }
         guard style != .json else {
             let list = members.map { member in

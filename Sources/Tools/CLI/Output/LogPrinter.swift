@@ -1,11 +1,12 @@
 import Base
 import Consensus
+import Console
 import Keyspace
 import Wire
 
 /// Prints a member's log, a batch of entries at a time: a log can be longer than memory.
-struct LogPrinter: Sendable {
-    let style: Style
+package struct LogPrinter: Sendable {
+    package let style: Style
     /// How much of a command is shown in text, in characters; JSON has all of it.
     static let commandLength = 60
     private var hasHeading = false
@@ -14,7 +15,7 @@ struct LogPrinter: Sendable {
     init(_ style: Style) { self.style = style }
 
     /// The lines of the next entries. In JSON each is an object on a line of its own.
-    mutating func lines(_ records: [Wire.LogRecord]) -> [String] {
+    package mutating func lines(_ records: [Wire.LogRecord]) -> [String] {
         count += records.count
         if style == .json { return records.map { JSONText.of(Self.json($0)).text } }
         var lines: [String] = []
@@ -26,14 +27,14 @@ struct LogPrinter: Sendable {
     }
 
     /// What stands below the last entry.
-    func ending(node: String) -> [String] {
+    package func ending(node: String) -> [String] {
         guard style != .json else { return [] }
         let of = node.isEmpty ? "" : " of \(node)'s log"
         return ["(\(count) \(count == 1 ? "entry" : "entries")\(of))"]
     }
 
     /// `more` stands between an entry's kind and its command.
-    static func row(_ record: Wire.LogRecord, _ more: [String]) -> String {
+    package static func row(_ record: Wire.LogRecord, _ more: [String]) -> String {
         let entry = [
             TextTable.padded("\(record.index)", to: 8, .right), TextTable.padded("\(record.term)", to: 6, .right),
             TextTable.padded(kind(record.kind), to: 13, .left),
@@ -65,7 +66,7 @@ struct LogPrinter: Sendable {
     }
 
     /// An entry's kind, and the beginning of what it says.
-    static func summary(_ record: Wire.LogRecord) -> String {
+    package static func summary(_ record: Wire.LogRecord) -> String {
         let said = brief(description(record))
         return said.isEmpty ? kind(record.kind) : "\(kind(record.kind)): \(said)"
     }
@@ -75,7 +76,7 @@ struct LogPrinter: Sendable {
         case (.single(let operation)?, _): typed(operation)
         case (.transaction(let transaction)?, _): typed(transaction)
         case (nil, let configuration?):
-            InspectReport.text(configuration)
+            ConfigurationPrinter.text(configuration)
         case (nil, nil) where record.leases != nil: record.leases.map(typed) ?? ""
         case (nil, nil): record.kind == .command ? "(\(record.size) bytes in an unknown format)" : ""
         }
@@ -156,7 +157,7 @@ struct LogPrinter: Sendable {
 }
 
 extension LogPrinter {
-    static func json(_ record: Wire.LogRecord) -> [(String, any JSONValue)] {
+    package static func json(_ record: Wire.LogRecord) -> [(String, any JSONValue)] {
         var members: [(String, any JSONValue)] = [
             ("index", record.index), ("term", record.term), ("kind", kind(record.kind)), ("time_ms", record.timeMs),
             ("committed", record.isCommitted), ("size", record.size),
@@ -168,7 +169,7 @@ extension LogPrinter {
         case nil: break
         }
         if let leases = record.leases { members.append(("leases", typed(leases))) }
-        if let configuration = record.configuration { members.append(("members", InspectReport.json(configuration))) }
+        if let configuration = record.configuration { members.append(("members", ConfigurationPrinter.json(configuration))) }
         if let request = record.requestID {
             members += [("session_id", request.sessionID), ("sequence", request.sequence)]
         }

@@ -1,4 +1,5 @@
 import Base
+import Console
 import Wire
 
 /// How a half-typed line could go on.
@@ -120,7 +121,8 @@ struct Completion: Equatable, Sendable {
     private static func side(_ before: ArraySlice<Bytes>, _ word: Bytes, _ lookUp: (Lookup) -> [Bytes]) -> [Bytes] {
         let text = word.utf8String ?? ""
         let comma = text.lastIndex(of: ",").map { text.index(after: $0) } ?? text.startIndex
-        let named = (before.map { $0.utf8String ?? "" } + [String(text[..<comma])]).flatMap { $0.split(separator: ",").map(String.init) }
+        let lists: [String] = before.map { $0.utf8String ?? "" } + [String(text[..<comma])]
+        let named: [String] = lists.flatMap { $0.split(separator: ",") }.map { String($0) }
         return lookUp(.members).compactMap(\.utf8String).filter { !named.contains($0) }.map { Bytes(utf8: text[..<comma] + $0) }
     }
 

@@ -1,19 +1,6 @@
 import CEdit
+import Console
 import Glibc
-
-/// Where a prompt's lines come from.
-protocol LineSource: AnyObject {
-    func next(isContinuation: Bool) -> LineInput
-}
-
-enum LineInput: Equatable, Sendable {
-    case line([UInt8])
-    case unreadable(UsageError)
-    /// Ctrl-C: the line is given up.
-    case interrupted
-    /// Ctrl-D, or the end of the file.
-    case end
-}
 
 /// A line editor on the terminal: libedit, with our history and completion.
 ///

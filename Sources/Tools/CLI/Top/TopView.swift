@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import Wire
 
 /// Which part of the load `top` shows, and how.
@@ -82,7 +83,7 @@ struct TopView: Sendable {
 }
 
 extension LoadCounts.Column {
-    var heading: String { ["requests", "in", "out", "keys", "failed", "watch", "leases", "time"][rawValue] }
+    package var heading: String { ["requests", "in", "out", "keys", "failed", "watch", "leases", "time"][rawValue] }
 }
 
 extension LoadReport.Dimension {

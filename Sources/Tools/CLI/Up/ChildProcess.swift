@@ -1,4 +1,5 @@
 import Base
+import Console
 import Dispatch
 import Glibc
 import Synchronization
@@ -6,12 +7,12 @@ import Synchronization
 /// A program that we started.
 ///
 /// It is in a process group of its own: a Ctrl-C in the terminal reaches us alone, and we pass it on in our way.
-final class ChildProcess: Sendable {
-    enum Ending: Equatable, Sendable, CustomStringConvertible {
+package final class ChildProcess: Sendable {
+    package enum Ending: Equatable, Sendable, CustomStringConvertible {
         case exited(Int32)
         case killed(signal: Int32)
 
-        var description: String {
+        package var description: String {
             switch self {
             case .exited(let code): "exited with \(code)"
             case .killed(let signal): "was killed by signal \(signal) (\(String(cString: strsignal(signal))))"
@@ -19,13 +20,13 @@ final class ChildProcess: Sendable {
         }
     }
 
-    let id: pid_t
+    package let id: pid_t
     private let hasEnded = Mutex(false)
 
     /// Starts `program`; what it prints is appended to the file `log`. `onEnd` is called once, on a thread of its
     /// own, when it has ended and is gone from the process table. It inherits no SWIFTWATER_ variable: a member would take the
     /// client's certificate for its own.
-    init(
+    package init(
         program: String, arguments: [String], log: String, onEnd: @escaping @Sendable (Ending) -> Void
     ) throws(Failure) {
         id = try Self.spawn(([program] + arguments).map(Bytes.init(utf8:)), inherits: { !$0.hasPrefix("SWIFTWATER_") }) { actions in
@@ -37,19 +38,19 @@ final class ChildProcess: Sendable {
     }
 
     /// Has the shell run a command, which reads `input` and writes where we do. `environment`: `NAME=value` each, beside ours.
-    init(shell command: Bytes, environment: [Bytes], input: Int32, onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
+    package init(shell command: Bytes, environment: [Bytes], input: Int32, onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
         id = try Self.spawn(["/bin/sh", "-c", command], environment) { posix_spawn_file_actions_adddup2(&$0, input, 0) }
         DispatchQueue(label: "sh").async { onEnd(self.wait()) }
     }
 
     /// Runs a program in our place: with our terminal, and whatever Ctrl-C sends to both of us.
-    init(inForeground words: [Bytes], environment: [Bytes], onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
+    package init(inForeground words: [Bytes], environment: [Bytes], onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
         id = try Self.spawn(words, environment, ownGroup: false) { _ in }
         DispatchQueue(label: "command").async { onEnd(self.wait()) }
     }
 
     /// Starts a program that outlives this one, without input or output. Returns its process id.
-    static func detach(_ words: [String], environment: [String]) throws(Failure) -> pid_t {
+    package static func detach(_ words: [String], environment: [String]) throws(Failure) -> pid_t {
         try spawn(words.map(Bytes.init(utf8:)), environment.map(Bytes.init(utf8:))) { actions in
             for descriptor: Int32 in 0...2 { posix_spawn_file_actions_addopen(&actions, descriptor, "/dev/null", O_RDWR, 0) }
         }
@@ -70,7 +71,7 @@ final class ChildProcess: Sendable {
     }
 
     /// Sends a signal, unless the child has ended: its number may be another process's by then.
-    func signal(_ number: Int32) {
+    package func signal(_ number: Int32) {
         hasEnded.withLock { ended in
             if !ended { kill(id, number) }
         }
@@ -83,7 +84,7 @@ final class ChildProcess: Sendable {
         while waitid(P_PID, id_t(id), &info, WSTOPPED | WEXITED | WNOWAIT) < 0, errno == EINTR {}
     }
 
-    var isRunning: Bool { hasEnded.withLock { !$0 } }
+    package var isRunning: Bool { hasEnded.withLock { !$0 } }
 
     private static func spawn(
         _ words: [Bytes], _ environment: [Bytes] = [], ownGroup: Bool = true, inherits: (String) -> Bool = { _ in true },

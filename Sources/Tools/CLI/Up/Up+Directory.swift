@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import Glibc
 import TLS
 
@@ -24,7 +25,7 @@ struct DirectoryLock {
 }
 
 /// Makes a directory and those it lies in.
-func makeDirectory(_ path: String) throws(Failure) {
+package func makeDirectory(_ path: String) throws(Failure) {
     var made = path.hasPrefix("/") ? "/" : ""
     for part in path.split(separator: "/") {
         made += part
@@ -49,7 +50,7 @@ func readSmallFile(_ path: String) throws(Failure) -> [UInt8]? {
 }
 
 /// Writes a small file as a whole: a reader sees the old or the new one.
-func writeSmallFile(_ path: String, _ text: String, mode: mode_t = 0o644) throws(Failure) {
+package func writeSmallFile(_ path: String, _ text: String, mode: mode_t = 0o644) throws(Failure) {
     let draft = path + ".new"
     let descriptor = open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode)
     guard descriptor >= 0 else { throw Failure(cannot: "write", draft) }
@@ -61,7 +62,7 @@ func writeSmallFile(_ path: String, _ text: String, mode: mode_t = 0o644) throws
 }
 
 /// Gives a socket an IPv4 address; 0, or the error's number.
-func bindSocket(_ descriptor: Int32, to address: Endpoint) -> Int32 {
+package func bindSocket(_ descriptor: Int32, to address: Endpoint) -> Int32 {
     var target = sockaddr_in()
     target.sin_family = sa_family_t(AF_INET)
     target.sin_port = address.port.bigEndian
@@ -84,7 +85,7 @@ extension Up {
     }
 
     /// Checks that the members can be started here. True when the cluster is a new one.
-    func prepare() throws(Failure) -> Bool {
+    package func prepare() throws(Failure) -> Bool {
         guard access(server, X_OK) == 0 else {
             throw Failure("\(server) is missing: it is built together with this program")
         }
@@ -122,7 +123,7 @@ extension Up {
     }
 
     /// For what `up` itself asks the members: by a member's certificate, which needs no user.
-    func credentials() throws(Failure) -> CredentialStore? {
+    package func credentials() throws(Failure) -> CredentialStore? {
         guard plan.usesTLS else { return nil }
         let (certificates, name) = (plan.certificates, plan.members[0].name)
         let files = CredentialFiles(
@@ -153,12 +154,12 @@ extension Up {
     }
 
     /// Writes a file that the cluster can do without for now.
-    func note(_ text: String, in path: String) {
+    package func note(_ text: String, in path: String) {
         do { try writeSmallFile(path, text) } catch { print("swiftwater up: \(error)") }
     }
 
     /// The file that a process runs; nil when there is no such process.
-    static func program(of id: pid_t) -> String? {
+    package static func program(of id: pid_t) -> String? {
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
         let count = readlink("/proc/\(id)/exe", &buffer, buffer.count - 1)
         guard count > 0 else { return nil }
@@ -187,7 +188,7 @@ extension Up {
     }
 
     /// The end of a log: its last 16 KiB are looked at.
-    static func lastLines(of path: String) -> [String] {
+    package static func lastLines(of path: String) -> [String] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return [] }
         defer { close(descriptor) }

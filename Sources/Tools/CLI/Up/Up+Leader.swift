@@ -1,3 +1,4 @@
+import Console
 import GRPC
 import Base
 import Client

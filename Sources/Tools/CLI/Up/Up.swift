@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import EventLoop
 import Glibc
 import TLS
@@ -7,13 +8,13 @@ import TLS
 /// `swiftwater up`: a cluster of real processes on this machine, for as long as it runs.
 ///
 /// It restarts nobody: a member that ends is reported with its last words, and the others show what they make of it.
-struct Up: Sendable {
-    let plan: UpPlan
+package struct Up: Sendable {
+    package let plan: UpPlan
     /// The path of `swiftwaterd`.
-    let server: String
+    package let server: String
     /// Sent once there is a leader.
-    var request: Request?
-    var style = Style.plain
+    package var request: Request?
+    package var style = Style.plain
     let print: @Sendable (String) -> Void
 
     /// How long a new cluster may take to elect its first leader.
@@ -21,9 +22,9 @@ struct Up: Sendable {
     /// How long members may take to stop when asked, before they are killed.
     static let grace = Interval.seconds(5)
     /// How much of a log is shown when its member ends.
-    static let lastLines = 8
+    package static let lastLines = 8
 
-    enum Event: Sendable {
+    package enum Event: Sendable {
         case signal(Int32)
         case ended(String, ChildProcess.Ending)
         case leader(String, term: UInt64)
@@ -37,7 +38,7 @@ struct Up: Sendable {
     }
 
     /// Runs until Ctrl-C, or until no member is left.
-    func run() async -> ExitCode {
+    package func run() async -> ExitCode {
         do {
             let lock = try DirectoryLock(plan.directory)
             defer { lock.release() }
@@ -72,7 +73,7 @@ struct Up: Sendable {
         return await obey(events, feed, &members, isNew: isNew)
     }
 
-    func start(
+    package func start(
         _ member: UpPlan.Member, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members
     ) throws(Failure) -> ChildProcess {
         // The page of a member that is stopped goes on with the others: they know it from the start.
@@ -89,17 +90,17 @@ struct Up: Sendable {
 
     private var count: String { plan.members.count == 1 ? "1 member" : "\(plan.members.count) members" }
 
-    struct Members {
-        var running: [String: ChildProcess] = [:]
+    package struct Members {
+        package var running: [String: ChildProcess] = [:]
         var hasLeader = false
         var isStopping = false
-        var code = ExitCode.done
+        package var code = ExitCode.done
         /// What ends on somebody's order, and who waits for it.
         var ordered: [String: [(UpOrder.Verb, Answer)]] = [:]
         /// What was stopped on an order, and can be restarted on one.
         var stopped: Set<String> = []
         /// Opens the laboratory of the page; nil when there is none.
-        var token: String?
+        package var token: String?
     }
 
     private func obey(

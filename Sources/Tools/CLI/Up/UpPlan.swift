@@ -1,19 +1,20 @@
 import Base
 import Client
+import Console
 
 /// The members that `up` starts, and where they keep their things.
-struct UpPlan: Equatable, Sendable {
-    struct Member: Equatable, Sendable {
-        var name: String
-        var address: Endpoint
+package struct UpPlan: Equatable, Sendable {
+    package struct Member: Equatable, Sendable {
+        package var name: String
+        package var address: Endpoint
         /// Where it serves the dashboard; nil in a cluster that was made without.
         var http: Endpoint?
     }
 
-    var directory: String
-    var members: [Member]
+    package var directory: String
+    package var members: [Member]
     /// Whether the members take faults on purpose.
-    var enablesFaults = false
+    package var enablesFaults = false
     var usesTLS = false
     /// Each member's `--memory`; nil: it finds its own.
     var memberMemory: UInt64?
@@ -30,7 +31,7 @@ struct UpPlan: Equatable, Sendable {
 
     /// A new cluster, or the one that `stored` describes (the text of its `cluster` file). Nodes and port are nil
     /// when the user said nothing of them.
-    init(
+    package init(
         directory: String, nodes: Int?, basePort: UInt16?, httpBasePort: UInt16? = nil, stored: String?
     ) throws(UsageError) {
         self.directory = directory
@@ -105,7 +106,7 @@ struct UpPlan: Equatable, Sendable {
     }
 
     func dataDirectory(_ member: Member) -> String { "\(directory)/\(member.name)" }
-    func log(_ member: Member) -> String { "\(directory)/\(member.name).log" }
+    package func log(_ member: Member) -> String { "\(directory)/\(member.name).log" }
     func processFile(_ member: Member) -> String { "\(directory)/\(member.name).pid" }
 
     var certificates: CertificateDirectory { CertificateDirectory(path: directory + "/certs") }
@@ -113,7 +114,7 @@ struct UpPlan: Equatable, Sendable {
     static let clientName = "admin"
 
     /// What `swiftwaterd` is started with.
-    func arguments(_ member: Member) -> [String] {
+    package func arguments(_ member: Member) -> [String] {
         let memory = memberMemory.map { ["--memory", "\($0)"] } ?? []
         let words =
             [
@@ -129,7 +130,7 @@ struct UpPlan: Equatable, Sendable {
     }
 
     /// What a shell has to be told to reach this cluster; nil when `swiftwater` looks there by itself.
-    var export: String? {
+    package var export: String? {
         var settings: [String] = []
         if members[0].address != Program.defaultEndpoint {
             settings.append("\(Program.environmentVariable)=" + members.map(\.address.description).joined(separator: ","))

@@ -1,3 +1,5 @@
+import Console
+
 extension LabReport {
     /// The report as one page that needs nothing else: no script, no font, nothing from anywhere.
     var html: String {

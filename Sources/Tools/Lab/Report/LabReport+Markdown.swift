@@ -1,4 +1,5 @@
 import Base
+import Console
 
 extension LabReport {
     /// The report for people who read text.

@@ -1,3 +1,5 @@
+import Console
+
 /// A timeline as a drawing: a row for each member, coloured by term and full where it led; a row for each writer below; what was
 /// done to the cluster as numbered lines. It takes its colours from the page's style.
 struct LabDrawing {

@@ -1,3 +1,5 @@
+import Console
+
 /// What `swiftwater lab report` saw: measured, with plain answers made from what was measured. Rendered as Markdown, as a page
 /// and as JSON; nothing in here knows how it came about.
 struct LabReport: Equatable, Sendable {

@@ -1,6 +1,8 @@
 import ArgumentParser
 import Base
+import CLI
 import Client
+import Console
 import EventLoop
 import Glibc
 
@@ -76,9 +78,13 @@ extension LabReportArguments: Tool {
 extension LabReport {
     /// What stands on the terminal.
     func summary(_ directory: String) -> [String] {
-        experiments.flatMap { experiment in
-            ["\(experiment.number) · \(experiment.title)"] + experiment.answer.map { "   " + $0 } + [""]
-        } + [
+        var lines: [String] = []
+        for experiment in experiments {
+            lines.append("\(experiment.number) · \(experiment.title)")
+            lines += experiment.answer.map { "   \($0)" }
+            lines.append("")
+        }
+        return lines + [
             verdict, "",
             "Full report: \(directory)/report.html (with timelines) and \(directory)/report.md; it took \(LabWords.span(seconds)).",
         ]

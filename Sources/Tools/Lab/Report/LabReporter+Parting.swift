@@ -1,6 +1,8 @@
 import Base
+import CLI
 import Client
 import Consensus
+import Console
 import EventLoop
 import Keyspace
 import Wire

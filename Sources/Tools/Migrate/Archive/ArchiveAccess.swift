@@ -2,8 +2,10 @@ import Archive
 import ArchiveStores
 import ArgumentParser
 import Base
+import CLI
+import Console
 import Keyspace
-import Server
+import Platform
 
 /// The options of every command that reads an archive.
 struct ArchiveAccess: ParsableArguments {

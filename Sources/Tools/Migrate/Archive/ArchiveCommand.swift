@@ -1,6 +1,8 @@
 import Archive
 import ArgumentParser
 import Base
+import CLI
+import Console
 
 /// `swiftwater archive status|verify URL`
 struct ArchiveArguments: ParsableCommand {
@@ -82,7 +84,7 @@ extension ArchiveArguments: Tool {
 
     private func lines(_ finding: Finding) -> [String] {
         let catalog = finding.catalog
-        func counted(_ count: Int, _ noun: String) -> String { "\(BenchReport.grouped(UInt64(count))) \(noun)\(count == 1 ? "" : "s")" }
+        func counted(_ count: Int, _ noun: String) -> String { "\(grouped(UInt64(count))) \(noun)\(count == 1 ? "" : "s")" }
         var lines = [
             "timeline \(catalog.timeline): \(counted(catalog.bases.count, "base")), \(counted(catalog.segments.count, "log object")), "
                 + "\(ProgressBar.size(UInt64(catalog.bytes))), \(catalog.timeline.keyID == nil ? "not encrypted" : "encrypted")"

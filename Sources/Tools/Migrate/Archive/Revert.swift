@@ -1,7 +1,9 @@
 import Archive
 import ArgumentParser
 import Base
+import CLI
 import Client
+import Console
 import Glibc
 import Keyspace
 import Wire

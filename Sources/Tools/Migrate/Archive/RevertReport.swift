@@ -1,5 +1,6 @@
 import Archive
 import Base
+import Console
 
 /// What a revert prints.
 struct RevertReport {
@@ -62,7 +63,7 @@ struct RevertReport {
         let shown = keys.prefix(isComplete ? .max : Self.shownKeys)
         return ["\(countedKeys(keys.count)) \(heading):"] + shown.map { "  \(sign) \(Quoting.word($0))" }
             + (shown.count < keys.count
-                ? ["  and \(BenchReport.grouped(UInt64(keys.count - shown.count))) more (--dry-run lists all)"] : [])
+                ? ["  and \(grouped(UInt64(keys.count - shown.count))) more (--dry-run lists all)"] : [])
     }
 
     private func json(_ outcome: RevertWriter.Outcome) -> JSONText {

@@ -1,4 +1,5 @@
 import Base
+import Console
 import Keyspace
 
 /// The keys that a revert covers.

@@ -1,6 +1,8 @@
 import Archive
 import Base
+import CLI
 import Client
+import Console
 import Keyspace
 import Synchronization
 import Wire
@@ -132,15 +134,5 @@ struct RevertSource {
 
     private func revision(atMs ms: UInt64) throws(Failure) -> UInt64? {
         try client.waiting { () async throws(ClientError) in try await client.revision(atMs: ms) }
-    }
-}
-
-extension Client {
-    /// Blocks until the requests of `body` are answered.
-    nonisolated func waiting<T: Sendable>(_ body: @escaping @Sendable () async throws(ClientError) -> T) throws(Failure) -> T {
-        let result: Result<T, ClientError> = blocking {
-            do throws(ClientError) { return .success(try await body()) } catch { return .failure(error) }
-        }
-        do { return try result.get() } catch { throw Failure("\(error)", code: error.kind == .noAnswer ? .noAnswer : .clusterError) }
     }
 }

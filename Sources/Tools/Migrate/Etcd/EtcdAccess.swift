@@ -1,6 +1,8 @@
 import ArgumentParser
 import Base
+import CLI
 import Client
+import Console
 import TLS
 
 /// The certificates and the user for an etcd.

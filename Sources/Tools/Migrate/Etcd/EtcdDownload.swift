@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import Disk
 import EtcdFiles
 import Glibc

@@ -1,5 +1,6 @@
+import Console
 import EtcdFiles
-import Server
+import Platform
 
 extension EtcdFile {
     /// Loads the store with a progress bar.
@@ -18,7 +19,7 @@ extension ProgressBar {
     func show(_ progress: EtcdFile.Progress) {
         show(
             progress.bytes, of: progress.total,
-            progress.revision.map { "revision \(BenchReport.grouped($0))" } ?? "checking \(Self.size(progress.bytes))")
+            progress.revision.map { "revision \(grouped($0))" } ?? "checking \(Self.size(progress.bytes))")
     }
 }
 

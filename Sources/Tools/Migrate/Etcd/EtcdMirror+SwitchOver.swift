@@ -1,10 +1,12 @@
 import Base
+import CLI
 import Client
+import Console
 import EventLoop
 import GRPC
 import Glibc
 import Keyspace
-import Server
+import Platform
 import Wire
 
 // The beginning and the end of following.
@@ -158,7 +160,7 @@ extension Runner {
             if let etcd {
                 try await LeaseRelease(etcd: etcd, store: client).run()
             } else {
-                try await Tools.ask("the store") { () throws(ClientError) in try await client.releaseAllLeases() }
+                try await Migrate.ask("the store") { () throws(ClientError) in try await client.releaseAllLeases() }
             }
             return Printed(line: style == .json ? "{}" : "no lease is held: each expires unless it is renewed here")
         } catch {

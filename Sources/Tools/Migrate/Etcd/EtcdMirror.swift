@@ -1,5 +1,7 @@
 import Base
+import CLI
 import Client
+import Console
 import EventLoop
 import GRPC
 import Keyspace
@@ -70,7 +72,7 @@ actor EtcdMirror {
             if position != last {
                 last = position
                 let behind = max(newest, position) - position
-                let text = behind == 0 ? "up to date" : "\(BenchReport.grouped(behind)) behind"
+                let text = behind == 0 ? "up to date" : "\(grouped(behind)) behind"
                 guard runner.write(printed("revision \(position), \(text)", [("behind", behind)]).output) else { return }
             }
             try? await Task.sleep(nanoseconds: Self.reportPause.nanoseconds)

@@ -1,5 +1,7 @@
 import Base
+import CLI
 import Client
+import Console
 import EventLoop
 import GRPC
 import Keyspace

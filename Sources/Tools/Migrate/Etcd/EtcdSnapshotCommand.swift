@@ -1,9 +1,12 @@
 import Archive
 import ArgumentParser
 import Base
+import CLI
+import Console
 import EtcdFiles
 import Keyspace
-import Server
+import MemberFiles
+import Platform
 
 /// `swiftwater etcd-snapshot SOURCE FILE`
 struct EtcdSnapshotArguments: ParsableCommand {

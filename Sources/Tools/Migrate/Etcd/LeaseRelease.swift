@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import EventLoop
 import GRPC
 import Keyspace
@@ -74,7 +75,7 @@ extension Client {
                     do throws(ClientError) { return .success(try await self.etcdLease(id)) } catch { return .failure(error) }
                 }
             }
-            for call in calls { found.append(try await Tools.ask("etcd") { () throws(ClientError) in try await call.value.get() }) }
+            for call in calls { found.append(try await Migrate.ask("etcd") { () throws(ClientError) in try await call.value.get() }) }
         }
         return found
     }

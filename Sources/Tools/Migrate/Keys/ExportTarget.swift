@@ -1,3 +1,4 @@
+import Console
 import Glibc
 
 /// The destination of an export. A regular file is written under a temporary name and renamed when complete.

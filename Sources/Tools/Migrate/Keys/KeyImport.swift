@@ -1,6 +1,7 @@
 import ArgumentParser
 import Base
 import Client
+import Console
 import GRPC
 import Glibc
 import Keyspace
@@ -153,6 +154,3 @@ struct KeyImport {
         return Failure(failure.message, hint: lines.joined(separator: "\n"), code: failure.code).printed
     }
 }
-
-/// "1 key", "2,500 keys".
-func countedKeys(_ count: Int) -> String { count == 1 ? "1 key" : "\(BenchReport.grouped(UInt64(count))) keys" }

@@ -1,4 +1,5 @@
 import Base
+import Console
 import Keyspace
 
 /// Where kube-apiserver keeps its objects: at `ROOT/RESOURCE/[NAMESPACE/]NAME`. Services and custom resources have one more level.

@@ -1,4 +1,5 @@
 import Base
+import Console
 import Keyspace
 
 /// The rules for reverting Kubernetes' objects (docs/operate/archive.md).

@@ -1,8 +1,8 @@
 import Base
 import Client
+import Console
 import EventLoop
 import GRPC
-import Server
 import TLS
 
 /// Spreads requests over all members that respond, and repeats each until it has a definite outcome. Every request of the workload is

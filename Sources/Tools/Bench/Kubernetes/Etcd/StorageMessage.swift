@@ -1,4 +1,5 @@
 import Base
+import Console
 
 /// A message from etcd's API. Unlike the codecs of `Wire`, these copy no values and share no code with the server under test.
 protocol StorageMessage: Sendable {

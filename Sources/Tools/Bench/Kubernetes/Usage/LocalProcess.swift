@@ -1,5 +1,6 @@
 import Base
 import Client
+import Console
 import FoundationEssentials
 import Glibc
 
@@ -48,11 +49,15 @@ struct LocalProcess {
             return "\(words.map { hex($0) }.joined()):\(hex(endpoint.port))"
         }
         // The kernel lists listening sockets first, so the rest of a long table is skipped.
-        let listening: Substring = "0A"
-        return ["/proc/net/tcp", "/proc/net/tcp6"].flatMap { path in
-            text(path).utf8.split(separator: 10).dropFirst().lazy.map { Substring($0).split(separator: " ") }
-                .prefix { $0.count > 9 && $0[3] == listening }.filter { addresses.contains($0[1]) }.map { "socket:[\($0[9])]" }
+        var sockets: [String] = []
+        for path in ["/proc/net/tcp", "/proc/net/tcp6"] {
+            for line in text(path).utf8.split(separator: 10).dropFirst() {
+                let fields: [Substring] = Substring(line).split(separator: " ")
+                guard fields.count > 9, fields[3] == "0A" else { break }
+                if addresses.contains(fields[1]) { sockets.append("socket:[\(fields[9])]") }
+            }
         }
+        return sockets
     }
 
     private static func rows(_ path: String) -> [[Substring]] {

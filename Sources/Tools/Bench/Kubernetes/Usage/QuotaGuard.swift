@@ -1,4 +1,5 @@
 import Base
+import Console
 import EventLoop
 
 /// Ends a run that does not compact before it fills an etcd, whose NOSPACE alarm would block every client's writes. Swiftwater drops old

@@ -1,0 +1,118 @@
+import Base
+import Disk
+import EtcdFiles
+import LogFormat
+import Logging
+import Node
+import Storage
+
+/// A member's data directory, locked, with the place of its files in it. Blocking.
+package struct DataDirectory: Sendable {
+    package let survey: DirectorySurvey
+    private let root: RealDirectory
+    package private(set) var layout: DirectoryLayout
+    package private(set) var files: RealDirectory
+    /// etcd's files have yet to be converted.
+    package let needsConversion: Bool
+    /// etcd, or its operator's scripts, may be pointed at this directory.
+    private let isEtcds: Bool
+    /// Where a removed member's data was moved just now.
+    package let setAside: DiskPath?
+
+    package var path: String { survey.path(of: layout).description }
+    package var record: ConversionRecord { survey.record(of: layout) }
+    /// The previous start had `--force-new-cluster`.
+    package var forcedMarker: MarkerFile { MarkerFile("forced-new-cluster", in: path) }
+    /// The guard would keep the previous release out too, so it waits until the upgrade is finalized.
+    package var awaitsGuard: Bool { layout == .flat && isEtcds && !survey.guardRecord.exists }
+
+    /// The folders that a copy of the directory spends time in, while it has a listing of the member's files.
+    package var copiedFolders: [String] {
+        let others = [survey.etcdGuard.member, survey.etcdGuard.retired].flatMap { [$0 / "snap", $0 / "wal"] }
+        return [path] + (layout == .flat ? others.map(\.description) : [])
+    }
+
+    /// Locks etcd out, and completes what a crash has interrupted.
+    package init(_ path: String, convertsEtcdData: Bool) throws {
+        (survey, root) = (DirectorySurvey(path), try RealDirectory(path: path))
+        guard try survey.etcd.lock() else {
+            throw StartFailure.identity("etcd is running on \(path): \(survey.etcd.databasePath) is locked. Stop it first")
+        }
+        setAside = try RemovedData(in: survey.root).setAsideIfMarked(root)
+        try Self.undoInterruptedRestore(survey, root)
+        let contents = try survey.contents(mayConvert: convertsEtcdData)
+        needsConversion = contents.verdict == .convert
+        layout = if case .open(let found) = contents.verdict { found } else { convertsEtcdData ? .nested : .flat }
+        files = layout == .flat ? root : try RealDirectory(path: survey.path(of: .nested).description)
+        isEtcds = convertsEtcdData || contents.etcd == .converted
+        if contents.flat != .member {
+            try survey.guardRecord.remove()
+            if layout == .nested && contents.flat != .absent || survey.record(of: .flat).isCommitted {
+                try survey.record(of: .flat).discard(root)
+            }
+        }
+        if contents.hasGuard { try installGuard() }
+    }
+
+    package func removedFolders() throws -> [DiskPath] { try root.foreignNames().filter(RemovedData.isFolder).map { survey.root / $0 } }
+
+    /// Keeps etcd out from now on. In the nested layout, this commits a conversion.
+    package func installGuard() throws {
+        try survey.etcdGuard.install()
+        if layout == .nested { return try record.commit() }
+        if !survey.guardRecord.exists { try survey.guardRecord.write() }
+        if try survey.guardRecord.lines() != survey.guardIDs { try survey.guardRecord.write(survey.guardIDs) }
+    }
+
+    /// Guards a flat directory, unless other data has been put there since the start.
+    package func finalize(log: Logger) throws {
+        _ = try survey.contents()
+        try installGuard()
+        log.notice("etcd can no longer start on \(path). Back up or reset the whole directory: this member's data is not in 'member'")
+    }
+
+    /// `claims` are what this member tells its peers from now on.
+    package func commitConversion(claims: [String]) throws {
+        try record.finishDraft(claims: claims, of: layout == .flat ? survey.etcd : nil)
+        if layout == .flat { try record.commit() } else { try installGuard() }
+    }
+
+    /// Moves a member without data to the layout that the previous release reads. `identity` is nil before a conversion.
+    package mutating func flatten(as identity: Identity?) throws {
+        guard layout == .nested, !survey.etcdGuard.path.isFolder else { return }
+        let old = self
+        (layout, files) = (.flat, root)
+        if old.forcedMarker.exists { try forcedMarker.write() }
+        if let identity { _ = try Storage.make(identity, in: files, salt: .random(in: 1 ... .max)) }
+        try old.record.discard(old.files)
+        try old.forcedMarker.remove()
+        try survey.path(of: .nested).remove()
+        try survey.etcdGuard.member.remove()
+    }
+}
+
+// A restore from the archive replaces the files of a blank member. While its marker exists, those files are incomplete.
+extension DataDirectory {
+    private static func restoreMarker(in folder: String) -> MarkerFile { MarkerFile("restoring-archive", in: folder) }
+
+    package func beginRestore(of name: String) throws {
+        try Self.restoreMarker(in: path).write([name])
+        try record.discard(files)
+    }
+
+    package func finishRestore() throws {
+        if layout == .nested { try installGuard() }
+        try Self.restoreMarker(in: path).remove()
+    }
+
+    private static func undoInterruptedRestore(_ survey: DirectorySurvey, _ root: RealDirectory) throws {
+        for layout in [DirectoryLayout.flat, .nested] {
+            let folder = survey.path(of: layout).description
+            guard restoreMarker(in: folder).exists, let name = try restoreMarker(in: folder).lines().first else { continue }
+            let files = layout == .flat ? root : try RealDirectory(path: folder)
+            try survey.record(of: layout).discard(files)
+            _ = try Storage.make(Identity(member: MemberID(.random(in: 1 ... .max)), name: name), in: files, salt: .random(in: 1 ... .max))
+            try restoreMarker(in: folder).remove()
+        }
+    }
+}

@@ -1,0 +1,46 @@
+import Base
+import EventLoop
+import GRPC
+import MemberFiles
+import Server
+import TLS
+
+/// Finds out whether a peer is a real etcd, by the route with which etcd's members check each other's health.
+enum EtcdProbe {
+    private static let patience = Interval.seconds(1)
+    private static let maxResponseBytes = 4096
+
+    static func ask(_ endpoint: String, by member: MemberOptions, on loop: Loop, then: @escaping (_ isEtcd: Bool) -> Void) {
+        let route = member.route(toPeerAt: endpoint)
+        func connected(_ result: Result<TCPConnection, NetworkError>) {
+            guard case .success(let tcp) = result else { return then(false) }
+            var response: [UInt8] = []
+            let deadline = EventLoop.Timer(loop) { tcp.close() }
+            deadline.start(after: patience)
+            tcp.onRead = { span in span.withUnsafeBytes { response += $0.prefix(maxResponseBytes - response.count) } }
+            tcp.onClose = { _ in
+                deadline.close()
+                let lines = response.split(separator: UInt8(ascii: "\n"))
+                then(response.starts(with: "HTTP/1.1 200".utf8) && lines.contains { $0.starts(with: #"{"OK":true"#.utf8) })
+            }
+            if let credentials = route.options.credentials {
+                tcp.use(TLSFilter.client(credentials(), to: route.target.host, as: route.options.server, after: nil, on: loop))
+            }
+            tcp.resumeReading()
+            tcp.write(gathering: ["GET /raft/probing HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"])
+        }
+        if let path = route.options.socketPath { return connected(TCPConnection.connect(toSocketAt: path, on: loop)) }
+        TCPConnection.connect(to: route.target.host, port: route.target.port, on: loop, timeout: patience) { connected($0) }
+    }
+}
+
+extension StartFailure {
+    static func peerIsEtcd(_ endpoint: String) -> StartFailure {
+        .identity(
+            """
+            the peer at \(endpoint) is a running etcd, and Swiftwater cannot share a cluster with etcd. Stop all members before you \
+            switch any of them, or move the data without downtime with 'swiftwater mirror' (docs/operate/migration.md). etcd can \
+            still start on this directory
+            """)
+    }
+}

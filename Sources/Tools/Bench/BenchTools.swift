@@ -1,0 +1,3 @@
+import CLI
+
+package let benchTools: [String: any Tool.Type] = ["bench": BenchArguments.self]

@@ -1,0 +1,57 @@
+import Glibc
+
+/// An input that can be read twice, in chunks of UTF-8. Standard input or a pipe is first copied to an unlinked temporary file.
+package final class ImportFile {
+    package let name: String
+    package private(set) var size: UInt64 = 0
+    private var descriptor: Int32
+    private var reader: TextReader?
+
+    package var position: UInt64 { reader?.bytesRead ?? 0 }
+
+    /// `-` is standard input.
+    package init(_ path: String) throws(Failure) {
+        name = path == "-" ? "standard input" : path
+        descriptor = path == "-" ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC)
+        var status = stat()
+        guard descriptor >= 0, fstat(descriptor, &status) == 0 else { throw Failure("open", on: name) }
+        if path == "-" {
+            try spool(TextReader.standardInput)
+        } else if status.st_mode & S_IFMT == S_IFREG {
+            size = UInt64(status.st_size)
+        } else {
+            try spool(TextReader(descriptor, named: name))
+        }
+    }
+
+    deinit { close(descriptor) }
+
+    private func spool(_ source: TextReader) throws(Failure) {
+        let directory = getenv("TMPDIR").flatMap { $0.pointee == 0 ? nil : String(cString: $0) } ?? "/var/tmp"
+        let label = "temporary file in \(directory) ($TMPDIR)"
+        var template = Array("\(directory)/swiftwater-import-XXXXXX".utf8CString)
+        var copy = mkstemp(&template)
+        guard copy >= 0 else { throw Failure("create", on: label) }
+        defer { close(copy) }
+        unlink(template)
+        let bar = ProgressBar()
+        reader = source
+        while case let chunk = try nextChunk(), !chunk.isEmpty {
+            size += UInt64(chunk.count)
+            guard write(chunk, to: copy) else { throw Failure("write", on: label) }
+            bar.show(0, of: 0, "read \(ProgressBar.size(size))")
+        }
+        swap(&descriptor, &copy)
+    }
+
+    /// Starts a pass.
+    func rewind() throws(Failure) {
+        guard lseek(descriptor, 0, SEEK_SET) == 0 else { throw Failure("seek", on: name) }
+        reader = TextReader(descriptor, named: name)
+    }
+
+    /// Empty at the end.
+    func nextChunk() throws(Failure) -> [UInt8] {
+        do { return try reader?.nextChunk() ?? [] } catch { throw Failure(error.message, code: .damaged) }
+    }
+}
