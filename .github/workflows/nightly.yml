@@ -4,6 +4,7 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -13,7 +14,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        options: [--all, --sanitize thread, --sanitize address]
+        # The stages of `scripts/test --all`.
+        stage: [basic, extended, slow, long-run, upgrade, debug, thread, address, timing]
     uses: ./.github/workflows/test.yml
     with:
-      options: ${{ matrix.options }}
+      stage: ${{ matrix.stage }}

@@ -9,9 +9,7 @@ permissions:
 
 jobs:
   test:
-    uses: ./.github/workflows/test.yml
-    with:
-      options: --all
+    uses: ./.github/workflows/nightly.yml
 
   package:
     runs-on: ubuntu-24.04

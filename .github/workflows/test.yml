@@ -6,8 +6,8 @@ on:
   pull_request:
   workflow_call:
     inputs:
-      options:
-        description: Options for scripts/test
+      stage:
+        description: A stage of scripts/test to run instead of .ci/run
         type: string
         default: ""
 
@@ -17,7 +17,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.options && 300 || 90 }}
+    timeout-minutes: ${{ inputs.stage && 300 || 90 }}
     container:
       image: swift:6.3-bookworm
       # Some suites mount file systems and create network namespaces. ThreadSanitizer turns off address randomization.
@@ -35,13 +35,15 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: xargs scripts/test <<<"$OPTIONS"
-        shell: bash
+      - run: .ci/run
+        if: ${{ !inputs.stage }}
+      - run: scripts/test --stage "$STAGE"
+        if: inputs.stage
         env:
-          OPTIONS: ${{ inputs.options }}
+          STAGE: ${{ inputs.stage }}
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
-          name: logs ${{ inputs.options }}
+          name: logs ${{ inputs.stage }}
           path: .build/test-logs
           include-hidden-files: true

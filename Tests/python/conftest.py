@@ -3,12 +3,21 @@
 import os
 import sys
 
+import latency
 import pytest
 import stubs
 import suites
 from rig import Rig
 
 sys.path[:0] = [*suites.FOLDERS, str(stubs.directory())]
+# Each httpx request would spend 80 ms on parsing a bundle of authorities. A directory is read only on demand.
+os.environ.pop("SSL_CERT_FILE", None)
+os.environ.setdefault("SSL_CERT_DIR", "/etc/ssl/certs")
+
+
+def pytest_generate_tests(metafunc):
+    if isinstance(counts := suites.describe(metafunc.definition.path).io_threads, tuple) and "SWIFTWATER_IO_THREADS" not in os.environ:
+        metafunc.parametrize("suite", counts, indirect=True, scope="module", ids="{} threads".format)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -18,8 +27,17 @@ def suite(request):
     if reason := described.skip_reason():
         pytest.skip(reason)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("SWIFTWATER_IO_THREADS", os.environ.get("SWIFTWATER_IO_THREADS", str(described.io_threads)))
+        patch.setenv("SWIFTWATER_IO_THREADS", os.environ.get("SWIFTWATER_IO_THREADS", str(getattr(request, "param", described.io_threads))))
         yield
+
+
+@pytest.fixture(autouse=True)
+def waits_are_judged(request):
+    """The timing stage runs only the tests that are marked `latency`, so a limit in any other test would never be checked."""
+    before = sum(map(len, latency.WAITS.values()))
+    yield
+    has_waited = sum(map(len, latency.WAITS.values())) > before
+    assert not has_waited or request.node.get_closest_marker("latency"), "this test records a wait: mark it with pytest.mark.latency"
 
 
 @pytest.fixture
@@ -42,7 +60,7 @@ def cluster(request):
 
 
 @pytest.fixture(scope="module")
-def module_cluster(request):
+def module_cluster(request, suite):
     with start_cluster(request.node) as cluster:
         yield cluster
 

@@ -20,6 +20,7 @@ pytestmark = pytest.mark.suite(seconds=70)
 GOLDEN = ROOT / "Tests/ArchiveTests/Golden"
 
 
+@pytest.mark.main_path
 def test_a_revision_and_a_time_are_restored_across_leaders(archiving):
     cluster, _ = archiving.cluster(members=3)
     points = []

@@ -10,7 +10,7 @@ from archive_rig import FAST, Keys, Restored, now
 from expect import eventually
 from rig import free_address
 
-pytestmark = pytest.mark.suite(seconds=40)
+pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 
 
 def metric(cluster, name):

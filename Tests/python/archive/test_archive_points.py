@@ -8,6 +8,8 @@ from archive_rig import FAST, now
 from expect import eventually
 from rig import ROOT
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 
 @pytest.mark.parametrize(("old", "new"), [(None, "b"), ("a", "b")])
 def test_a_restore_with_an_outdated_key_is_refused(archiving, old, new):

@@ -56,6 +56,7 @@ def test_a_server_that_hangs_stops_no_write_and_loses_none(s3, archiving):
         assert cluster.stop() == [0]
 
 
+@pytest.mark.main_path
 def test_credentials_come_from_a_profile_and_wrong_ones_are_named(s3, archiving, monkeypatch):
     url = "s3://bucket/profile"
     archiving.cluster(url=url)[0].stop()

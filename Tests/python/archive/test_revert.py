@@ -11,6 +11,8 @@ import pytest
 from archive_rig import FAST, now, rpc
 from expect import eventually
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 
 def revert(cluster, *words):
     command = [cluster.binaries / "swiftwater", "--endpoints", cluster.endpoints[0], "revert", *words]
@@ -25,6 +27,7 @@ def wait_for_question(process):
         said += character
 
 
+@pytest.mark.main_path
 def test_a_prefix_comes_back_as_writes_that_watchers_see(archiving):
     cluster, keys = archiving.cluster()
     for key in (b"a/gone", b"a/changed", b"a/same", b"a/\xff\x1b[2J", b"b"):

@@ -32,6 +32,7 @@ def registry():
         yield registry
 
 
+@pytest.mark.main_path
 def test_only_the_namespace_returns_claims_and_owners_first(registry):
     for path in ["namespaces/shop2", "pods/shop2/a", "a.io/shop/other/x", "clusterroles/shop", "events/shop/e", "health"]:
         registry.put(path, path)

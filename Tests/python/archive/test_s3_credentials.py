@@ -13,6 +13,8 @@ from archive_rig import FAST
 from expect import eventually
 from rig import free_ports
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 ROLE = "arn:aws:iam::123456789012:role/a+b"
 WEB, CONTAINER = "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI"
 both_kinds = pytest.mark.parametrize("service", [WEB, CONTAINER], indirect=True)

@@ -23,6 +23,7 @@ import time
 import grpc
 from fleet import Connected, Fleet, until
 from swiftwater.v1 import cluster_pb2, kv_pb2
+from verdict import verdict
 
 LIMITS = {"kill": (60, 400), "freeze": (800, 2500), "cut": (800, 2500)}
 
@@ -116,6 +117,11 @@ def settled_leader(members):
     return until(find, "the members agree on a leader")
 
 
+def longest_gap(start, times, end):
+    """In milliseconds. The time before the first write counts, and so does the time after the last."""
+    return max(after - before for before, after in itertools.pairwise([start, *sorted(t for t in times if start < t < end), end])) * 1000
+
+
 def gap_after(began, writers, fault):
     """Waits until writes go on, and gives the longest time without one, in milliseconds."""
     deadline = time.monotonic() + 60
@@ -123,7 +129,7 @@ def gap_after(began, writers, fault):
         time.sleep(0.5 if fault == "kill" else 1.5)
         times = sorted(moment for writer in writers for moment in list(writer.acknowledged.values()) if moment > began - 0.2)
         if times and times[-1] > began + (0.4 if fault == "kill" else 1.2):
-            return max(after - before for before, after in itertools.pairwise(times)) * 1000
+            return longest_gap(began - 0.2, times, times[-1])
     sys.exit("nothing was written for a minute")
 
 
@@ -180,7 +186,7 @@ def main():
             wires.close()
     print(f"{chosen.fault}: median {statistics.median(gaps):.0f} ms, worst {max(gaps):.0f} ms, "
           f"{count:,} writes acknowledged, {lost} of them gone")
-    return 1 if lost or statistics.median(gaps) > median or max(gaps) > worst else 0
+    return verdict(("lost writes", lost, 0), ("median gap, ms", statistics.median(gaps), median), ("worst gap, ms", max(gaps), worst))
 
 
 if __name__ == "__main__":

@@ -4,20 +4,23 @@
 
 Three members on loopback; writers, each at a follower, write without a pause. The leader is ended with SIGTERM and started again,
 so many times. The gap is the longest time without an acknowledged write around each end. Ends with 1 when the median gap is
-above `--most` milliseconds, or a write that was acknowledged is gone.
+above `--most` milliseconds, a write that was acknowledged is gone, or a member does not exit with 0 within five seconds.
 """
 
 import argparse
-import itertools
 import statistics
 import sys
 import threading
 import time
 
 import grpc
-from failover import settled_leader
+from failover import longest_gap, settled_leader
 from fleet import Fleet
 from swiftwater.v1 import kv_pb2
+from verdict import verdict
+
+# docs/start/install.md promises this.
+STOP_SECONDS = 5
 
 
 class Writer(threading.Thread):
@@ -50,7 +53,7 @@ def main():
     parser.add_argument("--writers", type=int, default=8)
     parser.add_argument("--most", type=float, default=50)
     options = parser.parse_args()
-    gaps = []
+    gaps, stops, codes = [], [], []
     with Fleet(failover=True, binaries=options.binaries) as cluster:
         members = cluster.start().members
         writers = [Writer(number, members) for number in range(options.writers)]
@@ -61,12 +64,12 @@ def main():
             time.sleep(1)
             leader = cluster.leader()
             began = time.monotonic()
-            code = leader.stop()
+            codes.append(leader.stop())
+            stops.append(time.monotonic() - began)
             time.sleep(1.5)
-            times = sorted(moment for writer in writers for moment in list(writer.acknowledged) if moment > began - 0.2)
-            gap = max(after - before for before, after in itertools.pairwise(times)) * 1000
-            gaps.append(gap)
-            print(f"{turn + 1:3}: {leader.name} ended with {code}, {gap:.0f} ms without a write", flush=True)
+            end = time.monotonic()
+            gaps.append(longest_gap(began - 0.2, [moment for writer in writers for moment in list(writer.acknowledged)], end))
+            print(f"{turn + 1:3}: {leader.name} ended with {codes[-1]} in {stops[-1]:.2f} s, {gaps[-1]:.0f} ms without a write", flush=True)
             leader.start()
         for writer in writers:
             writer.done = True
@@ -78,7 +81,8 @@ def main():
             lost += int(members[0].kv.Get(kv_pb2.GetRequest(key=b"handover-%d" % writer.number), timeout=60).value.data) < writer.last
         count = sum(len(writer.acknowledged) for writer in writers)
     print(f"median {statistics.median(gaps):.0f} ms, worst {max(gaps):.0f} ms, {count:,} writes acknowledged, {lost} keys went back")
-    sys.exit(1 if lost or statistics.median(gaps) > options.most else 0)
+    sys.exit(verdict(("keys that went back", lost, 0), ("median gap, ms", statistics.median(gaps), options.most),
+                     ("longest stop, s", max(stops), STOP_SECONDS), ("unclean exits", sum(map(bool, codes)), 0)))
 
 
 if __name__ == "__main__":

@@ -12,17 +12,20 @@ import sys
 import latency
 import members
 import pytest
-from rig import ROOT
+import suites
+from verdict import verdict
 
 
 def main(binaries, *arguments):
     os.environ["SWIFTWATER_BIN_DIR"] = binaries
     latency.extra_seconds, members.ELECTION_TIMEOUT = 1.5, "500ms"
-    status = pytest.main(["-q", "-m", "latency", *arguments, *(str(ROOT / "Tests/python" / name) for name in ("overload", "faults"))])
+    files = [str(suite.path) for suite in suites.discover().values() if "\n@pytest.mark.latency" in suite.path.read_text()]
+    status = pytest.main(["-q", "-m", "latency", *arguments, *files])
     print("\n| Wait | Count | Median (ms) | Longest (ms) | Limit (ms) |\n|---|---|---|---|---|")
     for (what, limit), waits in latency.WAITS.items():
         print(f"| {what} | {len(waits)} | {statistics.median(waits) * 1000:.1f} | {max(waits) * 1000:.0f} | {limit * 1000:.0f} |")
-    return int(status != 0 or any(max(waits) > limit for (_, limit), waits in latency.WAITS.items()))
+    longest = [(f"{what}, s", max(waits), limit) for (what, limit), waits in latency.WAITS.items()]
+    return verdict(("pytest's exit status", int(status), 0), *longest)
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import pytest
 PREFIX = "bench/own/"
 PODS = f"{PREFIX}registry/pods/"
 
-pytestmark = pytest.mark.cluster(members=1)
+pytestmark = [pytest.mark.suite(io_threads=2), pytest.mark.cluster(members=1)]
 
 
 def run(cluster, *words, meanwhile=lambda: None):

@@ -11,7 +11,7 @@ import pytest
 from expect import equal, true
 from rig import PATIENCE, free_address, free_ports
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 
 def words(own, *rest, endpoints=None):

@@ -27,6 +27,7 @@ def ask(rig, inside):
     return ask
 
 
+@pytest.mark.main_path
 def test_the_client_works_after_n1_is_killed_as_the_leader(rig, inside, ask):
     up = Up(rig, faults=False, port=7401)
     up.prefix = inside

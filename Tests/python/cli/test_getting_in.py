@@ -6,7 +6,7 @@ from members import Cluster
 from rig import free_address
 from tls import SecureCluster
 
-pytestmark = pytest.mark.suite(seconds=15)
+pytestmark = pytest.mark.suite(seconds=15, io_threads=2)
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from expect import equal, eventually, true
 from rig import Process, Rig
 from up import is_running
 
-pytestmark = pytest.mark.suite(slow=True, seconds=90)
+pytestmark = pytest.mark.suite(slow=True, seconds=90, io_threads=2)
 
 
 def members_of(directory):

@@ -16,6 +16,8 @@ from expect import equal
 from manual_pages import blocks, page
 from rig import PATIENCE, ROOT
 
+pytestmark = pytest.mark.suite(basic=True)
+
 PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/clients", "use/export"]
 PYTHON_OUTPUT = {
     "start/tutorial": "b'green'\n",

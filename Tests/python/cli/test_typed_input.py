@@ -12,7 +12,7 @@ import termios
 import httpx
 import pytest
 
-pytestmark = [pytest.mark.suite(quick=True), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(quick=True, io_threads=2), pytest.mark.cluster(members=1)]
 ENCODINGS = ["utf-8", "utf-16-le", "utf-16-be"]
 
 

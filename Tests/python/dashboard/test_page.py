@@ -6,10 +6,11 @@ from expect import equal, true
 from http_member import leader_of
 from rig import free_address
 
-pytestmark = pytest.mark.suite(seconds=40)
+pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 NASTY = ["\"quoted\" 'twice'", "<img src=x onerror=alert(1)>", "</script><b>", "a\\b", "\u2028\u202e", "🦦", "{{x}}", "__proto__"]
 
 
+@pytest.mark.main_path
 def test_it_shows_the_leader(page, members):
     page.view("cluster")
     name = f"n{leader_of(members) + 1}"
@@ -28,6 +29,7 @@ def test_leadership_is_handed_over_by_a_button(page, members):
     page.until(lambda: "becomes leader in term" in page.text("#happened"), "what happened is told")
 
 
+@pytest.mark.main_path
 def test_keys_are_browsed_and_changed(page, members):
     page.view("keys")
     for place, nasty in enumerate(NASTY):

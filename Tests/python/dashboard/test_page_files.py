@@ -4,7 +4,7 @@ import httpx
 import pytest
 from rig import ROOT
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 PAGE = ROOT / "Sources/API/Dashboard/page"
 TYPES = {".css": "text/css", ".html": "text/html", ".js": "text/javascript", ".json": "application/json", ".svg": "image/svg+xml"}
 

@@ -1,9 +1,12 @@
 """The dashboard's Keys view: what a key was, its lease, and the keys of then."""
 
+import pytest
 import re
 
 from dashboard_page import choose, wait_until_shown
 from expect import equal, true
+
+pytestmark = pytest.mark.suite(io_threads=2)
 
 MARKUP = "<img src=x onerror=alert(1)>"
 

@@ -13,7 +13,7 @@ from installer_pki import authority
 from playwright.sync_api import expect
 from tls import SecureCluster
 
-pytestmark = pytest.mark.suite(seconds=45)
+pytestmark = pytest.mark.suite(seconds=45, io_threads=2)
 expect.set_options(timeout=60_000)
 WRITE = {"key": "k", "value": {"data": "v"}}
 

@@ -1,7 +1,10 @@
 """The dashboard never damages a value."""
 
+import pytest
 from dashboard_page import choose
 from expect import equal, true
+
+pytestmark = pytest.mark.suite(io_threads=2)
 
 FIELD = "#key-form [name=value]"
 

@@ -7,7 +7,7 @@ import httpx
 import pytest
 from manual_pages import ROOT, blocks, code_spans, page, rows
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 LIMITS = page("reference/limits")
 # The source file and constant behind each row of "Fixed limits".
 CONSTANTS = {

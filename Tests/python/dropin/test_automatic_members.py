@@ -8,7 +8,7 @@ from etcd_rig import SCALE, NativeMember, http_get, initial_cluster
 from expect import eventually
 from installer_pki import authority
 
-pytestmark = pytest.mark.suite(seconds=110)
+pytestmark = pytest.mark.suite(seconds=110, io_threads=(0, 2))
 AUTO = {"initial-cluster-state": "auto"}
 
 
@@ -55,6 +55,7 @@ def founders(request, etcd):
     return etcd.founders(3, AUTO) if request.param == "etcd" else native(etcd)
 
 
+@pytest.mark.main_path
 def test_a_lost_disk_is_replaced_and_set_aside_when_it_returns(etcd, founders):
     first, _, lost = etcd.start(founders)
     for number in range(SCALE):

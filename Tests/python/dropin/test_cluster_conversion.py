@@ -8,7 +8,7 @@ from expect import eventually
 from mixed_load import ALL, Session
 from switch_steps import kill
 
-pytestmark = pytest.mark.suite(seconds=90)
+pytestmark = pytest.mark.suite(seconds=90, io_threads=2)
 FLAGS = {"backend-batch-interval": "1h", "strict-reconfig-check": "false"}
 
 
@@ -61,6 +61,7 @@ def test_members_agree_on_the_most_advanced_copy(etcd):
     eventually(lambda: local_keys(learner) == ["early", "late", "new"], "the learner has caught up")
 
 
+@pytest.mark.main_path
 def test_a_promoted_learner_stays_a_voter(etcd):
     """kubeadm adds members this way. The database of etcd 3.5.16 still lists them as learners."""
     first = etcd.member(flags=FLAGS | {"snapshot-count": 5}).start(real=True)

@@ -37,6 +37,7 @@ def member(etcd):
 
 @pytest.mark.parametrize("seed", range(SCALE))
 @pytest.mark.parametrize("release, database", [("current", "lagging"), ("current", "initial"), ("3.4", "initial")])
+@pytest.mark.main_path
 def test_a_killed_member_has_what_etcd_recovers(etcd, release, database, seed):
     if release == "3.4":
         etcd.program = lambda real: ETCD if real else etcd.link

@@ -1,8 +1,11 @@
 """What clients meet when authentication is switched on."""
 
+import pytest
 from etcd_rig import ETCD_BIN
 from expect import eventually
 from installer_pki import enable_users
+
+pytestmark = pytest.mark.suite(io_threads=2)
 
 
 def test_anybody_may_ask_whether_it_is_on(etcd):

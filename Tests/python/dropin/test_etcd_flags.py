@@ -10,6 +10,8 @@ from etcd_rig import ETCD_BIN, output
 from manual_pages import code_spans, page, rows
 from rig import ROOT
 
+pytestmark = pytest.mark.suite(basic=True)
+
 
 def attempt(etcd, given, env=None):
     """`given` is a command line, or a configuration file if it ends in a newline."""

@@ -12,6 +12,8 @@ from etcd import rpc_pb2_grpc as rpc
 from etcd_rig import PATIENT, SCALE, http_get, initial_cluster, leader
 from expect import eventually
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 SIZE, FAILURES = "etcd_mvcc_db_total_size_in_bytes", "etcd_network_peer_sent_failures_total"
 HANDLED = "grpc_server_handled_total"
 
@@ -57,6 +59,7 @@ def refusal(call, request, timeout=30):
     return raised.value.code()
 
 
+@pytest.mark.main_path
 def test_calls_are_counted_from_zero_by_method_and_code(etcd):
     member = etcd.member(flags={"metrics": "extensive"}).start()
     kv, before = stub(rpc.KVStub, member), scrape(member)

@@ -32,6 +32,7 @@ def start_isolated(etcd, *arguments, env=None):
     return lambda *words: output(etcd.run("nsenter", "-t", process.pid, "-U", "-n", "--preserve-credentials", ETCD_BIN / "etcdctl", *words))
 
 
+@pytest.mark.main_path
 def test_the_environment_of_debians_unit(etcd):
     ctl = start_isolated(etcd, env={"DAEMON_ARGS": "", "ETCD_NAME": "Host-1.example.org", "ETCD_DATA_DIR": "lib/etcd/default"})
     assert "started, Host-1.example.org, http://localhost:2380, http://localhost:2379" in ctl("member", "list")

@@ -13,6 +13,8 @@ from etcd import rpc_pb2_grpc as stubs
 from etcd_rig import SCALE, NativeMember, output
 from expect import eventually
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 
 def channel(member):
     return grpc.insecure_channel(member.endpoint, options=[("grpc.max_receive_message_length", -1), ("grpc.use_local_subchannel_pool", 1)])
@@ -64,6 +66,7 @@ def fill(member, transactions):
     return kv
 
 
+@pytest.mark.main_path
 def test_etcd_serves_the_same_data_and_can_rewrite_every_page(etcd):
     member = etcd.member(flags={"max-request-bytes": 15 << 20}).start()
     kv = fill(member, 40 * SCALE)

@@ -9,6 +9,8 @@ from etcd_rig import NativeMember, http_get, leader
 from expect import eventually
 from installer_pki import authority, enable_users, openssl, showing
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 
 @pytest.fixture
 def ca(etcd):

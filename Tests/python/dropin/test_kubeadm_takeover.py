@@ -11,7 +11,7 @@ from expect import eventually
 from kubeadm_checks import OBJECTS, assert_healthy_voters, create, objects, state, stored
 from kubernetes import MAPS, Refused
 
-pytestmark = [pytest.mark.suite(slow=True, needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=90),
+pytestmark = [pytest.mark.suite(slow=True, needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=90, io_threads=2),
               pytest.mark.timeout(300 * SCALE)]
 
 

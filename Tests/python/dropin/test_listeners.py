@@ -9,6 +9,8 @@ from etcd_rig import http_get, initial_cluster
 from expect import eventually
 from installer_pki import authority, enable_users, showing
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 RANGE = '{"key":"c2VjcmV0"}'
 
 

@@ -10,6 +10,8 @@ from etcd_rig import http_get
 from expect import eventually
 from rig import ROOT
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 VALUE = "v" * (1 << 20)
 
 

@@ -52,6 +52,7 @@ def native(etcd, endpoint, *words):
     return json.loads(output(etcd.run(etcd.binaries / "swiftwater", "--endpoints", endpoint, "--output", "json", *words)))
 
 
+@pytest.mark.main_path
 def test_a_learner_keeps_its_id_and_votes_only_when_promoted(etcd):
     first, = start(etcd.member("default", LAX))
     first.ctl("user", "add", "root:secret")

@@ -10,7 +10,7 @@ from mixed_load import MixedLoad, Session
 from switch_steps import (FLAGS, LAX, add_again, assert_keeps_etcd_out, copy, finalize, kill, listed, logs, put, refusal, released,
                           switched, tool, value)
 
-pytestmark = pytest.mark.suite(seconds=60)
+pytestmark = pytest.mark.suite(seconds=60, io_threads=2)
 
 
 @pytest.fixture(params=["converted", "founded"])

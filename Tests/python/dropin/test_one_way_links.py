@@ -5,7 +5,7 @@ from etcd_rig import SCALE, leader
 from expect import eventually
 from installer_pki import authority
 
-pytestmark = pytest.mark.suite(seconds=50)
+pytestmark = pytest.mark.suite(seconds=50, io_threads=(0, 2), sanitized=True)
 DETOUR = "so using its connection to this member"
 
 
@@ -15,6 +15,7 @@ def hide(etcd, member, scheme):
 
 
 @pytest.mark.parametrize("scheme", ["http", "https"])
+@pytest.mark.main_path
 def test_a_member_that_nobody_can_dial_catches_up_serves_and_leads(etcd, scheme):
     members = etcd.founders(3, authority(etcd.directory).issue("peer").flags("peer-") if scheme == "https" else {}, peer_scheme=scheme)
     for member in members:
@@ -60,7 +61,7 @@ def test_the_listeners_checks_apply(etcd, scheme):
     strict.flags |= flags | {"peer-cert-allowed-cn": "peer"}
     strict.start(wait=False)
     eventually(lambda: DETOUR in leader(members[:2]).log(), "the detour is tried")
-    assert strict.try_ctl("--command-timeout=3s", "get", "k").returncode
+    assert strict.try_ctl("--command-timeout=3s", "get", "k").returncode == 1 and strict.is_running
 
 
 def test_a_member_with_tls_sends_no_plain_text(etcd):
@@ -68,5 +69,5 @@ def test_a_member_with_tls_sends_no_plain_text(etcd):
     hide(etcd, members[2], "http")
     members[2].start(wait=False)
     eventually(lambda: "connected to m1" in members[2].log(), "its own connection")
-    assert members[2].try_ctl("--command-timeout=5s", "get", "k").returncode
+    assert members[2].try_ctl("--command-timeout=5s", "get", "k").returncode == 1 and members[2].is_running
     assert DETOUR not in members[0].log()

@@ -14,7 +14,7 @@ from expect import eventually
 from mixed_load import ALL, Session
 from switch_steps import FLAGS, add_again, assert_keeps_etcd_out, kill, restore, switched
 
-pytestmark = pytest.mark.suite(seconds=60)
+pytestmark = pytest.mark.suite(seconds=60, io_threads=2)
 
 
 class Operator:

@@ -7,7 +7,7 @@ from etcd_rig import PATIENT, output
 from switch_steps import (ERASING, FLAGS, LAX, MISMATCH, REMOVED, add_again, kill, logs, put, refusal, remove, restore, switched, tool,
                           value)
 
-pytestmark = pytest.mark.suite(seconds=80)
+pytestmark = pytest.mark.suite(seconds=80, io_threads=2)
 
 
 def save(member, text):
@@ -16,6 +16,7 @@ def save(member, text):
     put(member, "a mistake")
 
 
+@pytest.mark.main_path
 def test_members_restored_one_by_one_serve_the_snapshot_each_time(etcd):
     first, second, third = members = switched(etcd, 3)
     save(first, "good")

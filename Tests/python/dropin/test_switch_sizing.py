@@ -10,7 +10,7 @@ from mixed_load import Session
 from switch_steps import kill
 from tls import Certificates
 
-pytestmark = pytest.mark.suite(seconds=40)
+pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 
 
 def fill(member, mebibytes, distinct=True):

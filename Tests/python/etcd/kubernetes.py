@@ -15,7 +15,7 @@ MAPS = "/api/v1/namespaces/default/configmaps"
 
 def program(name):
     path = shutil.which(name, path=f"{HOME}:{os.environ['PATH']}")
-    assert path, f"there is no {name}: scripts/setup installs Kubernetes where there is micromamba, mamba or conda"
+    assert path, f"there is no {name}: `scripts/setup kubernetes` installs it where there is micromamba, mamba or conda"
     return path
 
 

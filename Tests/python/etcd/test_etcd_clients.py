@@ -76,6 +76,7 @@ def work(cluster, name, member, *arguments):
 
 @pytest.mark.parametrize("place", range(3), ids=["n1", "n2", "n3"])
 @pytest.mark.parametrize("name", CLIENTS)
+@pytest.mark.main_path
 def test_a_client_uses_each_member(shared, name, place):
     work(shared, name, shared[place], f"{name}{place}")
 

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from etcd_compare import Comparison, pair
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 
 @pytest.fixture(scope="module")

@@ -11,6 +11,8 @@ from etcd_services import SECONDS, Store, Watches, fails
 from etcd_stores import ETCDCTL, PATIENT
 from expect import equal, eventually
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 
 @pytest.fixture
 def stores(shared):
@@ -37,6 +39,7 @@ def test_nothing_is_downgraded_and_there_are_no_users(stores):
     equal((auth.enabled, auth.authRevision), (False, 1))
 
 
+@pytest.mark.main_path
 def test_etcdctl_saves_a_snapshot_that_we_restore(shared, stores):
     stores[0].put(b"kept", b"value")
     file, directory = shared.directory / "saved.db", shared.directory / "restored"
@@ -47,6 +50,7 @@ def test_etcdctl_saves_a_snapshot_that_we_restore(shared, stores):
     shared.swiftwater("restore", file, "--data-dir", f"{directory}2", status=65)
 
 
+@pytest.mark.main_path
 def test_leadership_moves(stores):
     leader = stores[0].maintenance.Status(rpc.StatusRequest(), timeout=SECONDS).leader
     ids = [store.maintenance.Status(rpc.StatusRequest(), timeout=SECONDS).header.member_id for store in stores]

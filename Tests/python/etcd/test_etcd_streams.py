@@ -25,7 +25,7 @@ from process_memory import peak_mib
 from raw_protobuf import field
 from swiftwater.v1 import kv_pb2, kv_pb2_grpc
 
-pytestmark = [pytest.mark.suite(seconds=60), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=60, io_threads=2), pytest.mark.cluster(members=1)]
 KEYS = int(os.environ.get("KEYS", "50000"))
 NEEDS_LEADER = [("hasleader", "true")]
 NO_LEADER = (grpc.StatusCode.UNAVAILABLE, "etcdserver: no leader")

@@ -21,7 +21,7 @@ from page_kubernetes import check_dashboard
 from rig import ROOT
 from tls import SecureCluster
 
-pytestmark = pytest.mark.suite(needs=("kube-apiserver", "kube-controller-manager"), seconds=90)
+pytestmark = pytest.mark.suite(needs=("kube-apiserver", "kube-controller-manager"), seconds=90, io_threads=2)
 only_ours = pytest.mark.skipif(AGAINST_ETCD, reason="etcd has no such feature")
 KILLS = int(os.environ.get("KILLS", 6))
 

@@ -8,7 +8,7 @@ from expect import equal, true
 from sized import Sized, fill
 from work import calls_ended
 
-pytestmark = pytest.mark.suite(seconds=40)
+pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 
 KEYS, SIZE = 12_000, 4096
 

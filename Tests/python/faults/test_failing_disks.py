@@ -12,7 +12,7 @@ from expect import equal, true
 from fleet import until
 from swiftwater.v1 import kv_pb2
 
-pytestmark = pytest.mark.suite(seconds=50)
+pytestmark = pytest.mark.suite(seconds=50, io_threads=2, long_run=True)
 
 
 def start_with(store, member, library, name, nth, code):
@@ -90,12 +90,15 @@ def test_the_next_start_is_clean_whichever_system_call_fails():
         true("installed a snapshot from the leader" in member.log_file.read_text(), "no snapshot was installed")
         faults = [(name, nth, code) for name, count in sorted(calls.items()) for nth in sorted({1, min(2, count), -(-count // 2), count})
                   for code in ([errno.EIO] if name.startswith("pread") else [errno.ENOSPC, errno.EIO, errno.EDQUOT])]
-        chosen, struck = random.sample(faults, len(faults) if IS_LONG_RUN else 8), 0
-        for name, nth, code in chosen:
+        # The number of calls varies between runs, so a fault that waits for a late call may not strike.
+        struck = 0
+        for name, nth, code in random.sample(faults, len(faults)):
+            if struck == 8 and not IS_LONG_RUN:
+                break
             struck += live_with(store, library, name, nth, code)[name] >= nth
             store.start(member)
             store.verify(member)
             true("damaged" not in member.log(), f"{name}, call {nth}, errno {code}: {member.log()}")
             member.shut_down()
-        true(struck > 0, "no fault struck")
-        print(f"      {len(calls)} kinds of calls, {len(chosen)} faults, of which {struck} struck")
+        true(struck >= (len(faults) // 2 if IS_LONG_RUN else 8), f"only {struck} of {len(faults)} faults struck")
+        print(f"      {len(calls)} kinds of calls, {len(faults)} faults, of which {struck} struck")

@@ -12,7 +12,7 @@ from expect import equal, true
 from fleet import until
 from latency import timed
 
-pytestmark = pytest.mark.suite(seconds=90)
+pytestmark = pytest.mark.suite(seconds=90, io_threads=2, long_run=True)
 
 SMALL_LOG = ("--snapshot-after", "1MiB")
 FLIPS, SEEDS, KEYS = (200, 50, 100_000) if IS_LONG_RUN else (15, 3, 10_000)
@@ -82,6 +82,7 @@ def lose_last_segment(store, member):
     return found.stdout
 
 
+@pytest.mark.main_path
 def test_a_vanished_last_segment_comes_back_from_the_others():
     with Store(3) as store:
         true("repairs itself" in lose_last_segment(store, store["n2"]), "inspect does not say what a start does")

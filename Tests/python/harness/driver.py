@@ -1,11 +1,11 @@
-"""Installs what is missing, builds, and runs the tests. Without arguments it runs what CI runs.
+"""Installs what is missing, builds, and runs the tests. Without arguments it runs the basic stage.
 
-A failure does not stop the run, unless it is a build's. The last line has the totals, and .build/test-logs has each phase's output.
+A failure does not stop a stage, unless it is a build's. The last line has the totals, and .build/test-logs has each phase's output.
 """
 
 import argparse
+import dataclasses
 import os
-import shutil
 import signal
 import sys
 import textwrap
@@ -14,10 +14,11 @@ from pathlib import Path
 
 import plan
 from outcome import Outcome
-from phases import LOGS, Phase, Run, Stage
+from phases import Lane, Phase, Run
+from stages import STAGES, Stage, left_out, table
 from suites import ROOT
 
-LANES = {Stage.USUAL: 4, Stage.HEAVY: 1, Stage.SWIFT: 3, Stage.IDLE: 2, Stage.LAST: 1}
+WIDTHS = {Lane.USUAL: 5, Lane.HEAVY: 1, Lane.SWIFT: 3, Lane.IDLE: 2, Lane.LAST: 1}
 
 
 def listing() -> str:
@@ -27,16 +28,18 @@ def listing() -> str:
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.epilog = f"stages:\n{table(list(STAGES.values()))}"
     parser.add_argument("names", nargs="*", metavar="NAME", help="a suite, a Swift test target or file, or a group")
     parser.add_argument("--list", action="store_true", help="print the names")
     extent = parser.add_mutually_exclusive_group()
-    extent.add_argument("--all", action="store_true", help="also run the slow suites that CONTRIBUTING.md lists")
+    extent.add_argument("--all", action="store_true", help="run every stage")
+    extent.add_argument("--stage", action="append", choices=STAGES, metavar="NAME", help="run this stage; may be repeated")
     extent.add_argument("--quick", action="store_true", help="linters and short suites, on your most recent build")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--programs", type=Path, metavar="DIR", help="test the programs in DIR; no build and no Swift tests")
     source.add_argument("--sanitize", choices=["address", "thread"], help="run the threaded code under a sanitizer")
     source.add_argument("--debug", action="store_true", help="use the debug build, which checks for overlapping access")
-    parser.add_argument("--io-threads", type=int, metavar="N", help="N I/O threads in every suite, instead of two in half of them")
+    parser.add_argument("--io-threads", type=int, metavar="N", help="N I/O threads in every suite, whatever its marker says")
     parser.add_argument("--serial", action="store_true", help="run one suite at a time")
     parser.add_argument("--timeout", type=float, metavar="SECONDS", help="time limit for each suite")
     parser.add_argument("--verbose", action="store_true", help="also print the output of phases that pass")
@@ -45,32 +48,39 @@ def parse() -> argparse.Namespace:
         if not plan.expand(name):
             parser.error(f"unknown name '{name}'. Groups and their suites:\n{listing()}")
     options.names = list(dict.fromkeys(phase for name in options.names for phase in plan.expand(name)))
-    if options.all and (options.names or options.sanitize or options.debug):
-        parser.error("--all cannot be combined with names, --sanitize or --debug")
+    if (options.all or options.stage) and (options.names or options.sanitize or options.debug):
+        parser.error("--all and --stage cannot be combined with names, --sanitize or --debug")
     if options.timeout is not None and not 0 < options.timeout < 1e6:
         parser.error("--timeout must be between 0 and 1000000")
     if not 0 <= (options.io_threads or 0) <= 64:
         parser.error("--io-threads must be between 0 and 64")
     if options.programs and any(map(plan.is_swift, options.names)):
         parser.error("Swift tests need a build; omit --programs")
+    if options.programs and any(STAGES[name].build != plan.OPTIMIZED for name in options.stage or ()):
+        parser.error("that stage needs a build of its own; omit --programs")
     if options.programs and not all(os.access(options.programs / name, os.X_OK) for name in ("swiftwater", "swiftwaterd")):
         parser.error(f"{options.programs} does not contain swiftwater and swiftwaterd")
     return options
 
 
-def select(options: argparse.Namespace) -> tuple[list[str], plan.Build]:
+def select(options: argparse.Namespace) -> list[Stage]:
+    if options.names or options.quick:
+        return [by_name(options)]
+    if options.debug:
+        return [dataclasses.replace(STAGES["basic"], name="debug", build=plan.DEBUG)]
+    chosen = STAGES if options.all else options.stage or [options.sanitize or "basic"]
+    return [stage for name, stage in STAGES.items() if name in chosen and (not options.programs or stage.build == plan.OPTIMIZED)]
+
+
+def by_name(options: argparse.Namespace) -> Stage:
     names = list(dict.fromkeys(options.names + (plan.QUICK if options.quick else [])))
-    if kind := options.sanitize:
-        return names or plan.UNDER_SANITIZER[kind], plan.sanitized(kind)
-    default = [*plan.SIMULATOR, *plan.SUITES] if options.programs else plan.EVERYTHING
-    names = names or [name for name in default if options.all or name not in plan.SLOW]
-    if options.all:
-        names = [*names, *plan.EXTRAS]
+    if options.sanitize:
+        return Stage("", "", names, plan.sanitized(options.sanitize))
     build = plan.DEBUG if options.debug else plan.build_for(names)
     has_swift_tests = (ROOT / build.directory / "swiftwaterPackageTests.xctest").exists()
     if options.quick and not options.programs and build == plan.OPTIMIZED and has_swift_tests:
         names = list(dict.fromkeys(["pure", "edges", *names]))
-    return names, build
+    return Stage("", "", names, build)
 
 
 def step(name: str, *command: str) -> Phase:
@@ -83,41 +93,53 @@ def setup(*groups: str) -> Phase:
 
 def run_suites(run: Run, phases: list[Phase], build: plan.Build, serial: bool) -> None:
     """Only the Swift tests wait for their build."""
-    def run_stage(stage: Stage) -> None:
-        chosen = [phase for phase in phases if phase.stage is stage]
-        if chosen and (stage is not Stage.SWIFT or run.phase(step("build-tests", *build.command, "--build-tests"))):
-            run.lanes(chosen, 1 if serial else LANES[stage])
+    def run_lane(lane: Lane) -> None:
+        chosen = [phase for phase in phases if phase.lane is lane]
+        if chosen and (lane is not Lane.SWIFT or run.phase(step("build-tests", *build.command, "--build-tests"))):
+            run.parallel(chosen, 1 if serial else WIDTHS[lane])
 
-    with ThreadPoolExecutor(1 if serial else len(Stage)) as pool:
-        list(pool.map(run_stage, [stage for stage in Stage if stage is not Stage.LAST]))
-    run_stage(Stage.LAST)
+    with ThreadPoolExecutor(1 if serial else len(Lane)) as pool:
+        list(pool.map(run_lane, [lane for lane in Lane if lane is not Lane.LAST]))
+    run_lane(Lane.LAST)
 
 
-def execute(run: Run, names: list[str], build: plan.Build, options: argparse.Namespace) -> None:
+def environment(programs: Path, io_threads: int | None) -> dict[str, str]:
+    return {
+        "PATH": f"{ROOT}/.venv/bin:{os.environ['PATH']}", "SWIFTWATER_PYTHON": plan.PYTHON, "SWIFTWATER_BIN_DIR": str(programs),
+        # Swift Testing colours its output even in a pipe.
+        "NO_COLOR": "1",
+        "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", f"detect_leaks=1:suppressions={ROOT}/scripts/asan-suppressions"),
+        "TSAN_OPTIONS": os.environ.get("TSAN_OPTIONS", "halt_on_error=0:exitcode=66"),
+    } | ({} if io_threads is None else {"SWIFTWATER_IO_THREADS": str(io_threads)})
+
+
+def execute(run: Run, stage: Stage, options: argparse.Namespace) -> None:
+    names, build = stage.phases, stage.build
+    if options.programs and stage.name:
+        names = [name for name in names if not plan.is_swift(name) and name not in plan.CHECKS]
     # Suites run copies, because building the Swift tests may link the programs again.
     programs = options.programs.resolve() if options.programs else ROOT / f"{build.directory}-programs"
-    os.environ.update(PATH=f"{ROOT}/.venv/bin:{os.environ['PATH']}", SWIFTWATER_PYTHON=plan.PYTHON, SWIFTWATER_BIN_DIR=str(programs))
-    if options.io_threads is not None:
-        os.environ["SWIFTWATER_IO_THREADS"] = str(options.io_threads)
-    # Swift Testing colours its output even in a pipe.
-    os.environ["NO_COLOR"] = "1"
-    os.environ.setdefault("ASAN_OPTIONS", f"detect_leaks=1:suppressions={ROOT}/scripts/asan-suppressions")
-    os.environ.setdefault("TSAN_OPTIONS", "halt_on_error=0:exitcode=66")
-    phases = [plan.phase(name, build, programs, options.timeout) for name in names]
+    phases = [plan.phase(name, build, programs, options.timeout or stage.timeout, stage.marks) for name in names]
     tests, checks = [phase for phase in phases if phase.has_tests], [phase for phase in phases if not phase.has_tests]
+    live = {"setup-build", "setup-test", "build", *(["build-tests", *names] if len(names) == 1 else [])}
+    run.begin(stage.name, phases, live, environment(programs, options.io_threads) | stage.environment)
+    run.say(f"Testing {options.programs or build.directory}" + (f", stage {stage.name}: {stage.summary}" if stage.name else ""))
+    if (options.quick or any(map(plan.is_swift, stage.phases))) and not any(map(plan.is_swift, names)):
+        run.record("swift", Outcome(skips=["`scripts/test swift` builds and runs the Swift tests"]))
+    earlier = len(run.results)
     builds = bool(tests) and not options.programs
     if builds and not run.phase(setup("build")):
         return
     # The tests' tools are installed, and the linters run, while the compiler works.
     with ThreadPoolExecutor() as pool:
-        ready = pool.submit(run.phase, setup("test", *(name for name in ("lint", "patroni") if name in names)))
-        checked = pool.submit(lambda: run.lanes(checks if ready.result() else [], 1))
+        ready = pool.submit(run.phase, setup(*plan.setup_groups(names)))
+        checked = pool.submit(lambda: run.parallel(checks if ready.result() else [], 1))
         copy = step("copy", "install", "-D", "-t", str(programs), f"{build.directory}/swiftwater", f"{build.directory}/swiftwaterd")
         built = not builds or run.phase(step("build", *build.command)) and run.phase(copy)
         if built and ready.result():
             run_suites(run, tests, build, options.serial)
         checked.result()
-    if tests and not any(outcome.passed or outcome.failed for *_, outcome in run.results):
+    if tests and not any(outcome.passed or outcome.failed for *_, outcome in run.results[earlier:]):
         run.record("run", Outcome(failed=1, problems=["FAIL  no test ran"]))
 
 
@@ -126,18 +148,13 @@ def main() -> int:
     if options.list:
         print(listing())
         return 0
-    names, build = select(options)
-    logs = LOGS / (options.sanitize or ("debug" if options.debug else ""))
-    if set(names) >= set(plan.EVERYTHING) - set(plan.SLOW):
-        shutil.rmtree(logs, ignore_errors=True)
-    run = Run(options.verbose, {"setup-build", "setup-test", "build", *(["build-tests", *names] if len(names) == 1 else [])}, logs)
+    stages, run = select(options), Run(options.verbose)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, run.interrupt)
-    print(f"Testing {options.programs or build.directory}", flush=True)
-    if options.quick and not any(map(plan.is_swift, names)):
-        run.record("swift", Outcome(skips=["`scripts/test swift` builds and runs the Swift tests"]))
-    execute(run, names, build, options)
-    return run.finish()
+    for stage in stages:
+        if not run.interrupted:
+            execute(run, stage, options)
+    return run.finish(left_out(stages))
 
 
 if __name__ == "__main__":

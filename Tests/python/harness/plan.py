@@ -1,11 +1,11 @@
-"""Decides which phases a run has, and which build they use."""
+"""The phases that a run can have: their names, commands and builds."""
 
 import dataclasses
 import random
 from pathlib import Path
 
 import suites
-from phases import Phase, Stage
+from phases import Lane, Phase
 from suites import ROOT
 
 PYTHON = str(ROOT / ".venv/bin/python3")
@@ -39,16 +39,27 @@ CHECKS = {
     "library-proto": "scripts/generate-library-proto --check",
     "manifests": "scripts/resolve-manifests",
 }
-# Too slow for CI, so they run only with --all or by name. BIN stands for the directory of the programs.
+# BIN stands for the directory of the programs. The sabotages use one core, so they must not be the last to start.
+SIMULATOR = {
+    "sabotages": "scripts/sabotages --program BIN/swiftwater",
+    "simulate": "scripts/simulate 40 BIN",
+    "few-seeds": "scripts/simulate --only-seeds 6 BIN 101",
+}
 EXTRAS = {
     "long-simulate": "scripts/simulate 400 BIN SEED",
-    "exclusivity": "scripts/test --debug --quick edges",
     "library": "scripts/test-library all BIN",
     "upgrade": "scripts/upgrade-test",
     "patroni": "scripts/patroni BIN",
 }
-# The sabotages use one core, so they must not be the last to start.
-SIMULATOR = ["sabotages", "simulate"]
+# Each compares its times with limits.
+BENCHMARKS = {
+    "failover-kill": "scripts/python failover BIN --fault kill --times 10",
+    "failover-freeze": "scripts/python failover BIN --fault freeze --times 10",
+    "failover-cut": "unshare --net scripts/python failover BIN --fault cut --times 10",
+    "handover": "scripts/python handover BIN --times 10",
+    "latency": "scripts/python overload BIN",
+}
+SCRIPTS = SIMULATOR | EXTRAS | BENCHMARKS
 SUITES = dict(sorted(suites.discover().items(), key=lambda item: -item[1].seconds))
 
 TARGETS = sorted(path.name for path in ROOT.glob("Tests/*Tests"))
@@ -58,15 +69,15 @@ PURE = [name for name in TARGETS
 SWIFT = {"pure": PURE, "cluster": ["ClusterTests"], "edges": [name for name in TARGETS if name not in (*PURE, "ClusterTests")]}
 SWIFT_FILES = {path.stem for path in ROOT.glob("Tests/*Tests/**/*Tests.swift")}
 
-EVERYTHING = [*CHECKS, *SIMULATOR, *SWIFT, *SUITES]
-SLOW = ["manifests", *(name for name, suite in SUITES.items() if suite.slow)]
-QUICK = ["format", "lint", "generated", *(name for name, suite in SUITES.items() if suite.quick)]
-# The pure modules have one thread.
-UNDER_SANITIZER = {"thread": ["edges", "test_threaded_path"], "address": ["edges", "pure", "test_threaded_path"]}
+EVERYTHING = [*CHECKS, *SCRIPTS, *SWIFT, *SUITES]
+SLOW = [name for name, suite in SUITES.items() if suite.slow]
+QUICK_SUITES = [name for name, suite in SUITES.items() if suite.quick]
+QUICK = ["format", "lint", "generated", *QUICK_SUITES]
 
 
 def groups() -> dict[str, list[str]]:
-    found = {"checks": list(CHECKS), "swift": list(SWIFT), "simulator": SIMULATOR, "extras": list(EXTRAS)}
+    found = {"checks": list(CHECKS), "swift": list(SWIFT), "simulator": list(SIMULATOR), "extras": list(EXTRAS),
+             "timing": list(BENCHMARKS)}
     for name, suite in sorted(SUITES.items(), key=lambda item: item[1].path):
         found.setdefault(suite.path.parent.name, []).append(name)
     return found
@@ -79,7 +90,7 @@ def is_swift(name: str) -> bool:
 def expand(name: str) -> list[str]:
     """The phases that a name or a file's path stands for; none if it is unknown. A suite's `test_` may be left out."""
     name = Path(name).stem if name.endswith((".py", ".swift")) else Path(name).name
-    if name in EVERYTHING or name in EXTRAS or is_swift(name):
+    if name in EVERYTHING or is_swift(name):
         return [name]
     if name == "python":
         return [name for name in SUITES if name not in SLOW]
@@ -88,8 +99,14 @@ def expand(name: str) -> list[str]:
 
 def build_for(names: list[str]) -> Build:
     """The most recent build that suits these phases, or the first if none exists."""
-    slow_in_debug = {*EVERYTHING, "long-simulate", "upgrade", "patroni", "ClusterTests", "SimulationTests"} - {*QUICK, *CHECKS, "edges"}
+    slow_in_debug = {*EVERYTHING, "ClusterTests", "SimulationTests"} - {*QUICK, *CHECKS, "edges", "library"}
     return OPTIMIZED if slow_in_debug.intersection(names) else max(DEBUG, OPTIMIZED, key=Build.made_at)
+
+
+def setup_groups(names: list[str]) -> list[str]:
+    """The arguments of scripts/setup for these phases."""
+    needs_kubernetes = any(SUITES[name].needs for name in names if name in SUITES)
+    return ["test", *(name for name in ("lint", "patroni") if name in names), *(["kubernetes"] if needs_kubernetes else [])]
 
 
 def swift_phase(name: str, build: Build, timeout: float) -> Phase:
@@ -103,28 +120,26 @@ def swift_phase(name: str, build: Build, timeout: float) -> Phase:
     command = [f"{build.directory}/swiftwaterPackageTests.xctest", "--testing-library", "swift-testing", "--filter", pattern]
     # In-process tests that use sockets share the process's descriptors. ClusterTests run in two serialized halves.
     is_parallel = set(targets) <= {*PURE, "ClusterTests"}
-    return Phase(name, command if is_parallel else [*command, "--no-parallel"], Stage.SWIFT, timeout=timeout)
+    return Phase(name, command if is_parallel else [*command, "--no-parallel"], Lane.SWIFT, timeout=timeout)
 
 
-def extra_phase(name: str, programs: Path, timeout: float) -> Phase:
+def script_phase(name: str, programs: Path, timeout: float) -> Phase:
     """Seeds are fresh in every run. The phase's name shows the first."""
     seed = str(random.randrange(10**9, 10**10))
-    command = [{"BIN": str(programs), "SEED": seed}.get(word, word) for word in EXTRAS[name].split()]
-    return Phase(f"{name}-{seed}" if seed in command else name, command, Stage.LAST, timeout=timeout)
+    command = [word.replace("SEED", seed).replace("BIN", str(programs)) for word in SCRIPTS[name].split()]
+    return Phase(f"{name}-{seed}" if seed in command else name, command, Lane.IDLE if name in SIMULATOR else Lane.LAST, timeout=timeout)
 
 
-def phase(name: str, build: Build, programs: Path, timeout: float | None) -> Phase:
+def phase(name: str, build: Build, programs: Path, timeout: float | None, marks: str) -> Phase:
     if name in CHECKS:
-        return Phase(name, CHECKS[name].split(), Stage.IDLE, has_tests=False)
+        return Phase(name, CHECKS[name].split(), Lane.IDLE, has_tests=False)
     if is_swift(name):
         return swift_phase(name, build, timeout or (LONG_TIMEOUT if build == OPTIMIZED else 4 * LONG_TIMEOUT))
-    if name in SIMULATOR:
-        arguments = ["40", str(programs)] if name == "simulate" else ["--program", str(programs / "swiftwater")]
-        return Phase(name, [f"scripts/{name}", *arguments], Stage.IDLE, timeout=timeout or 2 * LONG_TIMEOUT)
-    if name in EXTRAS:
-        return extra_phase(name, programs, timeout or 2 * LONG_TIMEOUT)
+    if name in SCRIPTS:
+        return script_phase(name, programs, timeout or 2 * LONG_TIMEOUT)
     suite = SUITES[name]
+    chosen = ["-m", marks] if suite.has_main_path else []
     # pytest limits each test. The phase's own limit is for a pytest that hangs.
-    return Phase(name, [PYTHON, "-m", "pytest", "--no-header", "-v", "--durations=3", str(suite.path)],
-                 Stage.HEAVY if suite.heavy else Stage.USUAL, may_skip=bool(suite.needs) or suite.needs_root,
+    return Phase(name, [PYTHON, "-m", "pytest", "--no-header", "-v", "--durations=5", *chosen, str(suite.path)],
+                 Lane.HEAVY if suite.heavy else Lane.USUAL, may_skip=bool(suite.needs) or suite.needs_root,
                  timeout=timeout or LONG_TIMEOUT)

@@ -6,19 +6,24 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import plan
 import pytest
+import yaml
+from stages import STAGES
+from verdict import verdict
 from expect import eventually
 from outcome import judge
 from suites import ROOT
 from supervise import supervised
 
+pytestmark = pytest.mark.suite(seconds=40)
 SWIFT = """
 echo "$*" >>swift.calls
 case $1 in
 build)
     case "$*" in *${BROKEN-nothing}) echo 'error: broken'; exit 1 ;; esac
-    case "$*" in *release*) kind=release ;; *) kind=debug ;; esac
-    for name in swiftwater swiftwaterd swiftwaterPackageTests.xctest; do install -D "$0" .build/$kind/$name; done ;;
+    case "$*" in *release*) place=.build/release ;; *sanitize*) place=$5/debug ;; *) place=.build/debug ;; esac
+    for name in swiftwater swiftwaterd swiftwaterPackageTests.xctest; do install -D "$0" $place/$name; done ;;
 --testing-library) echo "✔ Test run with ${COUNT-10} tests in 1 suite passed after 1 second." ;;
 esac
 """
@@ -30,6 +35,12 @@ import pytest
 pytestmark = pytest.mark.suite(quick=True)
 @pytest.mark.parametrize("number", range(3))
 def test_number(number): pass
+"""
+DIVIDED = """
+import pytest
+@pytest.mark.main_path
+def test_main(): open("ran", "a").write("main ")
+def test_edge(): open("ran", "a").write("edge ")
 """
 HANGS = """
 import pathlib, subprocess, time
@@ -51,13 +62,14 @@ def repository(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", f"{tmp_path}/scripts:{os.environ['PATH']}")
     shutil.copytree(ROOT / "Tests/python/harness", "Tests/python/harness", ignore=shutil.ignore_patterns("test_*"))
-    for name in ("scripts/test", "scripts/build", "pytest.ini", "Tests/python/conftest.py", "Tests/python/support/rig.py"):
+    for name in ("scripts/test", "scripts/build", "pytest.ini", ".ci/run", "Tests/python/conftest.py", "Tests/python/support/rig.py",
+                 "Tests/python/support/latency.py"):
         write(name, (ROOT / name).read_text())
     write("Tests/python/support/stubs.py", "def directory(): return 'stubs'")
     Path(".venv").symlink_to(ROOT / ".venv")
-    silent = ["setup", "lint", "generate-proto", "generate-library-proto", "resolve-manifests", "swiftwater", "swiftwaterd"]
+    silent = ["lint", "generate-proto", "generate-library-proto", "resolve-manifests", "swiftwater", "swiftwaterd"]
     counting = dict.fromkeys(["simulate", "sabotages"], "echo $0 $* >>calls; echo 100 passed, 0 failed")
-    for name, text in (dict.fromkeys(silent, "") | counting | {"swift": SWIFT, "chrt": CHRT}).items():
+    for name, text in (dict.fromkeys(silent, "") | counting | {"swift": SWIFT, "chrt": CHRT, "setup": "echo $* >>setups"}).items():
         write(f"scripts/{name}", f"#!/bin/sh\n{text}\n")
     for folder in ("Sources/Core/Base", "Tests/BaseTests", "Tests/ClusterTests", "Tests/NewTests"):
         Path(folder).mkdir(parents=True)
@@ -65,8 +77,8 @@ def repository(tmp_path, monkeypatch):
     write("Tests/python/subject/test_optional.py", THREE.replace("quick=True", "needs=('absent-server',)"))
 
 
-def run(*words, **environment):
-    done = subprocess.run(["scripts/test", *words], env=os.environ | environment, capture_output=True, text=True)
+def run(*words, program="scripts/test", **environment):
+    done = subprocess.run([program, *words], env=os.environ | environment, capture_output=True, text=True)
     output = done.stdout + done.stderr
     return (done.returncode, output.splitlines()[-1]), output
 
@@ -84,21 +96,82 @@ def test_outcomes(output, status, counts):
     assert (outcome.passed, outcome.failed) == counts
 
 
-def test_a_full_run_counts_every_phase_and_reports_skips(repository):
+@pytest.mark.main_path
+def test_every_suite_is_in_a_stage():
+    staged = {name for stage in STAGES.values() for name in stage.phases}
+    assert staged == set(plan.EVERYTHING)
+    assert {path.stem for path in (ROOT / "Tests").rglob("test_*.py")} <= staged
+    assert sorted(target for name in STAGES["basic"].phases for target in plan.SWIFT.get(name, ())) == plan.TARGETS
+    whole = {*STAGES["extended"].phases, *STAGES["slow"].phases}
+    assert [name for name, suite in plan.SUITES.items() if suite.has_main_path and name not in whole] == []
+    assert "kubernetes" not in plan.setup_groups(STAGES["basic"].phases)
+
+
+@pytest.mark.main_path
+def test_every_suite_with_a_long_run_is_in_that_stage():
+    longer = [name for name, suite in plan.SUITES.items() if re.search(r"\bIS_LONG_RUN", suite.path.read_text())]
+    assert STAGES["long-run"].phases == [*longer, "long-simulate"]
+
+
+@pytest.mark.main_path
+def test_the_nightly_workflow_has_a_job_for_each_stage():
+    workflow = yaml.safe_load((ROOT / ".github/workflows/nightly.yml").read_text())
+    assert workflow["jobs"]["test"]["strategy"]["matrix"]["stage"] == list(STAGES)
+
+
+def test_a_plain_run_takes_the_main_paths_and_says_what_it_left_out(repository):
+    write("Tests/python/subject/test_divided.py", DIVIDED)
     result, output = run()
-    assert result == (0, "233 passed, 0 failed")
-    assert "skipped in test_optional: absent-server not found" in output
-    assert "NewTests" in Path("swift.calls").read_text()
+    assert result == (0, "134 passed, 0 failed") and Path("ran").read_text() == "main "
+    assert re.findall(r"^  (\S+)", output.partition("Left out")[2], re.M) == list(STAGES)[1:]
+    assert "NewTests" in Path("swift.calls").read_text() and "kubernetes" not in Path("setups").read_text()
 
 
-def test_all_adds_the_slow_suites_and_a_debug_build(repository):
-    for name in ("test-library", "upgrade-test", "patroni"):
+def test_ci_runs_each_test_once_and_reports_skips(repository):
+    write("Tests/python/subject/test_divided.py", DIVIDED)
+    result, output = run(program=".ci/run")
+    assert result == (0, "201 passed, 0 failed") and Path("ran").read_text() == "main edge "
+    assert "skipped in extended/test_optional: absent-server not found" in output and "kubernetes" in Path("setups").read_text()
+    write(SAMPLE, THREE.replace("pass", "assert number"))
+    assert run(program=".ci/run")[0] == (1, "133 passed, 1 failed")
+
+
+def test_all_runs_every_stage_and_the_benchmarks_last(repository, monkeypatch):
+    monkeypatch.delenv("SWIFTWATER_LONG_RUN", raising=False)
+    for name in ("test-library", "upgrade-test", "patroni", "python", "unshare"):
         write(f"scripts/{name}", "#!/bin/sh\necho 1000 passed, 0 failed\n")
-    write("Tests/python/subject/test_slow.py", THREE.replace("quick", "slow"))
+    write("Tests/python/subject/test_slow.py", "import os, pytest\npytestmark = pytest.mark.suite(slow=True, long_run=True, sanitized=True)"
+          "\ndef test(): print(os.getenv('SWIFTWATER_LONG_RUN'), os.environ['SWIFTWATER_BIN_DIR'].split('/')[-2], file=open('ran', 'a'))")
     result, output = run("--all")
-    assert result == (0, "3349 passed, 0 failed")
-    assert "-- manifests" in output and "build --build-tests" in Path("swift.calls").read_text().splitlines()
+    assert result == (0, "8480 passed, 0 failed") and "Left out" not in output
+    assert Path("ran").read_text().splitlines() == ["None .build", "1 .build", "None .build-thread", "None .build-address"]
+    assert re.findall(r"^(\S+) .* CPU$", output, re.M)[-5:] == [f"timing/{name}" for name in plan.BENCHMARKS]
+    assert "slow/manifests" in output and "build --build-tests" in Path("swift.calls").read_text().splitlines()
     assert run("--programs", "scripts", "python")[0] == (0, "3 passed, 0 failed")
+
+
+def test_a_figure_over_its_limit_fails_a_benchmark(capsys):
+    status = verdict(("at the limit", 5, 5), ("over it", 5.1, 5))
+    outcome = judge(capsys.readouterr().out, status)
+    assert (status, outcome.passed, outcome.problems) == (1, 1, ["FAIL  over it: 5.1, and the limit is 5"])
+
+
+def test_a_limit_that_the_timing_stage_would_not_judge_is_refused(repository):
+    write(SAMPLE, "import latency\ndef test():\n    with latency.timed('a wait', 1): pass")
+    (status, _), output = run("--programs", "scripts", "sample")
+    assert status == 1 and "mark it with pytest.mark.latency" in output
+
+
+@pytest.mark.parametrize("module, flags, is_optimized", [
+    ("Keyspace", [], True), ("NIOHTTP1", [], True), ("NIOPosix", [], False), ("Lab", ["-D", "COLD"], False)])
+def test_only_cold_modules_lose_the_optimizer(tmp_path, module, flags, is_optimized):
+    driver = shutil.copy("/bin/sh", tmp_path / "swift-driver")
+    write(tmp_path / "swift-frontend", '#!/bin/sh\nprintf "%s\\n" "$@"')
+    words = ["-frontend", "-c", "a file.swift", "-O", *flags, "-module-name", module]
+    passed = subprocess.check_output([driver, "-c", '"$0" "$@"; exit', ROOT / "scripts/compile-module", *words], text=True,
+                                     env=os.environ | {"SWIFTWATER_BUILD_LOG": str(tmp_path / "log")})
+    assert passed.splitlines() == words + ["-Onone"] * (not is_optimized)
+    assert (tmp_path / "log").read_text() == f"{module}\n"
 
 
 def test_long_simulations_have_fresh_seeds_and_print_them(repository):
@@ -113,12 +186,14 @@ def test_python_suites_do_not_wait_for_the_swift_tests_build(repository):
     assert run("pure", "sample")[0] == (0, "11 passed, 0 failed")
 
 
-def test_every_second_suite_has_io_threads(repository, monkeypatch):
+def test_a_suite_states_its_io_threads(repository, monkeypatch):
     monkeypatch.delenv("SWIFTWATER_IO_THREADS")
-    for name, count in ("a", 0), ("d", 2):
-        write(f"Tests/python/threads/test_{name}.py", f"import os\ndef test(): assert os.environ['SWIFTWATER_IO_THREADS'] == '{count}'")
-    assert run("--programs", "scripts", "threads")[0] == (0, "2 passed, 0 failed")
-    assert run("--programs", "scripts", "--io-threads", "2", "threads")[0] == (1, "1 passed, 1 failed")
+    for name, option in ("a", ""), ("b", "io_threads=2"), ("c", "io_threads=(0, 3)"):
+        write(f"Tests/python/threads/test_{name}.py", f"import os, pytest\npytestmark = pytest.mark.suite({option})\n"
+              f"def test(): open('{name}', 'a').write(os.environ['SWIFTWATER_IO_THREADS'])")
+    assert run("--programs", "scripts", "threads")[0] == (0, "4 passed, 0 failed")
+    assert run("--programs", "scripts", "--io-threads", "5", "threads")[0] == (0, "3 passed, 0 failed")
+    assert [Path(name).read_text() for name in "abc"] == ["05", "25", "035"]
 
 
 def test_pytest_collects_every_test():

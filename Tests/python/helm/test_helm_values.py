@@ -11,7 +11,7 @@ from kubernetes import program
 from prometheus import promtool
 from rig import ROOT
 
-pytestmark = pytest.mark.suite(needs=("helm",))
+pytestmark = pytest.mark.suite(needs=("helm",), io_threads=2)
 # The values that the charts of Apache APISIX and Milvus passed to their etcd in April 2026, without `image`.
 APISIX = {
     "enabled": True, "prefix": "/apisix", "timeout": 30, "containerSecurityContext": {"enabled": False}, "service": {"port": 2379},

@@ -6,7 +6,7 @@ import pytest
 from expect import equal, eventually, true
 from http_member import MIB, VALUE_LIMIT, refused
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 
 def test_every_kv_command(member):

@@ -9,7 +9,7 @@ import pytest
 from expect import equal, eventually, true
 from http_member import leader_of
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 
 class Events:

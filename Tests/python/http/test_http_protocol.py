@@ -6,7 +6,7 @@ import pytest
 from expect import equal, true
 from http_member import MIB, Raw
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 
 def test_pages_from_elsewhere_are_refused(member):

@@ -6,6 +6,7 @@ import httpx
 import pytest
 from expect import equal, eventually, true
 from http_member import leader_of, wait_until_ready
+from latency import timed
 
 pytestmark = pytest.mark.suite(quick=True)
 
@@ -28,6 +29,7 @@ def test_leadership_is_handed_over_on_request(members):
 
 
 @pytest.mark.cluster(failover=True)
+@pytest.mark.latency
 def test_without_a_quorum_a_write_is_503_and_never_204(cluster):
     members = cluster.clients
     leader = leader_of(members)
@@ -41,10 +43,11 @@ def test_without_a_quorum_a_write_is_503_and_never_204(cluster):
                 lambda: members[leader].v1("kv/set", {"key": key, "value": {"data": "x"}}),
                 lambda: members[leader].v1("kv/get", {"key": key}),
                 lambda: members[leader].v1("cluster/open-session")]
+    ask = timed("503 without a quorum", 5)(lambda request: request())
     with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
-        answers = list(pool.map(lambda request: request(), requests))
+        answers = list(pool.map(ask, requests))
         eventually(lambda: members[leader].get("/v1/cluster/status").json()["role"] != "LEADER", "the leader steps down")
-        answers += pool.map(lambda request: request(), requests)
+        answers += pool.map(ask, requests)
     for answer in answers:
         equal(answer.status_code, 503)
         true("retry-after" in answer.headers, "it says when to try again")
@@ -72,17 +75,19 @@ def test_a_write_during_an_election_is_applied_at_most_once(shared, members):
     found = rest[0].get(f"/keys/{key}").json()
     equal(len(found), len(set(found)))
     true(set(acknowledged) <= set(found), "what was acknowledged is there")
-    true(acknowledged, "the two that are left elect a leader and serve")
+    true({f"{i}" for i in range(10, 20)} <= set(acknowledged), f"both survivors serve once they have a leader: {acknowledged}")
     shared.start()
     wait_until_ready(members)
     equal(members[leader].get(f"/keys/{key}").json(), found)
 
 
+@pytest.mark.latency
 def test_a_member_stops_in_time_with_idle_and_open_connections(shared, members):
     victim = (leader_of(members) + 1) % len(members)
     with httpx.stream("GET", f"http://{members[victim].address}/v1/events", timeout=60):
         members[victim].get("/livez")
-        equal(shared[victim].stop(), 0)
+        with timed("a member with open connections stops", 5):
+            equal(shared[victim].stop(), 0)
         true("shutdown timed out" not in shared[victim].log(), "it waited for the connections")
     shared.start()
     wait_until_ready(members)

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from process_memory import memory_of
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 WATCHERS = int(os.environ.get("JSON_WATCHERS", "1500"))
 LIST_MB = int(os.environ.get("JSON_LIST_MB", "60"))
 

@@ -13,7 +13,7 @@ from etcd_stores import AGAINST_ETCD, Etcd
 from expect import equal, eventually, true
 from members import Cluster
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 HEALTHY = (200, '{"health":"true","reason":""}')
 OK = (200, "ok\n")

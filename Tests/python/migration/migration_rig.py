@@ -10,6 +10,7 @@ import grpc
 from etcd import rpc_pb2 as rpc
 from etcd import rpc_pb2_grpc as services
 from etcd_rig import EtcdMember
+from expect import eventually
 from members import CHANNEL, Daemon
 
 STUBS = (services.KVStub, services.LeaseStub, services.AuthStub, services.MaintenanceStub, services.WatchStub)
@@ -48,6 +49,10 @@ class Calls:
     def ask(self, method, /, **fields):
         message = getattr(rpc, f"{method}Request", None) or getattr(rpc, f"Auth{method}Request")
         return self.call(method, message(**fields))
+
+    def change(self, method, /, **fields):
+        """Returns the revision of the change."""
+        return self.ask(method, **fields).header.revision
 
     def sign_in(self, name, password):
         self.token = ""
@@ -113,6 +118,13 @@ class Etcd(Calls, EtcdMember):
     def start(self, *flags):
         self.arguments = flags
         return super().start(real=True).connect()
+
+    def change(self, method, /, **fields):
+        """etcd gives up waiting for a request after 5 s and two election timeouts, whatever its deadline, but still applies it."""
+        before = self.revision()
+        assert (error := refusal(self.ask, method, **fields)) in ("", "etcdserver: request timed out"), error
+        eventually(lambda: self.revision() == before + 1, "etcd applies the change", 120, ignoring=grpc.RpcError)
+        return before + 1
 
     def follower(self, *options, flags=()):
         store = Server(self.rig)

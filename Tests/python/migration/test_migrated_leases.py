@@ -11,7 +11,7 @@ from expect import equal, eventually, true
 from migration_rig import Etcd, adopt, refusal
 from rig import PATIENCE
 
-pytestmark = pytest.mark.suite(seconds=35)
+pytestmark = pytest.mark.suite(seconds=35, io_threads=2)
 
 
 def renew_until(stop, etcd, lease):

@@ -9,7 +9,7 @@ from expect import equal, eventually, true
 from members import ELECTION_TIMEOUT
 from migration_rig import Etcd, Server, prefix, put
 
-pytestmark = pytest.mark.suite(seconds=40)
+pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 # More than one request of the mirror can name.
 KEYS = int(os.environ.get("KEYS", "56000"))
 LARGE_REQUESTS = ("--max-request-bytes", str(12 << 20))
@@ -34,8 +34,7 @@ def fill_interleaved(server, keys):
 
 def delete_in_bulk(server, lease):
     ranges = [rpc.RequestOp(request_delete_range=prefix(start)) for start in (b"k/00005", b"k/")]
-    return [server.ask("LeaseRevoke", ID=lease).header.revision,
-            server.ask("Txn", success=[ranges[0], put(b"marker", b"1"), ranges[1]]).header.revision]
+    return [server.change("LeaseRevoke", ID=lease), server.change("Txn", success=[ranges[0], put(b"marker", b"1"), ranges[1]])]
 
 
 def test_the_mirror_follows_large_deletions_as_one_revision(rig):
@@ -61,6 +60,7 @@ def test_the_way_back_follows_large_deletions_as_one_revision(rig):
     equal({etcd.count(b"k/", revision) for revision in range(before, etcd.revision() + 1)}, {2 * keys, keys, 0})
 
 
+@pytest.mark.main_path
 def test_large_values_and_transactions_go_both_ways(rig):
     etcd, large = Etcd(rig).start(*LARGE_REQUESTS), os.urandom(11 << 20)
     etcd.ask("Put", key=b"imported", value=large)

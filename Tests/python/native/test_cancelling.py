@@ -17,7 +17,7 @@ from http2 import DATA, HEADERS, PING, PREFACE, SETTINGS, WINDOW, frame, request
 from members import CHANNEL
 from swiftwater.v1 import kv_pb2, kv_pb2_grpc
 
-pytestmark = pytest.mark.suite(seconds=30)
+pytestmark = pytest.mark.suite(seconds=30, io_threads=2)
 TOKENS_PER_KEY = 20_000
 
 

@@ -8,8 +8,9 @@ import pytest
 from expect import equal, eventually, true
 from member import Member
 from swiftwater.v1 import lease_pb2, lease_pb2_grpc
+from latency import timed
 
-pytestmark = pytest.mark.suite(seconds=40)
+pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 TTL = 3
 
 
@@ -33,6 +34,7 @@ def start(cluster, *words, **options):
     return cluster.spawn(words[0], cluster.binaries / "swiftwater", "--endpoints", ",".join(cluster.endpoints), *words, **options)
 
 
+@pytest.mark.latency
 def test_a_key_lives_for_its_time_whoever_leads(cluster):
     asked = time.monotonic()
     cluster.cli("set", "k", "v", "--ttl", f"{TTL}s")
@@ -41,7 +43,8 @@ def test_a_key_lives_for_its_time_whoever_leads(cluster):
     # The new leader begins to count when it is elected.
     if lease := left.get(b"k").lease:
         true(left_ms(left, lease) <= TTL * 1000, "the new leader gives it more than its time")
-    wait_until_gone(left, b"k")
+    with timed(f"a lease of {TTL} s expires after a failover", TTL + 1):
+        wait_until_gone(left, b"k")
     true((took := time.monotonic() - asked) >= TTL, f"a key with {TTL} s to live went after {took:.2f} s")
 
 
@@ -69,6 +72,7 @@ def test_who_keeps_a_lease_alive_keeps_it_over_the_death_of_a_leader(cluster):
     true("not found or expired" in cluster.try_cli("lease", "show", lease, status=1).stderr, "the reason is not told")
 
 
+@pytest.mark.main_path
 def test_a_lock_has_one_holder_at_a_time_and_ascending_tokens_though_the_leader_dies(cluster):
     counter, tokens = cluster.directory / "counter", cluster.directory / "tokens"
     counter.write_text("0")

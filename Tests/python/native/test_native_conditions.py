@@ -6,7 +6,7 @@ from grpc import StatusCode
 from member import fails, op, op_append, op_get, op_set
 from swiftwater.v1 import kv_pb2
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 INVALID, PRECONDITION = StatusCode.INVALID_ARGUMENT, StatusCode.FAILED_PRECONDITION
 Comparison = kv_pb2.Comparison

@@ -6,7 +6,7 @@ from grpc import StatusCode
 from member import fails, op, op_delete, op_get, op_keys, op_set
 from swiftwater.v1 import cluster_pb2, kv_pb2
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 OUT_OF_RANGE, INVALID = StatusCode.OUT_OF_RANGE, StatusCode.INVALID_ARGUMENT
 

@@ -9,7 +9,7 @@ from member import fails, op_append, op_set
 from swiftwater.v1 import lease_pb2 as pb
 from swiftwater.v1 import lease_pb2_grpc
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 INVALID, NOT_FOUND = StatusCode.INVALID_ARGUMENT, StatusCode.NOT_FOUND
 

@@ -8,7 +8,7 @@ from grpc import StatusCode
 from member import fails, op_delete, op_set
 from swiftwater.v1 import kv_pb2
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 
 SET, DELETE = kv_pb2.Change.SET, kv_pb2.Change.DELETE
 

@@ -8,6 +8,8 @@ from member import Member
 from members import Daemon
 from rig import OWN_NETWORK, free_address
 
+pytestmark = pytest.mark.suite(io_threads=2)
+
 USAGE, DATA, BIND = 64, 65, 69
 
 

@@ -6,7 +6,7 @@ import shutil
 import pytest
 from rig import OWN_NETWORK, Rig
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 FILES = {"--cert": "n1.crt", "--key": "n1.key", "--ca": "ca.crt", "--crl": "ca.crl"}
 TLS = [word for pair in FILES.items() for word in pair]
 
@@ -70,7 +70,7 @@ def test_check_config_refuses_what_a_start_would(check, rig, flags):
     assert check("--audit-log", "new", "--log-outputs", "file")[0] == 0
     assert check(*flags.split())[0] == 64
     assert os.listdir(rig.directory) == ["file"]
-    assert rig.run(*OWN_NETWORK, rig.binaries / "swiftwaterd", "--listen", "127.0.0.1:0", *flags.split()).returncode > 0
+    assert rig.run(*OWN_NETWORK, rig.binaries / "swiftwaterd", "--listen", "127.0.0.1:0", *flags.split()).returncode in (64, 65, 74)
 
 
 def test_errors_quote_only_the_start_of_a_long_setting(check, rig):

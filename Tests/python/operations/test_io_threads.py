@@ -1,4 +1,4 @@
-"""`--io-threads`. Half of all suites run with two of them, and `scripts/test --io-threads 2` runs every suite that way."""
+"""`--io-threads`. Other suites set the count in their `suite` marker, which `scripts/test --io-threads N` overrides."""
 
 import asyncio
 import base64

@@ -26,7 +26,7 @@ from rig import ROOT
 from swiftwater.v1 import fault_pb2, fault_pb2_grpc
 from tls import Certificates
 
-pytestmark = pytest.mark.suite(seconds=90)
+pytestmark = pytest.mark.suite(seconds=90, io_threads=2)
 GRAFANA = json.loads((ROOT / "packaging/monitoring/grafana.json").read_text())
 
 

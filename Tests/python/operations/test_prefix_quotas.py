@@ -9,9 +9,10 @@ from members import Daemon
 from rig import free_address
 from sized import Sized, fill
 
-pytestmark = pytest.mark.suite(seconds=20)
+pytestmark = pytest.mark.suite(seconds=20, io_threads=2)
 
 
+@pytest.mark.main_path
 def test_a_full_prefix_refuses_writes_before_the_log_and_affects_nothing_else():
     with Sized() as cluster:
         cluster.cli("quota", "set", "/t/", "--each", "--keys", "10", "--bytes", "1Mi", at=cluster.followers())

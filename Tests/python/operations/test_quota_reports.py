@@ -67,6 +67,7 @@ def test_use_is_reported_against_the_quota(world):
     world.shows("Healthy", "warn", "9 MiB of 10 MiB quota (90%)")
 
 
+@pytest.mark.main_path
 def test_a_full_store_raises_the_alarm_which_ends_by_itself(world):
     world.put(b"junk/1", 9 * MIB)
     world.put(b"junk/2", MIB)

@@ -5,7 +5,7 @@ from expect import equal, eventually
 from member import Member
 from rig import free_address
 
-pytestmark = pytest.mark.suite(seconds=40)
+pytestmark = pytest.mark.suite(seconds=40, io_threads=2)
 
 
 @pytest.fixture(autouse=True)
@@ -36,6 +36,7 @@ def unused(count):
     return [free_address() for _ in range(count)]
 
 
+@pytest.mark.main_path
 def test_all_members_move(cluster):
     move(cluster, unused(3))
     expect_addresses_in_configuration(cluster)

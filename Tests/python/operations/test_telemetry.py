@@ -98,6 +98,7 @@ def own_world():
         yield world
 
 
+@pytest.mark.main_path
 def test_requests_are_counted_and_timed_by_method_and_code(world):
     began = time.monotonic()
     for _ in range(20):
@@ -129,6 +130,7 @@ def test_a_watch_is_no_slow_request(world):
     equal(set(re.findall(r"^swiftwater_(\w+)_duration.*KV/Watch", world.metrics(1), re.M)), {"stream"})
 
 
+@pytest.mark.main_path
 def test_a_write_through_a_follower_has_a_span_there_and_one_at_the_leader(world):
     n2 = world.clients[1]
     has_io_threads = '"io_threads":0' not in world[0].log()

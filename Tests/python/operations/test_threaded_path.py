@@ -18,7 +18,7 @@ from rig import PATIENCE
 from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, kv_pb2, kv_pb2_grpc
 from tls import SecureCluster
 
-pytestmark = pytest.mark.suite(seconds=15)
+pytestmark = pytest.mark.suite(seconds=15, sanitized=True, basic=True)
 
 LARGE = bytes(range(256)) * 2_000
 
@@ -64,6 +64,19 @@ def large_writes_and_ranges(member, prefix):
         for number in range(4):
             put(channel, b"%s/%d" % (prefix, number), LARGE)
             assert values(channel, prefix) == [LARGE] * (number + 1)
+
+
+def a_list_beside_overwrites(member, prefix):
+    """The unread list pins a version of the store, which other threads scan and free while the loop writes."""
+    keys = [b"%s/%02d" % (prefix, number) for number in range(24)]
+    with member.channel() as writer, member.channel(("grpc.http2.bdp_probe", 0)) as reader:
+        for key in keys:
+            put(writer, key, LARGE)
+        stream = etcd_grpc.KVStub(reader).RangeStream(etcd.RangeRequest(**span(prefix)), timeout=4 * PATIENCE)
+        first = next(stream)
+        for key in reversed(keys):
+            put(writer, key, b"new")
+        assert [pair.value == LARGE for response in (first, *stream) for pair in response.range_response.kvs] == [True] * len(keys)
 
 
 def a_long_deletion(member, prefix):
@@ -125,7 +138,7 @@ def test_a_mixed_workload_survives_a_snapshot_transfer_a_leader_kill_and_a_shutd
     with kind(flags=["--io-threads", "2", "--snapshot-after", "1MiB"]) as cluster:
         first = cluster.members[:]
         run_together(first, [small_writes_with_watches, large_writes_and_ranges, http_requests, clients_that_leave], "first")
-        run_together(cluster.followers()[:1], [a_long_deletion, small_writes_with_watches], "second")
+        run_together(cluster.followers()[:1], [a_long_deletion, a_list_beside_overwrites, small_writes_with_watches], "second")
 
         eventually(lambda: cluster.leader().status().first_log_index > 1, "the leader drops the start of its log")
         newcomer = newcomer_of(cluster).start()

@@ -43,6 +43,7 @@ def test_each_culprit_leads_its_column_and_forwarded_writes_count_once(loaded, p
     equal(next((row["name"], row[column]) for row in rows if row["name"] != loaded.client), (name, count))
 
 
+@pytest.mark.main_path
 def test_the_default_table_shows_all_three(loaded):
     table = loaded.cli("top", "--once", "--window", "15m")
     assert "on 3 members" in table and all(name in table for name in ["hammer", "lister", "leaker", "/hot/", "(whole store)", "(others)"])

@@ -11,7 +11,7 @@ from expect import eventually
 from process_memory import memory_of
 from sized import Sized, count, fill
 
-pytestmark = pytest.mark.suite(quick=True, seconds=40)
+pytestmark = pytest.mark.suite(quick=True, seconds=40, io_threads=2)
 VALUE = 64 << 10
 KEYS_PER_MIB = 16
 

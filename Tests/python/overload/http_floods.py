@@ -1,5 +1,7 @@
 """What the tests with hostile HTTP clients share."""
 
+import concurrent.futures
+import functools
 import http.client
 import json
 import socket
@@ -31,6 +33,20 @@ def reset(connection):
 
 def write(member, key, data):
     equal(member.v1("kv/set", {"key": key, "value": {"data": data}}).status_code, 200)
+
+
+def expect_lists(what, ask, count, length):
+    """All lists of a burst must arrive whole. `ask(count)` sends the requests, and returns their connections.
+
+    A starved machine cannot serve them all before the gateway's timeout, so the rest is asked for again, a few times at most.
+    The timing stage allows no second attempt.
+    """
+    missing = [count]
+    with timed(what, 4.5), concurrent.futures.ThreadPoolExecutor(count) as threads:
+        while missing[-1] and len(missing) <= 5:
+            read = functools.partial(got_list, length=length, asked_at=time.monotonic())
+            missing.append(list(threads.map(read, ask(missing[-1]))).count(False))
+    true(not missing[-1], f"lists that were missing before and after each attempt: {missing}")
 
 
 def got_list(connection, length, asked_at):

@@ -16,7 +16,7 @@ from raw_protobuf import field
 from swiftwater.v1 import kv_pb2 as pb
 from swiftwater.v1 import lease_pb2
 
-pytestmark = [pytest.mark.suite(seconds=45), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=45, io_threads=2), pytest.mark.cluster(members=1)]
 
 APPEND = {"append": {"key": b"order", "suffix": b"c"}}
 
@@ -90,6 +90,7 @@ def test_a_connection_gets_no_more_turns_for_having_many_sessions(cluster):
     true(place < 60, f"the other client's write came after {place}")
 
 
+@pytest.mark.main_path
 def test_a_host_gets_no_more_turns_for_having_many_connections(cluster):
     fill(cluster, 5_000)
 

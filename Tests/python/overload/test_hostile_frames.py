@@ -30,7 +30,7 @@ from http2 import (
 from members import Cluster
 from work import loops, processor_seconds, wait_until_idle
 
-pytestmark = pytest.mark.suite(seconds=45, heavy=True)
+pytestmark = pytest.mark.suite(seconds=45, heavy=True, io_threads=2)
 
 GARBAGE = {
     "http1": b"GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n",

@@ -17,8 +17,9 @@ from raw_protobuf import field, parse
 from swiftwater.v1 import kv_pb2 as pb
 from swiftwater.v1 import lease_pb2, raft_pb2
 from work import costing_less_than, loops, processor_seconds, taking_more_turns_than
+from latency import timed
 
-pytestmark = [pytest.mark.suite(seconds=45), pytest.mark.cluster(members=1)]
+pytestmark = [pytest.mark.suite(seconds=45, io_threads=2), pytest.mark.cluster(members=1)]
 
 
 def test_lists_cost_little_when_clients_of_etcd_read_them(cluster):
@@ -63,6 +64,7 @@ def test_without_a_leader_costly_writes_are_refused_together(cluster):
     true(ends[-1] < 2 * ends[0], "some began to wait for a leader only when others had given up")
 
 
+@pytest.mark.latency
 def test_a_member_that_stops_answers_the_costly_writes_that_wait(cluster):
     with cluster[0].channel() as channel:
         fill(cluster, 50_000)
@@ -70,7 +72,8 @@ def test_a_member_that_stops_answers_the_costly_writes_that_wait(cluster):
             operations=[{"delete_range": {"prefix": b"k"}}, {"set": put(b"a")}, {"append": {"key": b"a", "item": "x"}}])
         calls = [channel.unary_unary("/swiftwater.v1.KV/Transact").future(undone.SerializeToString(), timeout=60) for _ in range(500)]
         calls[3].exception()
-        cluster[0].child.terminate()
+        with timed("a member with a queue of costly writes stops", 5):
+            cluster[0].stop()
         ends = [each.details() for each in calls if each.code() != grpc.StatusCode.FAILED_PRECONDITION]
     # The few writes that are in the log by then may outlast the grace period on a busy machine.
     answered = ends.count("this member is shutting down")

@@ -15,14 +15,14 @@ import pytest
 from expect import equal, eventually, true
 from floods import web_headers
 from http2 import END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, WINDOW, frame
-from http_floods import got_list, probe, reset, status_of, write
+from http_floods import expect_lists, probe, reset, status_of, write
 from http_member import MIB, HTTPCluster, leader_of, wait_until_ready
 from http_raw import ask_and_end, connect, has_ended, metric, request
 from latency import serve
 from process_memory import memory_of
 from work import all_threads, costing_less_than, wait_until_idle
 
-pytestmark = pytest.mark.suite(seconds=90)
+pytestmark = pytest.mark.suite(seconds=90, io_threads=2)
 
 DEAR = "\x01" * (MIB // 4)
 
@@ -311,14 +311,17 @@ def test_long_answers_are_not_encoded_for_clients_that_have_reset(shared, member
         wait_until_idle(shared[1])
 
 
+@pytest.mark.latency
 def test_long_answers_that_a_page_has_aborted_keep_its_host_served(members, long_list):
     """A browser aborts with a FIN too. A client that still reads gets its list."""
-    began, connections = time.monotonic(), []
-    for number in range(60):
-        connections.append(ask_and_end(connect(members[1]), "/keys/list"))
-        if number % 10 == 0:
-            equal(members[1].v1("kv/get", {"key": "medium"}).status_code, 200)
-    true(any([got_list(connection, 300_000, began) for connection in connections]), "no list was served")
+    def ask(count):
+        connections = []
+        for number in range(count):
+            connections.append(ask_and_end(connect(members[1]), "/keys/list"))
+            if number % 10 == 0:
+                equal(members[1].v1("kv/get", {"key": "medium"}).status_code, 200)
+        return connections
+    expect_lists("a burst of 60 long lists", ask, 60, 300_000)
 
 
 def test_hosts_take_turns_at_bodies_that_are_costly_to_read(shared, members):

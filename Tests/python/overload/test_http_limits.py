@@ -1,13 +1,12 @@
 """HTTP clients that use up a small member's connections and buffers: others are still served."""
 
-import concurrent.futures
 import contextlib
 import select
 import time
 
 import pytest
 from expect import equal, eventually, true
-from http_floods import got_list, probe, status_of
+from http_floods import expect_lists, probe, status_of
 from http_member import MIB, HTTPCluster, wait_until_ready
 from http_raw import ask_and_end, connect, metric, request
 from work import wait_until_idle
@@ -88,13 +87,12 @@ def test_a_few_long_unfinished_bodies_keep_no_other_out(small):
         true(ledger(member, "used", "inbound_bytes") < 3 * size, "none was evicted")
 
 
+@pytest.mark.latency
 def test_a_burst_of_long_results_is_delayed_and_evicts_no_reader(small):
     """Together they have over three times the room for responses."""
     member = small.clients[0]
-    with concurrent.futures.ThreadPoolExecutor(100) as threads:
-        equal(member.v1("kv/set", {"key": "list", "value": {"list": ["x" * 1000] * 1400}}).status_code, 200)
-        began, connections = time.monotonic(), [ask_and_end(connect(member), "/keys/list") for _ in range(100)]
-        true(any(list(threads.map(lambda connection: got_list(connection, 1400, began), connections))), "no list was served")
+    equal(member.v1("kv/set", {"key": "list", "value": {"list": ["x" * 1000] * 1400}}).status_code, 200)
+    expect_lists("a burst of 100 large lists", lambda count: [ask_and_end(connect(member), "/keys/list") for _ in range(count)], 100, 1400)
 
 
 @pytest.mark.latency

@@ -12,7 +12,7 @@ from etcd_services import Watches, fails
 from expect import equal, eventually, true
 from sized import Sized, count, fill, puts
 
-pytestmark = pytest.mark.suite(seconds=30, heavy=True)
+pytestmark = pytest.mark.suite(seconds=30, heavy=True, io_threads=2)
 
 # In each deletion.
 KEYS = int(os.environ.get("SWIFTWATER_TEST_KEYS", 120_000))

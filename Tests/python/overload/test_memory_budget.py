@@ -21,7 +21,7 @@ from process_memory import peak_mib
 from sized import Sized, count, puts
 from work import metrics
 
-pytestmark = [pytest.mark.suite(seconds=60, heavy=True), pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.suite(seconds=60, heavy=True, io_threads=2, long_run=True), pytest.mark.timeout(1800)]
 
 SIZES = [(memory, size) for memory in (256, 2560) for size in (100, 4096, 1 << 20)] if IS_LONG_RUN else [(256, 4096)]
 WRITERS = 4

@@ -16,7 +16,7 @@ from http2 import connect
 from members import Cluster
 from tls import Certificates, SecureCluster, get_key, kv_of, livez, refusal, set_key, wait_for_log, wait_until_refused
 
-pytestmark = pytest.mark.suite(seconds=60)
+pytestmark = pytest.mark.suite(seconds=60, io_threads=2)
 AUTHORITY = "basicConstraints=critical,CA:true\nkeyUsage=keyCertSign,cRLSign"
 
 

@@ -6,6 +6,8 @@ import pytest
 from etcd_stores import ETCD_DISTRO, PATIENT, Etcd
 from expect import true
 
+pytestmark = pytest.mark.suite(io_threads=2, basic=True)
+
 SCRIPT = """auth status; auth enable; user add root:r; auth enable; --user root:r auth disable; user add root:r
     user add a:p; user add b --no-password; user list
     user get a; user get x; role add app; role add app; role list; role get app; role get x; user grant-role a x; user grant-role x app

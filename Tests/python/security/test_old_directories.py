@@ -8,7 +8,7 @@ import pytest
 from expect import equal, eventually, true
 from rig import Rig
 
-pytestmark = pytest.mark.suite(quick=True)
+pytestmark = pytest.mark.suite(quick=True, io_threads=2)
 HOST = "192.0.2.1"
 WARNING = "predates TLS support"
 MEMBER = 7

@@ -19,9 +19,10 @@ from rig import PATIENCE
 from swiftwater.v1 import cluster_pb2, cluster_pb2_grpc, raft_pb2, raft_pb2_grpc
 from tls import Certificates, curl, get_key, kv_of, livez, methods, refusal, routes, set_key, wait_for_log, wait_until_refused
 
-pytestmark = pytest.mark.suite(seconds=30)
+pytestmark = pytest.mark.suite(seconds=30, io_threads=2)
 
 
+@pytest.mark.main_path
 def test_clients(shared, certificates):
     """A certificate of a client's opens every member, over gRPC and both versions of HTTP."""
     for place, endpoint in enumerate(shared.endpoints):
@@ -87,10 +88,11 @@ def test_etcd(shared, certificates):
         equal(json.loads(report)["etcd"]["keys"], 1)
 
 
+@pytest.mark.main_path
 def test_command_line(shared, certificates):
     equal(shared.cli("set", "a", "b"), "OK\n")
     report = shared.json("bench", "--seconds", "2")
-    true(report["writes"]["count"] > 0, report)
+    true(report["writes"]["count"] > 0 and not report["errors"], report)
     done = shared.swiftwater("--endpoints", ",".join(shared.endpoints), "--timeout", "3s", "get", "a")
     true(done.returncode != 0 and done.stdout == "" and "it may need TLS" in done.stderr, done)
 
@@ -201,11 +203,11 @@ def test_versions_and_ciphers(shared):
 
     for word in ("-tls1", "-tls1_1"):
         done = greet(word, "-cipher", "ALL:@SECLEVEL=0")
-        true("Cipher is (NONE)" in done.stdout or done.returncode, done.stdout)
+        true("CONNECTED" in done.stdout and "Cipher is (NONE)" in done.stdout, done.stdout)
     # All that this OpenSSL knows, but for those with forward secrecy and authenticated encryption.
     for cipher in ("ALL:COMPLEMENTOFALL:!AESGCM:!CHACHA20", "ALL:COMPLEMENTOFALL:!ECDHE"):
         done = greet("-tls1_2", "-cipher", f"{cipher}:@SECLEVEL=0")
-        true("Cipher is (NONE)" in done.stdout or done.returncode, f"{cipher}: {done.stdout}")
+        true("CONNECTED" in done.stdout and "Cipher is (NONE)" in done.stdout, f"{cipher}: {done.stdout}")
     done = greet()
     true("TLSv1.3" in done.stdout and "Compression: NONE" in done.stdout, done.stdout)
 

@@ -21,7 +21,7 @@ from swiftwater.v1 import cluster_pb2, kv_pb2
 from tls import curl, methods, refusal, routes, set_key
 from users_world import PASSWORD, World
 
-pytestmark = pytest.mark.suite(seconds=60)
+pytestmark = pytest.mark.suite(seconds=60, io_threads=2)
 DENIED, NOBODY, EXHAUSTED = grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.RESOURCE_EXHAUSTED
 
 
@@ -44,6 +44,7 @@ def new_world():
         yield world
 
 
+@pytest.mark.main_path
 def test_the_command_line_makes_users_and_signs_in(new_world):
     world = new_world
     root = lambda line, **more: world.tool(*line.split(), certificate="root", **more)  # noqa: E731

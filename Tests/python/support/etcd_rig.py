@@ -1,9 +1,11 @@
 """What the `etcd` fixture gives a test: members started with etcd's command lines, as Swiftwater or as real etcd."""
 
+import contextlib
 import json
 import os
 import shutil
 import ssl
+import time
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -65,8 +67,20 @@ class EtcdMember(Process):
             self.assert_running()
             done = self.try_ctl("--command-timeout=1s", "get", "health")
             return done.returncode == 0 or "user name is empty" in done.stderr or "permission denied" in done.stderr
+        self.wait_briefly_for_port()
         eventually(is_ready, f"{self.name} serves reads", seconds, pause=0.1)
         return self
+
+    def wait_briefly_for_port(self):
+        """Only saves time: etcdctl pauses for a second when its first connection is refused."""
+        port, until = self.endpoint.rpartition(":")[2], time.monotonic() + 1
+        with contextlib.suppress(OSError, ValueError):
+            while self.is_running and time.monotonic() < until:
+                # The table begins with the listeners, and may go on with thousands of connections.
+                with open(f"/proc/{self.pid}/net/tcp") as table:
+                    if f":{int(port):04X} 00000000:0000 0A" in table.read(32_768):
+                        return
+                time.sleep(0.05)
 
     def try_ctl(self, *words, **options):
         command = [ETCD_BIN / "etcdctl", f"--endpoints={self.client_url}", "--dial-timeout=30s", "--command-timeout=30s"]

@@ -18,15 +18,16 @@ def short(value):
     return text if len(text) <= 200 else f"{text[:200]}… ({len(text)} characters)"
 
 
-def eventually(condition, what, seconds=60, pause=0.02, ignoring=()):
+def eventually(condition, what, seconds=60, pause=None, ignoring=()):
     """Returns the first true result. An exception in `ignoring` means "not yet". The limit only ends a test that hangs."""
-    until = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         try:
             if result := condition():
                 return result
         except ignoring as error:
             result = error
-        if time.monotonic() > until:
+        if (waited := time.monotonic() - began) > seconds:
             raise AssertionError(f"not within {seconds} s: {what} (last result: {short(result)})")
-        time.sleep(pause)
+        # Many conditions start a process, so a long wait asks less often.
+        time.sleep(min(max(0.02, waited / 10), 0.25) if pause is None else pause)

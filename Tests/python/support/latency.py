@@ -1,4 +1,4 @@
-"""Waits that tests record without judging them. `scripts/bench overload` prints them, and compares them with their limits."""
+"""Waits that tests record without judging them. `scripts/test latency` compares them with their limits."""
 
 import collections
 import contextlib

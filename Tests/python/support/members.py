@@ -29,11 +29,11 @@ class Daemon(Process):
     def command(self):
         return [self.binaries / "swiftwaterd", "--name", self.name, "--data-dir", self.data, "--listen", self.endpoint, *self.flags]
 
-    def channel(self):
+    def channel(self, *options):
         """A new connection, which the caller closes. The rig keeps none open, since tests count them."""
         if self.credentials:
-            return grpc.secure_channel(self.endpoint, self.credentials, CHANNEL)
-        return grpc.insecure_channel(self.endpoint, CHANNEL)
+            return grpc.secure_channel(self.endpoint, self.credentials, [*CHANNEL, *options])
+        return grpc.insecure_channel(self.endpoint, [*CHANNEL, *options])
 
     def status(self, timeout=10):
         with self.channel() as channel:

@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import shutil
+import subprocess
 import ssl
 from typing import Any
 
@@ -12,8 +13,9 @@ from .cluster import Cluster
 
 
 def find_program() -> str:
+    subprocess.run([ROOT / "scripts/setup", "kubernetes"], check=True)
     path = shutil.which("kube-apiserver", path=f"{ROOT / '.venv/kubernetes/bin'}:{os.environ['PATH']}")
-    require(path, "there is no kube-apiserver: `scripts/setup test` installs it from conda-forge")
+    require(path, "there is no kube-apiserver: put it on PATH, or install micromamba, mamba or conda")
     return str(path)
 
 

@@ -1,0 +1,54 @@
+"""Divides all tests into stages. `scripts/test` runs the first, .ci/run the first two, and --all every one."""
+
+import dataclasses
+
+import plan
+from plan import SUITES, Build
+
+
+@dataclasses.dataclass(frozen=True)
+class Stage:
+    name: str
+    summary: str
+    phases: list[str]
+    build: Build = plan.OPTIMIZED
+    # Selects tests, as pytest's -m does, in the suites that have `main_path` tests.
+    marks: str = ""
+    environment: dict[str, str] = dataclasses.field(default_factory=dict)
+    # Seconds for each phase, if the usual limit is too short.
+    timeout: float | None = None
+
+
+BASIC_SUITES = [name for name, suite in SUITES.items() if suite.is_basic or suite.has_main_path]
+EXTENDED_SUITES = [name for name, suite in SUITES.items() if not suite.is_basic and not suite.slow]
+SANITIZED_SUITES = [name for name, suite in SUITES.items() if suite.sanitized]
+
+STAGES = {stage.name: stage for stage in [
+    Stage("basic", "linters, the Swift tests, a few seeds, and each feature's main path on real members",
+          ["format", "lint", "generated", "library-proto", "few-seeds", *plan.SWIFT, *BASIC_SUITES], marks="main_path"),
+    Stage("extended", "faults, floods, edge cases, Kubernetes, more seeds, and the planted bugs",
+          ["sabotages", "simulate", *EXTENDED_SUITES], marks="not main_path"),
+    Stage("slow", "the Helm chart on Kubernetes, etcd's installers, Patroni, the HTTP fuzzer, and the Swift libraries",
+          [*plan.SLOW, "manifests", "library", "patroni"], timeout=3600),
+    Stage("long-run", "400 fresh seeds, every disk fault, and more memory budgets",
+          [*(name for name, suite in SUITES.items() if suite.long_run), "long-simulate"],
+          environment={"SWIFTWATER_LONG_RUN": "1", "PYTEST_TIMEOUT": "3600"}, timeout=3 * 3600),
+    Stage("upgrade", "upgrading from an earlier release, and rolling back", ["upgrade"]),
+    Stage("debug", "short suites in a build that checks for overlapping access", ["edges", *plan.QUICK_SUITES], plan.DEBUG),
+    # The pure modules have one thread.
+    Stage("thread", "ThreadSanitizer", ["edges", *SANITIZED_SUITES], plan.sanitized("thread")),
+    Stage("address", "AddressSanitizer", ["edges", "pure", *SANITIZED_SUITES], plan.sanitized("address")),
+    Stage("timing", "time limits for failover, shutdown and overload; needs an idle machine", list(plan.BENCHMARKS)),
+]}
+
+
+def table(stages: list[Stage]) -> str:
+    return "\n".join(f"  {stage.name:10}{stage.summary}" for stage in stages)
+
+
+def left_out(ran: list[Stage]) -> str:
+    """Empty after --all, and after a run of suites by name."""
+    others = [stage for stage in STAGES.values() if stage not in ran]
+    if len(others) in (0, len(STAGES)):
+        return ""
+    return f"Left out (run one with `scripts/test --stage NAME`, or all with --all):\n{table(others)}"
