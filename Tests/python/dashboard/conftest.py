@@ -12,7 +12,7 @@ def browser():
 
 
 @pytest.fixture(scope="module")
-def module_cluster(request):
+def module_cluster(request, suite):
     marker = request.node.get_closest_marker("cluster")
     with FaultyCluster(**marker.kwargs if marker else {}) as cluster:
         yield cluster

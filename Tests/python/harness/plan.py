@@ -53,10 +53,10 @@ EXTRAS = {
 }
 # Each compares its times with limits.
 BENCHMARKS = {
-    "failover-kill": "scripts/python failover BIN --fault kill --times 10",
-    "failover-freeze": "scripts/python failover BIN --fault freeze --times 10",
-    "failover-cut": "unshare --net scripts/python failover BIN --fault cut --times 10",
-    "handover": "scripts/python handover BIN --times 10",
+    "failover-kill": "scripts/python failover BIN --fault kill",
+    "failover-freeze": "scripts/python failover BIN --fault freeze",
+    "failover-cut": "unshare --net scripts/python failover BIN --fault cut",
+    "handover": "scripts/python handover BIN",
     "latency": "scripts/python overload BIN",
 }
 SCRIPTS = SIMULATOR | EXTRAS | BENCHMARKS

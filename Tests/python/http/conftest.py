@@ -17,7 +17,7 @@ def cluster(request):
 
 
 @pytest.fixture(scope="module")
-def module_cluster(request):
+def module_cluster(request, suite):
     with HTTPCluster(**options(request.node)) as cluster:
         yield cluster
 

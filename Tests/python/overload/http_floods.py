@@ -11,6 +11,7 @@ import time
 from expect import equal, true
 from http_raw import connect, request
 from latency import timed
+from work import runnable_seconds
 
 
 def probe(member, paths=("/livez", "/readyz", "/metrics")):
@@ -35,18 +36,21 @@ def write(member, key, data):
     equal(member.v1("kv/set", {"key": key, "value": {"data": data}}).status_code, 200)
 
 
-def expect_lists(what, ask, count, length):
+def expect_lists(what, member, ask, count, length):
     """All lists of a burst must arrive whole. `ask(count)` sends the requests, and returns their connections.
 
-    A starved machine cannot serve them all before the gateway's timeout, so the rest is asked for again, a few times at most.
+    Lists may time out, and be asked for again, only if the member and this client were busy or waited for a processor meanwhile.
     The timing stage allows no second attempt.
     """
-    missing = [count]
     with timed(what, 4.5), concurrent.futures.ThreadPoolExecutor(count) as threads:
-        while missing[-1] and len(missing) <= 5:
+        for _ in range(15):
+            before = runnable_seconds(member.pid, "self")
             read = functools.partial(got_list, length=length, asked_at=time.monotonic())
-            missing.append(list(threads.map(read, ask(missing[-1]))).count(False))
-    true(not missing[-1], f"lists that were missing before and after each attempt: {missing}")
+            if not (count := list(threads.map(read, ask(count))).count(False)):
+                return
+            busy = sum(seconds - before.get(thread, 0) for thread, seconds in runnable_seconds(member.pid, "self").items())
+            true(busy > 2, f"{count} lists timed out, although there was work for only {busy:.1f} s")
+    raise AssertionError(f"{count} lists never arrived")
 
 
 def got_list(connection, length, asked_at):

@@ -312,7 +312,7 @@ def test_long_answers_are_not_encoded_for_clients_that_have_reset(shared, member
 
 
 @pytest.mark.latency
-def test_long_answers_that_a_page_has_aborted_keep_its_host_served(members, long_list):
+def test_long_answers_that_a_page_has_aborted_keep_its_host_served(shared, members, long_list):
     """A browser aborts with a FIN too. A client that still reads gets its list."""
     def ask(count):
         connections = []
@@ -321,7 +321,7 @@ def test_long_answers_that_a_page_has_aborted_keep_its_host_served(members, long
             if number % 10 == 0:
                 equal(members[1].v1("kv/get", {"key": "medium"}).status_code, 200)
         return connections
-    expect_lists("a burst of 60 long lists", ask, 60, 300_000)
+    expect_lists("a burst of 60 long lists", shared[1], ask, 60, 300_000)
 
 
 def test_hosts_take_turns_at_bodies_that_are_costly_to_read(shared, members):

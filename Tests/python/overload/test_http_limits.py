@@ -92,7 +92,8 @@ def test_a_burst_of_long_results_is_delayed_and_evicts_no_reader(small):
     """Together they have over three times the room for responses."""
     member = small.clients[0]
     equal(member.v1("kv/set", {"key": "list", "value": {"list": ["x" * 1000] * 1400}}).status_code, 200)
-    expect_lists("a burst of 100 large lists", lambda count: [ask_and_end(connect(member), "/keys/list") for _ in range(count)], 100, 1400)
+    expect_lists("a burst of 100 large lists", small[0],
+                 lambda count: [ask_and_end(connect(member), "/keys/list") for _ in range(count)], 100, 1400)
 
 
 @pytest.mark.latency

@@ -48,6 +48,15 @@ def processor_seconds(threads):
     return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads) / 1e9
 
 
+def runnable_seconds(*pids):
+    """For each thread, how long it has run or waited for a processor."""
+    seconds = {}
+    for thread in [thread for pid in pids for thread in Path(f"/proc/{pid}/task").iterdir()]:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            seconds[thread] = sum(map(int, (thread / "schedstat").read_text().split()[:2])) / 1e9
+    return seconds
+
+
 def all_threads(member):
     return list(Path(f"/proc/{member.pid}/task").iterdir())
 
