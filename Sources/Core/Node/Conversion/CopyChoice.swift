@@ -47,7 +47,9 @@ public struct CopyChoice: Sendable {
         }
         guard isUnbeaten(own, among: copies) else { return .waitForConversion }
         // During a membership change, a voter with a shorter log may not wait for this one. Its copy is complete too, and takes priority.
-        guard !voters.contains(where: { $0.member != own.member && isUnbeaten($0, among: copies) }) else { return .waitForConversion }
+        // So does the copy to which such a voter gives way, even if this member does not know it as a voter.
+        let rivals = copies.filter { other in isAhead(own, of: other) && voters.contains { $0.awaited.contains(other.member) } }
+        guard !rivals.contains(where: { isUnbeaten($0, among: copies) }) else { return .waitForConversion }
         return .convert(ConversionOrigin(end: own.end, compared: voters.filter { $0.end <= own.end }.map(\.member)))
     }
 
