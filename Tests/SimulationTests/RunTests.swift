@@ -57,6 +57,11 @@ struct RunTests {
         #expect(wasAdmitted, "the seed no longer reaches this case: find another one")
     }
 
+    @Test("A snapshot that is asked for during a long entry does not take a member over its memory budget")
+    func snapshotBesideLongEntry() {
+        #expect(run(Recipe(seed: 8_763_430).plan).violation == nil)
+    }
+
     @Test("Appends that are asked for again and again are there once, also when members come and go")
     func appends() {
         var recipe = Recipe(seed: 2, storm: .seconds(8))

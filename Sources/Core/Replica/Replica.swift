@@ -124,7 +124,9 @@ public struct Replica: ~Copyable {
         answerConfirmedReads(into: &effects)
         installer.dropIfOvertaken(&core, into: &effects)
         room.forgetUnfitSnapshot(core, into: &effects)
-        if installer.incomingIndex == nil { snapshotter.beginIfDue(room, scrubber, &core, into: &effects) }
+        if installer.incomingIndex == nil, applier.longEntry == nil || memory.hasRoomBesideLongEntry(core) {
+            snapshotter.beginIfDue(room, scrubber, &core, into: &effects)
+        }
         memory.follow(snapshotter, &core)
         snapshotter.step(scrubber, core, into: &effects)
         installer.step(core, into: &effects)

@@ -35,6 +35,8 @@ struct MemoryGuard: ~Copyable {
     /// The snapshots that have a pin.
     private var snapshots: (encoding: Index, marked: Index) = (0, 0)
     private var delay: Delay?
+    /// What the latest long entry needs until it is applied.
+    private var longEntryBytes = 0
     private var repacker = Repacker()
     private var endsReadersAt = Instant.zero
     private var compactsAt = Instant.zero
@@ -83,15 +85,23 @@ struct MemoryGuard: ~Copyable {
     mutating func makeRoom(
         forLong entry: Entry, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
     ) {
-        guard !pins.isEmpty else { return }
+        longEntryBytes = 0
+        let most = core.keyspace.count * (Self.bytesPerDeletion + Pins.nodeBytesPerKey)
+        guard !pins.isEmpty || countedBytes(core) + overhead + most >= bounds.readers else { return }
         let deleted = core.keyspace.keysDeleted(by: entry)
         let needed = deleted * Self.bytesPerDeletion + min(deleted * Pins.leafBytes, (core.keyspace.count - deleted) * Pins.nodeBytesPerKey)
         guard needed >= bounds.leastGain else { return }
-        if countedBytes(core) + overhead + needed >= bounds.readers {
+        longEntryBytes = needed
+        if !hasRoomBesideLongEntry(core) {
             snapshotter.dropMark()
             abandonSnapshot(&snapshotter, &core)
         }
         endReaders(reserving: needed, core, into: &effects)
+    }
+
+    /// While a long entry runs: whether a snapshot may keep the store's old version.
+    func hasRoomBesideLongEntry(_ core: borrowing ReplicaCore) -> Bool {
+        longEntryBytes == 0 || countedBytes(core) + overhead + longEntryBytes < bounds.readers
     }
 
     mutating func review(_ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
