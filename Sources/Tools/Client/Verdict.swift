@@ -30,6 +30,9 @@ enum Verdict: Equatable {
         switch status.code {
         case .ok:
             self = .answered
+        case .unknown where status.isDenial || status.isEtcdError("user name is empty", "authentication failed"):
+            // Some of etcd's calls refuse a user with this code.
+            self = .rejected
         case .unavailable, .deadlineExceeded, .unknown, .cancelled, .aborted:
             self = isCertain || isSafe ? .tryAgain : .outcomeUnknown
         case .resourceExhausted:
