@@ -22,7 +22,7 @@ package final class CredentialWatch {
         timer.start(after: .zero)
     }
 
-    package func close() { timer.close() }
+    func close() { timer.close() }
 
     private func look() {
         // Files may lie on a disk that does not answer.

@@ -10,7 +10,7 @@ public final class StartProgress: Sendable {
         public var isWaiting = false
         /// Nil if the work is not measured.
         public var bytes: Int?
-        package var total: Int?
+        var total: Int?
 
         public var description: String { bytes.map { ProgressLog.text(name, bytes: $0, of: total) } ?? name }
     }

@@ -10,8 +10,8 @@ import Wire
 ///
 /// Confined to the member's loop.
 public final class Faults: @unchecked Sendable {
-    package let loop: Loop
-    package let log: Logger
+    let loop: Loop
+    let log: Logger
     let codec = Wire.Codec()
     private var links: [String: Wire.Link] = [:]
     private var drops: [Wire.Drop] = []
@@ -65,7 +65,7 @@ public final class Faults: @unchecked Sendable {
 
     /// Sends a message now, later, or never. False when it is lost already.
     @discardableResult
-    package func send(_ kind: Wire.MessageKind, to peer: String, _ deliver: @escaping () -> Void) -> Bool {
+    func send(_ kind: Wire.MessageKind, to peer: String, _ deliver: @escaping () -> Void) -> Bool {
         guard admits(kind, to: peer) else { return false }
         let delay = links[peer]?.delayMs ?? 0
         // What is sent without delay does not overtake what is still on its way.
@@ -110,7 +110,7 @@ public final class Faults: @unchecked Sendable {
     }
 
     /// False when too many stand already.
-    package func add(_ drop: Wire.Drop) -> Bool {
+    func add(_ drop: Wire.Drop) -> Bool {
         guard drops.count < Self.maxDrops else { return false }
         drops.append(drop)
         log.warning("fault: the next \(drop.count) \(drop.kind) to \(drop.peer.isEmpty ? "anybody" : drop.peer) will be dropped")

@@ -48,7 +48,7 @@ package final class PeerConnection {
         peers.engine.input.heard.append(.disconnected(id))
     }
 
-    package func close() {
+    func close() {
         stream = nil
         channel.onStateChange = nil
         channel.close()
@@ -92,7 +92,7 @@ package final class PeerConnection {
         channel.unary(.propose, message: request, completion: completion)
     }
 
-    package func send(_ message: Message) {
+    func send(_ message: Message) {
         guard case .appendEntries = message.body else { return ask(message) }
         let stream = stream ?? openStream()
         if let pieces = peers.codec.encodeInPieces(message) {

@@ -194,7 +194,7 @@ extension Wire.Consistency {
 
 extension Grammar.Connection {
     /// Reads the connection's options out of a tool's words, up to `--`. Returns the other words.
-    package mutating func take(from words: [String]) throws(UsageError) -> [String] {
+    mutating func take(from words: [String]) throws(UsageError) -> [String] {
         var (rest, others) = (words[...], [String]())
         while let word = rest.first, word != "--" {
             if try !takeOption(from: &rest) { others.append(rest.removeFirst()) }
@@ -214,7 +214,7 @@ extension Grammar.Connection {
     }
 
     /// Takes over one of the connection's options; false when `name` is none of them.
-    package mutating func read(_ name: String, _ value: String) throws(UsageError) -> Bool {
+    mutating func read(_ name: String, _ value: String) throws(UsageError) -> Bool {
         switch name {
         case "--endpoints":
             let list = try EndpointList(value, of: name)

@@ -28,7 +28,7 @@ package struct Grammar: Sendable {
         var takesEtcdctlEndpoints = false
     }
 
-    package enum Command: Equatable, Sendable {
+    enum Command: Equatable, Sendable {
         case request(Request)
         /// `transaction` without operations: they come from standard input.
         case transactionFromInput
@@ -37,14 +37,14 @@ package struct Grammar: Sendable {
         case exit
     }
 
-    package struct Line: Equatable, Sendable {
+    struct Line: Equatable, Sendable {
         var command: Command
         var connection: Connection
     }
 
-    package enum Place: Sendable { case prompt, commandLine }
+    enum Place: Sendable { case prompt, commandLine }
 
-    package let place: Place
+    let place: Place
     /// How many transactions the words stand in.
     let depth: Int
 
@@ -54,7 +54,7 @@ package struct Grammar: Sendable {
     }
 
     /// A line typed at the prompt: nil when it is empty. Several statements are a transaction.
-    package func parse(line: some Collection<UInt8>) throws(UsageError) -> Command? {
+    func parse(line: some Collection<UInt8>) throws(UsageError) -> Command? {
         var statements = try Self.statements(line)
         guard let first = statements.first else { return nil }
         if statements.count == 1, first[0].keyword != "transaction" { return try parse(words: first).command }
@@ -70,7 +70,7 @@ package struct Grammar: Sendable {
     }
 
     /// The words of one command.
-    package func parse(words: [Bytes]) throws(UsageError) -> Line {
+    func parse(words: [Bytes]) throws(UsageError) -> Line {
         let words = Habits.translated(words)
         guard let first = words.first else { throw UsageError("missing command", hint: "try: help") }
         var name = first.keyword
@@ -288,7 +288,7 @@ extension Grammar {
     }
 
     /// 1 byte to 64 KiB.
-    package static func key(_ word: Bytes) throws(UsageError) -> Bytes {
+    static func key(_ word: Bytes) throws(UsageError) -> Bytes {
         guard !word.isEmpty else { throw UsageError("a key cannot be empty") }
         guard word.count <= 64 << 10 else {
             throw UsageError("key exceeds the limit of 64 KiB: \(word.count) bytes")
@@ -313,14 +313,14 @@ extension Grammar {
     }
 
     /// Refuses invalid UTF-8, because repairing it would make different inputs equal. The error omits the word, which may be a secret.
-    package static func utf8(_ word: Bytes, _ name: String) throws(UsageError) -> String {
+    static func utf8(_ word: Bytes, _ name: String) throws(UsageError) -> String {
         guard let text = word.utf8String else {
             throw UsageError("\(name) is not valid UTF-8", hint: "convert it with iconv, or set the terminal to UTF-8")
         }
         return text
     }
 
-    package static func text(_ word: Bytes) throws(UsageError) -> String {
+    static func text(_ word: Bytes) throws(UsageError) -> String {
         guard let text = word.utf8String, !text.isEmpty else { throw UsageError("'\(word)' is not a name") }
         return text
     }

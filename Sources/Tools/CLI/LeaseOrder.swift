@@ -4,7 +4,7 @@ import Console
 import Keyspace
 
 /// What `lease` and `leases` do.
-package enum LeaseOrder: Equatable, Sendable {
+enum LeaseOrder: Equatable, Sendable {
     case grant(ttl: Interval)
     /// Until it is lost.
     case keepAlive(id: UInt64)
@@ -60,7 +60,7 @@ extension Arguments {
 }
 
 extension Runner {
-    package func run(_ order: LeaseOrder) async throws(ClientError) -> Printed {
+    func run(_ order: LeaseOrder) async throws(ClientError) -> Printed {
         switch order {
         case .grant(let ttl):
             let lease = try await client.grant(ttl: ttl)

@@ -4,10 +4,10 @@ import Console
 import Keyspace
 
 /// What `lock` and `elect` do.
-package struct LockOrder: Equatable, Sendable {
-    package var name: Bytes
+struct LockOrder: Equatable, Sendable {
+    var name: Bytes
     /// What a candidate says of itself; nil: tells who holds it, and each time that this changes.
-    package var value: Bytes?
+    var value: Bytes?
     var ttl = Interval.seconds(10)
     /// A program and its arguments, to run as long as it is held; empty: until Ctrl-C.
     var command: [Bytes] = []

@@ -4,7 +4,7 @@ import Console
 import Keyspace
 
 /// `quota set`, `quota list` and `quota remove`
-package enum QuotaOrder: Equatable, Sendable {
+enum QuotaOrder: Equatable, Sendable {
     case set(PrefixQuota)
     case list
     case remove(Bytes)
@@ -56,7 +56,7 @@ package enum QuotaOrder: Equatable, Sendable {
 }
 
 extension Runner {
-    package func run(_ order: QuotaOrder) async throws(ClientError) -> Printed {
+    func run(_ order: QuotaOrder) async throws(ClientError) -> Printed {
         switch order {
         case .list:
             let uses = try await client.quotas()
@@ -88,7 +88,7 @@ extension QuotaUse: JSONValue {
 }
 
 extension [QuotaUse] {
-    package var lines: [String] {
+    var lines: [String] {
         var table = TextTable([("USED", .right), ("SIZE", .right), ("KEYS", .right), ("QUOTA ON", .left)])
         func add(_ size: KeySize, _ quota: PrefixQuota, _ label: String) {
             func cell(_ used: Int, _ limit: Int?, _ text: (UInt64) -> String) -> String {

@@ -3,7 +3,7 @@ import Keyspace
 import Wire
 
 /// What a user can ask of a cluster, in one command: the same when typed at the prompt and in a shell.
-package enum Request: Equatable, Sendable {
+enum Request: Equatable, Sendable {
     case operation(Operation)
     /// A get, strln or keys that is as fresh as this.
     case read(Operation, Wire.Consistency)

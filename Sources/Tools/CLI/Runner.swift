@@ -18,7 +18,7 @@ package struct Runner: Sendable {
     }
 
     /// Never throws: an error is printed like everything else.
-    package func run(_ request: Request) async -> Printed {
+    func run(_ request: Request) async -> Printed {
         var printed = await perform(request)
         guard style != .json, case .operation(let operation) = request else { return printed }
         if case .deleteRange(let keys, _) = operation, printed == Printed(line: "0") {

@@ -6,11 +6,11 @@ import Synchronization
 import Wire
 
 /// `du [PREFIX] [--limit N]`
-package struct UsageOrder: Equatable, Sendable {
+struct UsageOrder: Equatable, Sendable {
     private static let defaultRows: UInt64 = 50
 
-    package var prefix: Bytes
-    package var limit: Int
+    var prefix: Bytes
+    var limit: Int
 
     init(_ arguments: Arguments) throws(UsageError) {
         try arguments.expect(0...1)
@@ -21,7 +21,7 @@ package struct UsageOrder: Equatable, Sendable {
 }
 
 extension Runner {
-    package func usage(_ order: UsageOrder) async throws(ClientError) -> Printed {
+    func usage(_ order: UsageOrder) async throws(ClientError) -> Printed {
         let report: FolderReport
         do { report = try await client.folders(under: order.prefix, limit: order.limit) } catch {
             guard error.isUnimplemented else { throw error }

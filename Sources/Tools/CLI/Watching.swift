@@ -6,10 +6,10 @@ import Glibc
 import Keyspace
 
 /// What `watch` asks for.
-package struct WatchOrder: Equatable, Sendable {
-    package var keys: KeyRange
+struct WatchOrder: Equatable, Sendable {
+    var keys: KeyRange
     /// The first revision whose changes are wanted; 0: those from now on.
-    package var from: UInt64 = 0
+    var from: UInt64 = 0
     var wantsPrevious = false
     var only: KeyChange.Kind?
     /// What the shell runs for each change, instead of a line for it.
@@ -41,7 +41,7 @@ package struct WatchOrder: Equatable, Sendable {
 
 extension Runner {
     /// Until it is cancelled, or nobody reads what it prints.
-    package func watch(_ order: WatchOrder) async throws(ClientError) -> Printed {
+    func watch(_ order: WatchOrder) async throws(ClientError) -> Printed {
         var errors = ""
         if style != .json, order.keys.only == nil, order.keys.bounds.start.array.last == UInt8(ascii: "*") {
             writeErrors("watch takes a prefix, not a wildcard pattern: this * matches only a literal *\n")

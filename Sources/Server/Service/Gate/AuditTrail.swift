@@ -38,7 +38,7 @@ package struct AuditTrail {
     }
 
     /// `outcome`: the name of a status code of gRPC's.
-    package mutating func record(_ visit: Visit, at member: String, outcome: String, now: Instant) {
+    mutating func record(_ visit: Visit, at member: String, outcome: String, now: Instant) {
         let isRefused = outcome == "UNAUTHENTICATED" || outcome == "PERMISSION_DENIED"
         // Anybody can sign in vain, as often as they like.
         let isChange = visit.isAdmitted && visit.clearance.isAlwaysAudited && visit.clearance != .signIn

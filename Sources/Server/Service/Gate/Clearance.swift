@@ -40,7 +40,7 @@ public enum Clearance: UInt8, Sendable {
 
     var isAlwaysAudited: Bool { self == .signIn || self == .administer || self == .backup || self == .polledLog || self == .root }
 
-    package var policy: MethodPolicy { MethodPolicy(self == .peer ? .member : self == .probe ? .stranger : .client, label: rawValue) }
+    var policy: MethodPolicy { MethodPolicy(self == .peer ? .member : self == .probe ? .stranger : .client, label: rawValue) }
 }
 
 extension Clearance {

@@ -54,5 +54,5 @@ struct AuthPrinter {
 
 extension Permission.Kind {
     /// As it is typed.
-    package var name: String { "\(self)".lowercased() }
+    var name: String { "\(self)".lowercased() }
 }

@@ -156,7 +156,7 @@ struct RoleArguments: Tool {
 
 extension Program {
     /// Does something with a client of its own. An error is printed like everything else.
-    package func ask(_ connection: Grammar.Connection, _ work: @escaping @Sendable (Client) async throws(ClientError) -> Printed)
+    func ask(_ connection: Grammar.Connection, _ work: @escaping @Sendable (Client) async throws(ClientError) -> Printed)
         throws(UsageError)
         -> Printed
     {

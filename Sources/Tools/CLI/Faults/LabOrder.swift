@@ -3,7 +3,7 @@ import Console
 import Wire
 
 /// What the laboratory can do to a cluster: the words behind `swiftwater lab`.
-package enum LabOrder: Equatable, Sendable {
+enum LabOrder: Equatable, Sendable {
     /// What stands: cut links, orders to drop messages, processes.
     case show(directory: String?)
     /// Members on different sides hear nothing of each other; a member in no list is on a side with all others that are in none.

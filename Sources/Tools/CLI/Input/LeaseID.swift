@@ -4,8 +4,8 @@ import Console
 import Keyspace
 
 /// A lease ID as typed: decimal as we print it, 16 hexadecimal digits as etcdctl prints it, or hexadecimal after `0x`.
-package struct LeaseID: Equatable, Sendable {
-    package var value: UInt64
+struct LeaseID: Equatable, Sendable {
+    var value: UInt64
     /// The hexadecimal reading of 16 decimal digits, which either program could have printed.
     var alternative: UInt64?
 
@@ -25,7 +25,7 @@ package struct LeaseID: Equatable, Sendable {
 
 extension Runner {
     /// Runs a request with whichever reading of the ID names an existing lease.
-    package func run(_ request: Request, resolving id: LeaseID) async throws(ClientError) -> Printed {
+    func run(_ request: Request, resolving id: LeaseID) async throws(ClientError) -> Printed {
         guard let hex = id.alternative, try await client.timeToLive(of: hex).lease.ttlMs > 0 else { return await run(request) }
         guard try await client.timeToLive(of: id.value).lease.ttlMs > 0 else { return await run(request.replacingLease(id.value, hex)) }
         return Failure(

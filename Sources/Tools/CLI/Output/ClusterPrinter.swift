@@ -8,14 +8,14 @@ import Wire
 
 /// Turns what members say of themselves into what is printed.
 package struct ClusterPrinter: Sendable {
-    package let style: Style
+    let style: Style
 
     init(_ style: Style) { self.style = style }
 
     // MARK: status
 
     /// A row for each member: what it says of itself, or why it says nothing.
-    package func status(_ reports: [MemberReport]) -> Printed {
+    func status(_ reports: [MemberReport]) -> Printed {
         let code = reports.contains(where: \.hasAnswered) ? ExitCode.done : .noAnswer
         // Older members report neither their feature level nor their quota.
         let hasLevels = reports.contains { $0.status?.featureLevel ?? 0 > 0 }
@@ -145,7 +145,7 @@ package struct ClusterPrinter: Sendable {
     // MARK: history
 
     /// How much of the past is kept.
-    package func history(_ status: Wire.Status) -> Printed {
+    func history(_ status: Wire.Status) -> Printed {
         let history = status.history
         guard style != .json else {
             return Printed(
@@ -163,7 +163,7 @@ package struct ClusterPrinter: Sendable {
 
     // MARK: members
 
-    package func members(_ members: [Configuration.Member], unstarted: [Configuration.Reservation] = [], leader: String) -> Printed {
+    func members(_ members: [Configuration.Member], unstarted: [Configuration.Reservation] = [], leader: String) -> Printed {
         let members = members.sorted { $0.name < $1.name }
         guard style != .json else {
             let list = members.map { member in

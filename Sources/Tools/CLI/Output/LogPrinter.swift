@@ -6,7 +6,7 @@ import Wire
 
 /// Prints a member's log, a batch of entries at a time: a log can be longer than memory.
 package struct LogPrinter: Sendable {
-    package let style: Style
+    let style: Style
     /// How much of a command is shown in text, in characters; JSON has all of it.
     static let commandLength = 60
     private var hasHeading = false
@@ -15,7 +15,7 @@ package struct LogPrinter: Sendable {
     init(_ style: Style) { self.style = style }
 
     /// The lines of the next entries. In JSON each is an object on a line of its own.
-    package mutating func lines(_ records: [Wire.LogRecord]) -> [String] {
+    mutating func lines(_ records: [Wire.LogRecord]) -> [String] {
         count += records.count
         if style == .json { return records.map { JSONText.of(Self.json($0)).text } }
         var lines: [String] = []
@@ -27,7 +27,7 @@ package struct LogPrinter: Sendable {
     }
 
     /// What stands below the last entry.
-    package func ending(node: String) -> [String] {
+    func ending(node: String) -> [String] {
         guard style != .json else { return [] }
         let of = node.isEmpty ? "" : " of \(node)'s log"
         return ["(\(count) \(count == 1 ? "entry" : "entries")\(of))"]

@@ -83,7 +83,7 @@ struct TopView: Sendable {
 }
 
 extension LoadCounts.Column {
-    package var heading: String { ["requests", "in", "out", "keys", "failed", "watch", "leases", "time"][rawValue] }
+    var heading: String { ["requests", "in", "out", "keys", "failed", "watch", "leases", "time"][rawValue] }
 }
 
 extension LoadReport.Dimension {

@@ -38,13 +38,13 @@ package final class ChildProcess: Sendable {
     }
 
     /// Has the shell run a command, which reads `input` and writes where we do. `environment`: `NAME=value` each, beside ours.
-    package init(shell command: Bytes, environment: [Bytes], input: Int32, onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
+    init(shell command: Bytes, environment: [Bytes], input: Int32, onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
         id = try Self.spawn(["/bin/sh", "-c", command], environment) { posix_spawn_file_actions_adddup2(&$0, input, 0) }
         DispatchQueue(label: "sh").async { onEnd(self.wait()) }
     }
 
     /// Runs a program in our place: with our terminal, and whatever Ctrl-C sends to both of us.
-    package init(inForeground words: [Bytes], environment: [Bytes], onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
+    init(inForeground words: [Bytes], environment: [Bytes], onEnd: @escaping @Sendable (Ending) -> Void) throws(Failure) {
         id = try Self.spawn(words, environment, ownGroup: false) { _ in }
         DispatchQueue(label: "command").async { onEnd(self.wait()) }
     }

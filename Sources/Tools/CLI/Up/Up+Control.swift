@@ -7,8 +7,8 @@ import Glibc
 /// `LocalSocket`: a question is `list`, or `stop|terminate|freeze|resume|restart NAME`, with `page` before it when it comes from
 /// the page. The answer begins with `ok` or with `no`, and says in words what was done, or why not; `list` is answered with a line
 /// `NAME STATE PROCESS` for each member.
-package enum UpOrder: Equatable, Sendable {
-    package enum Verb: String, Sendable {
+enum UpOrder: Equatable, Sendable {
+    enum Verb: String, Sendable {
         /// At once, as a power cut would (SIGKILL).
         case stop
         /// In order, leadership handed over (SIGTERM).
@@ -32,7 +32,7 @@ package enum UpOrder: Equatable, Sendable {
         self = .member(verb, String(words[1]), fromPage: fromPage)
     }
 
-    package var text: String {
+    var text: String {
         switch self {
         case .list: "list"
         case .member(let verb, let name, let fromPage): "\(fromPage ? "page " : "")\(verb.rawValue) \(name)"
@@ -45,7 +45,7 @@ extension Up {
     static let orderPatience = Interval.seconds(7)
 
     /// An answer on its way.
-    package typealias Answer = BlockingBox<String>
+    typealias Answer = BlockingBox<String>
 
     /// Answers orders until it is closed; nil, and it is said why, when nobody could reach it.
     func openControl(_ feed: AsyncStream<Event>.Continuation) -> LocalListener? {
@@ -62,7 +62,7 @@ extension Up {
         }
     }
 
-    package func obey(_ order: UpOrder, _ answer: Answer, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members) {
+    func obey(_ order: UpOrder, _ answer: Answer, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members) {
         guard case .member(let verb, let name, let fromPage) = order else { return answer.put("ok\n" + listing(members)) }
         guard let member = plan.members.first(where: { $0.name == name }) else {
             return answer.put("no unknown member '\(name)'; members are \(plan.members.map(\.name).joined(separator: ", "))")

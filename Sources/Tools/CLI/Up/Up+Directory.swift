@@ -85,7 +85,7 @@ extension Up {
     }
 
     /// Checks that the members can be started here. True when the cluster is a new one.
-    package func prepare() throws(Failure) -> Bool {
+    func prepare() throws(Failure) -> Bool {
         guard access(server, X_OK) == 0 else {
             throw Failure("\(server) is missing: it is built together with this program")
         }
@@ -123,7 +123,7 @@ extension Up {
     }
 
     /// For what `up` itself asks the members: by a member's certificate, which needs no user.
-    package func credentials() throws(Failure) -> CredentialStore? {
+    func credentials() throws(Failure) -> CredentialStore? {
         guard plan.usesTLS else { return nil }
         let (certificates, name) = (plan.certificates, plan.members[0].name)
         let files = CredentialFiles(
@@ -154,7 +154,7 @@ extension Up {
     }
 
     /// Writes a file that the cluster can do without for now.
-    package func note(_ text: String, in path: String) {
+    func note(_ text: String, in path: String) {
         do { try writeSmallFile(path, text) } catch { print("swiftwater up: \(error)") }
     }
 

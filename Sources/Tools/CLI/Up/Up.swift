@@ -9,12 +9,12 @@ import TLS
 ///
 /// It restarts nobody: a member that ends is reported with its last words, and the others show what they make of it.
 package struct Up: Sendable {
-    package let plan: UpPlan
+    let plan: UpPlan
     /// The path of `swiftwaterd`.
-    package let server: String
+    let server: String
     /// Sent once there is a leader.
-    package var request: Request?
-    package var style = Style.plain
+    var request: Request?
+    var style = Style.plain
     let print: @Sendable (String) -> Void
 
     /// How long a new cluster may take to elect its first leader.
@@ -22,9 +22,9 @@ package struct Up: Sendable {
     /// How long members may take to stop when asked, before they are killed.
     static let grace = Interval.seconds(5)
     /// How much of a log is shown when its member ends.
-    package static let lastLines = 8
+    static let lastLines = 8
 
-    package enum Event: Sendable {
+    enum Event: Sendable {
         case signal(Int32)
         case ended(String, ChildProcess.Ending)
         case leader(String, term: UInt64)
@@ -38,7 +38,7 @@ package struct Up: Sendable {
     }
 
     /// Runs until Ctrl-C, or until no member is left.
-    package func run() async -> ExitCode {
+    func run() async -> ExitCode {
         do {
             let lock = try DirectoryLock(plan.directory)
             defer { lock.release() }
@@ -73,7 +73,7 @@ package struct Up: Sendable {
         return await obey(events, feed, &members, isNew: isNew)
     }
 
-    package func start(
+    func start(
         _ member: UpPlan.Member, _ feed: AsyncStream<Event>.Continuation, _ members: inout Members
     ) throws(Failure) -> ChildProcess {
         // The page of a member that is stopped goes on with the others: they know it from the start.
@@ -90,17 +90,17 @@ package struct Up: Sendable {
 
     private var count: String { plan.members.count == 1 ? "1 member" : "\(plan.members.count) members" }
 
-    package struct Members {
-        package var running: [String: ChildProcess] = [:]
+    struct Members {
+        var running: [String: ChildProcess] = [:]
         var hasLeader = false
         var isStopping = false
-        package var code = ExitCode.done
+        var code = ExitCode.done
         /// What ends on somebody's order, and who waits for it.
         var ordered: [String: [(UpOrder.Verb, Answer)]] = [:]
         /// What was stopped on an order, and can be restarted on one.
         var stopped: Set<String> = []
         /// Opens the laboratory of the page; nil when there is none.
-        package var token: String?
+        var token: String?
     }
 
     private func obey(
