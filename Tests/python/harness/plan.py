@@ -39,7 +39,7 @@ CHECKS = {
     "library-proto": "scripts/generate-library-proto --check",
     "manifests": "scripts/resolve-manifests",
 }
-# BIN stands for the directory of the programs. The sabotages use one core, so they must not be the last to start.
+# BIN stands for the directory of the programs.
 SIMULATOR = {
     "sabotages": "scripts/sabotages --program BIN/swiftwater",
     "simulate": "scripts/simulate 40 BIN",
