@@ -217,8 +217,6 @@ extension Recovered {
         guard let bootstrap, snapshot == nil, firstIndex == 1, tail.count == Int(lastIndex.rawValue) else { return false }
         let all = [bootstrap] + configurations.map(\.configuration)
         return all.allSatisfy { $0.members.map(\.id) == [identity.member] && $0.reservations.isEmpty }
-            && !tail.contains {
-                [.command, .openSession, .closeSession, .compaction, .historyLimits, .lease, .prefixQuota].contains($0.kind)
-            }
+            && tail.allSatisfy { [.noOperation, .configuration, .featureLevel, .settings].contains($0.kind) }
     }
 }
