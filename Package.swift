@@ -133,9 +133,13 @@ let package = Package(
         room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", deque, heap]),
         room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica"]),
         room("Core/Archive", ["Base", "Consensus", "Keyspace", "Replica"]),
+        room("Core/Start", ["Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive"]),
         room(
             "Tools/Simulation",
-            ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", deque, heap]),
+            [
+                "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start", deque,
+                heap,
+            ]),
 
         // Edges: where the world comes in.
         busyRoom("IO/EventLoop", ["Base", "Admission", "CUV", deque]),
@@ -150,19 +154,20 @@ let package = Package(
         coldRoom(
             "MemberFiles",
             [
-                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive", "EventLoop", "TLS", "Disk",
+                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive", "Start", "EventLoop", "TLS", "Disk",
                 "EtcdFiles", "Platform", logging,
             ]),
         busyRoom(
             "Server",
             [
                 "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "EventLoop", "TLS",
-                "GRPC", "Wire", "Disk", "EtcdFiles", "Archive", "ArchiveStores", "Platform", "MemberFiles", deque, logging,
+                "GRPC", "Wire", "Disk", "EtcdFiles", "Archive", "Start", "ArchiveStores", "Platform", "MemberFiles", deque, logging,
             ]),
         coldRoom(
             "Startup",
             [
-                "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", "Node", "Archive", "EventLoop", "TLS",
+                "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica", "Node", "Archive", "Start", "EventLoop",
+                "TLS",
                 "GRPC", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server", deque, logging,
             ]),
         busyRoom("API/Native", ["Base", "Keyspace", "Watch", "EventLoop", "GRPC", "Wire", "Server"]),
@@ -191,7 +196,8 @@ let package = Package(
         coldRoom(
             "Tools/Migrate",
             [
-                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive", "EventLoop", "TLS", "GRPC", "Wire",
+                "Base", "Consensus", "Keyspace", "LogFormat", "Storage", "Replica", "Node", "Archive", "Start", "EventLoop", "TLS", "GRPC",
+                "Wire",
                 "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Client", "Console", "CLI", argumentParser,
             ]),
         coldRoom(
@@ -201,7 +207,7 @@ let package = Package(
             name: "swiftwaterd",
             dependencies: [
                 "CArguments", "CJemalloc", "CMemory", "CSanitizer", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base",
-                "EventLoop", "TLS", "Wire", "EtcdFiles", "Platform", "MemberFiles", "Startup", logging, argumentParser,
+                "EventLoop", "TLS", "Wire", "EtcdFiles", "Platform", "MemberFiles", "Start", "Startup", logging, argumentParser,
             ],
             swiftSettings: cold, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(
@@ -245,12 +251,15 @@ let package = Package(
         tests("StorageTests", ["VirtualDisk", "Storage", "LogFormat", "Consensus", "Disk", "Base", deque]),
         tests(
             "ReplicaTests",
-            ["VirtualDisk", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"],
+            [
+                "VirtualDisk", "Start", "Archive", "Node", "Replica", "Watch", "Admission", "Storage", "Keyspace", "Consensus", "LogFormat",
+                "Base",
+            ],
             resources: [.copy("Golden")]),
         .testTarget(
             name: "ArchiveTests", dependencies: ["Archive", "ArchiveStores", "Base"], exclude: ["Golden"],
             swiftSettings: settings + [unoptimized]),
-        tests("SimulationTests", ["Simulation", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
+        tests("SimulationTests", ["Simulation", "Archive", "Replica", "Watch", "Storage", "Keyspace", "Consensus", "LogFormat", "Base"]),
         tests("EventLoopTests", ["TestSupport", "EventLoop", "Admission", "CUV", "CSanitizer", "Base"]),
         tests("TLSTests", ["TLS", "COpenSSL", "EventLoop", "Base"]),
         tests("GRPCTests", ["TestSupport", "GRPC", "CNGHTTP2", "EventLoop", "Admission", "Base"], resources: [.copy("grpcio_client.py")]),

@@ -4,6 +4,7 @@ import EtcdFiles
 import LogFormat
 import Logging
 import Node
+import Start
 import Storage
 
 /// A member's data directory, locked, with the place of its files in it. Blocking.
@@ -54,6 +55,18 @@ package struct DataDirectory: Sendable {
         if contents.hasGuard { try installGuard() }
     }
 
+    /// Reads little, so that the listeners open before the store is loaded.
+    package func facts() throws -> DirectoryFacts {
+        var facts = DirectoryFacts()
+        facts.needsConversion = needsConversion
+        guard !needsConversion else { return facts }
+        let names = try files.foreignNames()
+        facts.foreignName = names.contains(where: RemovedData.isFolder) ? nil : names.first
+        (facts.identity, facts.record) = (try Storage.identity(in: files), StartRecord(in: path))
+        facts.spentForce = forcedMarker.exists ? forcedMarker.path : nil
+        return facts
+    }
+
     package func removedFolders() throws -> [DiskPath] { try root.foreignNames().filter(RemovedData.isFolder).map { survey.root / $0 } }
 
     /// Keeps etcd out from now on. In the nested layout, this commits a conversion.
@@ -86,6 +99,7 @@ package struct DataDirectory: Sendable {
         if let identity { _ = try Storage.make(identity, in: files, salt: .random(in: 1 ... .max)) }
         try old.record.discard(old.files)
         try old.forcedMarker.remove()
+        try MarkerFile(StartRecord.fileName, in: old.path).remove()
         try survey.path(of: .nested).remove()
         try survey.etcdGuard.member.remove()
     }

@@ -6,6 +6,7 @@ import Glibc
 public import Keyspace
 import LogFormat
 import Platform
+import Start
 import Storage
 
 /// Makes the data directory of a new cluster's first member out of a keyspace that came from a backup. Blocking.
@@ -20,24 +21,22 @@ public struct Restoring: Sendable {
     public let address: String
     /// The last index that the new log does not have.
     public let base: Index
-
-    /// The log of a restored cluster continues at the microseconds since 1970. No other cluster has reached that index, so no session id
-    /// repeats (it derives from an index). If the clock is far behind, the log continues this many entries after the old one.
-    private static let step: UInt64 = 10_000_000_000
+    /// Nil unless the data is that of another Swiftwater cluster.
+    private let record: StartRecord?
 
     /// - Parameters:
     ///   - index: the last entry that the old cluster is known to have had.
-    ///   - nowMs: the time.
-    public init(name: String, address: String, behind index: Index, parent: Parentage? = nil, nowMs: UInt64 = wallMilliseconds()) {
+    ///   - source: the old cluster; 0 if it is not known.
+    ///   - archived: what was restored from an archive.
+    public init(name: String, address: String, behind index: Index, of source: ClusterID, archived: Restoration?) {
         member = MemberID(UInt64.random(in: 1 ... .max))
         self.name = name
         self.address = address
-        base = Index(max(nowMs * 1000, index.rawValue + Self.step))
-        cluster = parent?.child(salt: .random(in: 1 ... .max)) ?? Self.configuration(member, name, address).clusterID
+        base = RestoredCluster.base(behind: index, nowMs: wallMilliseconds())
+        cluster = archived?.parentage.child(salt: .random(in: 1 ... .max)) ?? Self.configuration(member, name, address).clusterID
+        let lineage = (archived?.lineage ?? Lineage()).child(of: source, after: base)
+        record = source == 0 ? nil : StartRecord(cluster: cluster, lineage: lineage)
     }
-
-    /// Whether a log with this index continues a restore. Otherwise it would take 30 years at a million entries a second.
-    package static func isRestored(_ index: Index) -> Bool { index.rawValue >= 1_000_000_000_000_000 }
 
     private static func configuration(_ member: MemberID, _ name: String, _ address: String) -> Configuration {
         Configuration(members: [Configuration.Member(id: member, name: name, address: address)])
@@ -71,16 +70,7 @@ public struct Restoring: Sendable {
         let path = Self.trimmed(path)
         keyspace.beginAnew(at: base, revision: revision)
         if Self.exists(path) { try make(inside: path, keyspace) } else { try make(new: path, keyspace) }
-    }
-
-    /// Fills the empty directory of a starting member, for a cluster of all the members that `founder` has in its configuration.
-    package func make(in directory: RealDirectory, for founder: Identity, of keyspace: consuming Keyspace, revision: UInt64)
-        throws(RecoveryFailure)
-    {
-        keyspace.beginAnew(at: base, revision: revision)
-        var identity = founder
-        identity.cluster = cluster
-        try fill(directory, identity, keyspace)
+        do { if let record { try record.save(in: path) } } catch { throw .directory(error) }
     }
 
     private func make(new path: String, _ keyspace: consuming Keyspace) throws(StartFailure) {
@@ -119,22 +109,9 @@ public struct Restoring: Sendable {
         do { directory = try RealDirectory(path: path) } catch { throw .directory(error) }
         let configuration = Self.configuration(member, name, address).encode()
         let identity = Identity(member: member, name: name, cluster: cluster, configuration: configuration)
-        do { try fill(directory, identity, consume keyspace) } catch { throw .recovery(error) }
+        do { try RestoredCluster.fill(directory, as: identity, with: consume keyspace) } catch { throw .recovery(error) }
         do { return try directory.list().map(\.file) } catch { throw .disk(error) }
     }
-
-    private func fill(_ directory: RealDirectory, _ identity: Identity, _ keyspace: consuming Keyspace) throws(RecoveryFailure) {
-        let position = LogPosition(index: base, term: Self.term)
-        let snapshot = try FirstSnapshot(of: identity, at: position, HardState(term: Self.term), in: directory)
-        var encoder = SnapshotEncoder(
-            keyspace.frozen(), term: Self.term, configurationIndex: base, configuration: identity.configuration,
-            chunkBytes: SnapshotFormat.chunkBytes)
-        while let chunk = encoder.next() { try snapshot.append(chunk) }
-        try snapshot.finish()
-    }
-
-    /// What stands in a snapshot must have been committed in some term.
-    package static let term: Term = 1
 
     /// What was made of a directory that is not to be. What cannot be removed stays: the next restore names it.
     private static func remove(_ path: String) {

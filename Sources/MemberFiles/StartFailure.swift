@@ -49,7 +49,7 @@ extension ReplicaFailure {
     public var exitCode: Int32 {
         switch self {
         case .storage(.damaged), .unapplicable, .forked, .diverged: 65
-        case .storage(.disk), .mustReload, .mustRejoin: 74
+        case .storage(.disk), .mustReload, .mustStartOver: 74
         }
     }
 }

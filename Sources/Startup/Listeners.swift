@@ -30,7 +30,8 @@ struct Listeners {
         guard let secret = given.peerSecret else { return }
         let listed = options.founders.filter { $0.name == options.name ?? "n1" }.flatMap(\.endpoints) + options.membership.peerURLs
         let addresses = listed.map { HostPort($0.endpointAddress) } + given.peers.map(\.address) + [options.advertise]
-        options.listeners.peerCredentials = try secret.load(in: directory, for: addresses.compactMap { $0?.host })
+        options.listeners.peerCredentials = try secret.load(
+            in: directory, for: addresses.compactMap { $0?.host }, on: server.loop, log: log)
     }
 
     private func bind(_ options: inout MemberOptions) throws(NetworkError) {

@@ -4,6 +4,7 @@ import LogFormat
 import MemberFiles
 import Node
 import Server
+import Start
 import Storage
 
 extension MemberOptions {
@@ -26,7 +27,7 @@ extension MemberOptions {
         do {
             guard case .open(let layout) = try survey.contents(mayConvert: recovery.convertsEtcdData).verdict else { return }
             let files = try ReadOnlyDirectory(path: survey.path(of: layout).description, locks: false)
-            if let identity = try Storage.identity(in: files) { try checkName(of: identity) }
+            if let objection = try Storage.identity(in: files).flatMap(startSettings.objection) { throw StartFailure.usage(objection) }
         } catch {
             // Any other error is from reading files that belong to another user, or that a running member changes.
             if let refusal = error as? StartFailure { throw refusal }

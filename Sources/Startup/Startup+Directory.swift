@@ -5,7 +5,10 @@ import LogFormat
 import Logging
 import MemberFiles
 import Node
+import Platform
+import Replica
 import Server
+import Start
 import Storage
 
 extension Startup {
@@ -18,14 +21,68 @@ extension Startup {
             if let floor = try CopyFloor.ofCopy(in: directory.path), try Storage.trimCopy(in: directory.files, after: floor) {
                 log.warning("\(directory.path) was copied while its member ran: dropped the incomplete writes from the time of the copy")
             }
+            options.recordExemption(log: log)
             return directory
         }
     }
 
+    func create(_ identity: Identity, in directory: RealDirectory) async throws(StartFailure) -> Recovered {
+        let recovered = try await offLoop { try Storage.make(identity, in: directory, salt: .random(in: 1 ... .max)) }
+        log.info("new member \(identity.name) in \(options.dataDirectory)", metadata: ["id": "\(identity.member)"])
+        return recovered
+    }
+
+    /// Nil if the directory has no member.
+    func recover(_ directory: RealDirectory, loadsStore: Bool = true) async throws(StartFailure) -> Recovered? {
+        let (found, restorer) = try await reading(directory) { [memoryBytes = options.memory.bytes] files in
+            let restorer = loadsStore ? Restorer(memoryBytes: memoryBytes) : nil
+            return (try Storage.recover(from: files, salt: .random(in: 1 ... .max), replayer: restorer), restorer)
+        }
+        self.restorer = restorer
+        guard case .member(let recovered) = found else { return nil }
+        if let cut = recovered.cut {
+            log.notice("truncated the end of the log, which was never acknowledged", metadata: ["at": "\(cut.file.name):\(cut.offset)"])
+        }
+        for damage in recovered.harmless {
+            wasDamaged = true
+            log.warning(
+                "the disk has damaged data that this member does not need; starting anyway. Check the disk",
+                metadata: ["at": "\(damage.file.name):\(damage.offset)", "found": "\(damage.reason)"])
+        }
+        log.info(
+            "found \(recovered.identity.name) in \(options.dataDirectory)",
+            metadata: ["last_index": "\(recovered.lastIndex)", "term": "\(recovered.hardState.term)"])
+        return recovered
+    }
+
+    func takeRecovered() -> Recovered {
+        guard let recovered = recovered.take() else { preconditionFailure("work on a log was ordered before its recovery") }
+        return recovered
+    }
+
+    func rewrite(_ identity: Identity, in directory: RealDirectory) async throws(StartFailure) -> Recovered {
+        try await reading(directory) { [disk = takeRecovered()] in
+            try Storage.rewrite(disk, in: $0) { $0.write(token: 1, identity: identity) }
+        }
+    }
+
+    /// The log's files go too, where a repair could find it.
+    func emptyLog(in directory: RealDirectory) async throws(StartFailure) -> Recovered? {
+        try await offLoop {
+            var remains = try Remains(directory)
+            try remains?.emptyLog()
+        }
+        return try await recover(directory)
+    }
+
+    func force(_ record: StartRecord, in directory: DataDirectory) async throws(StartFailure) -> Recovered {
+        try await reading(directory.files) { [disk = takeRecovered()] in
+            try ForcedCluster.force(disk, in: $0, as: record.cluster) { try record.save(in: directory.path) } ?? disk
+        }
+    }
+
     /// Records the cluster that a blank member has found, in the layout that suits that cluster.
-    func settle(
-        _ blank: Recovered, as identity: Identity, among peers: [Hello], in directory: inout DataDirectory
-    ) async throws(StartFailure) -> Recovered {
+    func settle(as identity: Identity, among peers: [Hello], in directory: inout DataDirectory) async throws(StartFailure) -> Recovered? {
         if directory.layout == .nested {
             try StartFailure.catching {
                 if DirectoryLayout(joining: identity.cluster, among: peers) == .flat { try directory.flatten(as: identity) }
@@ -33,7 +90,7 @@ extension Startup {
             }
             if directory.layout == .flat { return try await recover(directory.files) }
         }
-        return try change(blank, in: directory.files) { $0.write(token: 1, identity: identity) }
+        return try await rewrite(identity, in: directory.files)
     }
 
     /// Guards a flat directory under etcd's name, or warns that it cannot yet.
@@ -45,11 +102,5 @@ extension Startup {
             this member's data is in \(directory.path) itself, so deleting 'member' there does not reset it, and a copy of 'member' is no \
             backup. Until you run 'swiftwater upgrade finalize', etcd would start on this directory with old data or none
             """)
-    }
-
-    /// What the directory adds to the features of this member's `Hello`.
-    func announcements(for directory: DataDirectory, lastIndex: Index) throws(StartFailure) -> [String] {
-        try directory.record.claims() + (directory.layout == .nested ? [DirectoryLayout.finalFeature] : [])
-            + (Restoring.isRestored(lastIndex) ? [Hello.restoredFeature] : [])
     }
 }

@@ -14,21 +14,21 @@ import Wire
 
 // A start that finds damage: `Repair` decides, and this carries its calls.
 extension Startup {
-    /// Throws `failure`, or a graver one, when no other member can help.
-    func beginRepair(after failure: StartFailure, in directory: RealDirectory) async throws(StartFailure) -> Identity {
-        guard case .recovery(let damage) = failure else { throw failure }
+    /// Throws `damage`, or a graver failure, when no other member can help.
+    func repair(_ damage: RecoveryFailure, in directory: RealDirectory, on server: GRPCServer) async throws(StartFailure) {
         let files = MeteredDirectory(directory) { [progress] in progress.enter("repairing the data directory", bytes: $0) }
         let repair = try await offLoop { try Repair(damage, in: files, now: Loop.now) }
-        try options.checkName(of: repair.identity)
         self.repair = RepairRunner(repair, on: loop)
-        http?.noteRepair()
+        wasDamaged = true
+        http?.note(isRepairing: true)
         log.error(
             "the data directory is damaged: this member will not vote or serve until it has repaired it. Check the disk",
             metadata: ["found": "\(damage.summary)"])
-        return repair.identity
+        try await finishRepair(on: server)
+        http?.note(isRepairing: false)
     }
 
-    func finishRepair(on server: GRPCServer) async throws(StartFailure) {
+    private func finishRepair(on server: GRPCServer) async throws(StartFailure) {
         guard let repair else { return }
         serveRemains(on: server)
         repair.onQuestion = { [self] in ask($0, as: repair.identity) }
@@ -37,11 +37,12 @@ extension Startup {
         while repair.state.result == nil {
             let obstacle = repair.state.obstacle
             server.unknownMethod = Status(.unavailable, "this member is repairing its damaged disk\(obstacle.map { ": " + $0 } ?? "")")
-            if progress.phase != latest.phase { latest = (progress.phase, loop.now) }
+            if progress.phase.description != latest.phase.description { latest = (progress.phase, loop.now) }
             if repair.isIdle {
                 if loop.now - latest.at >= .seconds(1) { progress.wait(for: "the other members, to repair the data directory") }
                 repair.run(.tick)
             }
+            progress.explain(obstacle)
             await pause()
         }
         server.withdraw(.fetch)
@@ -96,22 +97,5 @@ extension Startup {
             case nil: call.fail(busy)
             }
         }
-    }
-
-    /// Two processes with one identity could vote twice. This one answers no Hello yet, so any answer is the other's.
-    func refuseCopy(_ own: Hello) async throws(StartFailure) {
-        guard let listed = own.configuration?.configuration[own.from], listed.address != options.listen.description else { return }
-        let known = listed.endpoint(at: listed.address)
-        let other: Hello? = await withCheckedContinuation { continuation in
-            OneCall.make(on: loop, to: known, by: options, .hello, Wire.Codec().encode(own), timeout: PeerConnection.helloTimeout) {
-                continuation.resume(returning: try? $0.hello.get())
-            }
-        }
-        guard other?.from == own.from, other?.cluster == own.cluster else { return }
-        throw .identity(
-            """
-            \(own.name) is already running at \(known), and \(options.dataDirectory) is a copy of its directory. To move the \
-            member, stop it before copying its directory. To add a member, start one with an empty data directory and --join
-            """)
     }
 }

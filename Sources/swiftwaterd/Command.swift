@@ -194,6 +194,12 @@ struct Command: ParsableCommand {
         completion: .file())
     var rootPasswordFile: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "Give root the password of --root-password-file, and end its tokens. Acts once for each value, such as a date.",
+            valueName: "text"))
+    var resetRootPassword: String?
+
     /// This value holds the flags alone. `Settings` adds the environment and the file.
     func run() throws {
         do {
@@ -250,6 +256,14 @@ struct Command: ParsableCommand {
             // bcrypt ignores what follows the first 72 bytes.
             let longest = passwordHash == .bcrypt ? 72 : 1_024
             options.rootPassword = try readSecret(from: rootPasswordFile, for: "root-password-file", length: 1...longest)
+        }
+        if let tag = resetRootPassword, !tag.isEmpty {
+            guard rootPasswordFile != nil else { throw .usage("--reset-root-password requires --root-password-file") }
+            guard tag.utf8.count <= 256 else { throw .usage("--reset-root-password must be at most 256 bytes long") }
+            guard !["true", "false"].contains(tag.lowercased()) else {
+                throw .usage("--reset-root-password is not a switch: give it a value that it has never had, such as today's date")
+            }
+            options.rootResetTag = tag
         }
         options.listen = listen[0]
         options.alsoListen = Array(listen.dropFirst())

@@ -2,19 +2,21 @@
 /// above it, and the three rooms at the heart import `Base` alone.
 enum Rooms {
     static let order = [
-        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation",
+        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start", "Simulation",
         "EventLoop", "TLS", "GRPC", "HTTP", "Wire", "Disk", "EtcdFiles", "ArchiveStores", "Platform", "MemberFiles", "Server", "Startup",
         "NativeAPI", "EtcdAPI", "ClientCompat", "Client", "Gateway", "Console", "CLI", "Bench", "Lab", "Migrate", "Tools", "swiftwaterd",
         "swiftwater",
     ]
     static let pure: Set = [
-        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation",
+        "Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", "Replica", "Node", "Archive", "Start", "Simulation",
     ]
     static let knowsBaseAlone: Set = ["Consensus", "Keyspace", "LogFormat"]
 
     /// An API reaches the member through `Store` alone.
     static let apis: Set = ["NativeAPI", "EtcdAPI", "Gateway"]
-    static let behindStore: Set = ["Node", "Replica", "Storage", "LogFormat", "Disk", "Archive", "Simulation", "MemberFiles", "Startup"]
+    static let behindStore: Set = [
+        "Node", "Replica", "Storage", "LogFormat", "Disk", "Archive", "Start", "Simulation", "MemberFiles", "Startup",
+    ]
 
     /// A sealed border: the only room that sees a C library.
     static let seals = [
@@ -79,7 +81,7 @@ func importFindings(in file: SourceFile) -> [Finding] {
 /// Planted bugs: the rooms whose rules they break carry the switch, the simulator sets it, and nothing at the edges can
 /// see it, however it imports.
 func sabotageFindings(in file: SourceFile) -> [Finding] {
-    let mayKnow: Set = ["Base", "Consensus", "Keyspace", "Watch", "Storage", "Replica", "Node", "Archive", "Simulation"]
+    let mayKnow: Set = ["Base", "Consensus", "Keyspace", "Watch", "Storage", "Replica", "Node", "Archive", "Start", "Simulation"]
     guard !file.isTest, !mayKnow.contains(file.room) else { return [] }
     return file.codeLines.enumerated().compactMap { offset, line in
         guard line.contains("_spi(Sabotage)") || contains(line, "keepsBrokenLaws") else { return nil }

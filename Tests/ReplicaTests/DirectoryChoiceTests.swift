@@ -1,6 +1,7 @@
 import Base
 import Consensus
 import Node
+import Start
 import Testing
 
 @Suite("Choosing a directory's store, its layout, and when to give it up")

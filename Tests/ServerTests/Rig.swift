@@ -48,8 +48,10 @@ import VirtualDisk
         var own = ReplicaLimits()
         own.memoryBytes = memoryBytes
         let replica = try Replica(found, on: log, from: disk, first: members, seed: 1, storageLimits: small, limits: own, now: now)
+        let starter = StartRunner(MemberOptions(), on: OnLoop.thread.loop, log: Self.log) { Issue.record($0) }
         store = Store(
-            Engine(Node(replica, on: log, identity: identity, address: "h:1", now: now)), on: OnLoop.thread.loop, options: MemberOptions(),
+            Engine(Node(replica, on: log, identity: identity, address: "h:1", now: now), startedBy: starter), on: OnLoop.thread.loop,
+            options: MemberOptions(),
             ledger: Ledger(limits: limits), audit: try AuditTrail(MemberOptions(), log: Self.log), log: Self.log)
         Self.all.append(self)
         if isFounded { try await run { store.featureLevel == .newest } }

@@ -28,6 +28,8 @@ auth:
     rootPassword: ""
     existingSecret: ""
     existingSecretPasswordKey: etcd-root-password
+    # If root has lost that password, as after a restore: any new text, such as a date, resets it once.
+    resetRootPassword: ""
   token:
     # How long a sign-in lasts.
     ttl: 10m
@@ -74,7 +76,7 @@ archive:
   # A secret whose entry archive.key encrypts the archive.
   keySecret: ""
 
-# After a majority of the volumes is lost for good: the pod whose data becomes a new cluster.
+# After a majority of the volumes is lost for good: the pod whose data becomes a new cluster. Ignored if a quorum answers.
 forceNewClusterOn: ""
 
 autoCompactionMode: ""

@@ -27,6 +27,22 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} knows no leader, and serves only local reads.'
 
+      - alert: SwiftwaterRivalCluster
+        expr: swiftwater_rival_cluster == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has met another cluster at the addresses of its own.'
+
+      - alert: SwiftwaterMemberHeld
+        expr: swiftwater_held == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has superseded data, and waits for an operator.'
+
       - alert: SwiftwaterPeerUnreachable
         expr: swiftwater_peer_connected == 0
         for: 5m
@@ -164,6 +180,14 @@ groups:
           severity: warning
         annotations:
           summary: 'An operation of {{ $labels.instance }} on the archive keeps failing.'
+
+      - alert: SwiftwaterRestoreBlocked
+        expr: max by (job) (swiftwater_archive_restore_blocked) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster {{ $labels.job }} could not restore itself from its archive.'
 
       - alert: SwiftwaterArchiveGap
         expr: >-

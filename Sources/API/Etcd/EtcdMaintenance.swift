@@ -56,6 +56,7 @@ extension EtcdServices {
         let (cluster, own, size) = (store.cluster, store.cluster.status(), store.reportedSize)
         var errors: [String] = []
         if cluster.leader == nil { errors.append(EtcdStatus.noLeader.message) }
+        if cluster.leader != nil, cluster.isCatchingUp { errors.append("this member is catching up with its leader") }
         if store.spaceAlarm.isRaised { errors.append("memberID:\(cluster.listedID.rawValue) alarm:NOSPACE ") }
         return Wire.Etcd.Status(
             bytes: size.bytes, quotaBytes: size.quota, leader: cluster.leader.map(cluster.listedID(of:)) ?? 0, commitIndex: own.commitIndex,

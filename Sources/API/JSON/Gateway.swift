@@ -34,7 +34,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
         return try http?.listen(host: address.host, port: address.port)
     }
 
-    public func noteRepair() { isRepairing = true }
+    public func note(isRepairing: Bool) { self.isRepairing = isRepairing }
 
     public func follow(_ progress: StartProgress, _ hold: StartHold) { (self.progress, self.hold) = (progress, hold) }
 
@@ -62,7 +62,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
         } else if asked.path != "/metrics", !call.servesClients {
             exchange.refuse(Failure(.unavailable, http.ledger.explainRefusal(.connections), reason: .atLimit))
         } else if let hold, hold.holds(.quorum), let need = StartHold.need(ofRoute: asked.path), hold.holds(need) {
-            keep(exchange, on: http) { hold.holds(need) }
+            keep(exchange, on: http) { [arrival = http.loop.now] in hold.holds(need, age: http.loop.now - arrival) }
         } else {
             dispatch(exchange, on: http, isPublic: isPublic)
         }
@@ -89,9 +89,9 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
             // Made for the first request, so that a member with gRPC clients alone never loads the schema and the page.
             if responder == nil { responder = Responder(services, Routes(services, http, laboratory)) }
             responder?.respond(to: exchange, needsUser: !isPublic)
-        } else if isRepairing || isPublic, exchange.asked.path == "/metrics" {
+        } else if isRepairing || isHeld || isPublic, exchange.asked.path == "/metrics" {
             // The users are not known yet, and this page tells no more than `/readyz` does.
-            exchange.respond(Metrics.reply(Metrics.whileStarting(isRepairing: isRepairing)))
+            exchange.respond(Metrics.reply(Metrics.whileStarting(isRepairing: isRepairing, isHeld: isHeld)))
         } else {
             exchange.refuse(Failure(.unavailable, whyNotStarted))
         }
@@ -117,8 +117,11 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
         return isProbe || exchange.permission != nil ? nil : refusal
     }
 
+    private var isHeld: Bool { progress?.phase.isHeld == true }
+
     private var whyNotStarted: String {
-        "this member is \(isRepairing ? "repairing its damaged data directory" : progress?.phase.name ?? "starting")"
+        guard isRepairing else { return progress?.phase.reason ?? "this member is starting" }
+        return "this member is repairing its damaged data directory" + (progress?.phase.obstacle.map { ": \($0)" } ?? "")
     }
 
     private func condition() -> Probes.Condition {

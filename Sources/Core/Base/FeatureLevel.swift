@@ -52,10 +52,12 @@ public struct FeatureLevel: Number {
     public static let largerQuotas = guardedDirectories
     /// A prefix may have a quota.
     public static let prefixQuotas = guardedDirectories
+    /// A member's settings can reset root's password.
+    public static let rootResets: FeatureLevel = 21
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
-    public static let newest = guardedDirectories
+    public static let newest = rootResets
 }
 
 extension Entry {
@@ -78,6 +80,7 @@ extension Entry {
         case (.settings, ...1), (.mirror, 2): .quotas
         case (.auth, 2): .reservations
         case (.prefixQuota, ...1): .prefixQuotas
+        case (.auth, 3): .rootResets
         default: nil
         }
     }

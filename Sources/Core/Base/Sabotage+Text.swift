@@ -25,6 +25,9 @@ extension Sabotage {
         case .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .logNotKept, .snapshotOutrun, .sharingNotInSnapshot: 22
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: 23
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: 23
+        case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns: 23
+        case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes: 23
+        case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: 23
         case .pledgeIgnored: 33
         case .minorityFounds: 35
         case .learnerPromotesItself, .promotedBehind: 43
@@ -115,6 +118,19 @@ extension Sabotage {
         case .replacedWithoutQuorum: "a leader that has lost its quorum replaces a lost member"
         case .emptyMajorityFounds: "empty members found a cluster without waiting for the others"
         case .foundsOverArchive: "empty members found a cluster although the archive holds data"
+        case .usersAreNoData: "a lone member with only users counts as empty, and erases them"
+        case .forceKeepsID: "a lone member that is forced keeps its cluster ID"
+        case .forcesBesideQuorum: "--force-new-cluster-on acts although a quorum answers"
+        case .forcesAgain: "a force flag acts at every start"
+        case .copyRuns: "a copy of a directory starts while its member runs elsewhere"
+        case .setAsideWithoutQuorum: "a member sets its data aside on one peer's word"
+        case .soleVoterAsksNobody: "a volume from before the cluster grew leads alone"
+        case .successorIgnored: "old volumes serve although a listed member shows a successor"
+        case .archivedSuccessorIgnored: "old volumes serve although the archive shows a successor"
+        case .smallerRivalServes: "a member that was forced out of a working cluster goes on serving"
+        case .restoresForeignTimeline: "an automatic restore prefers another owner's descendant"
+        case .rivalNotReported: "two clusters serve at the listed addresses, and neither says so"
+        case .movesNotPublished: "a moved cluster keeps using its old addresses"
         case .wipedDiskRejoins: "a member that lost its disk comes back under its old identity"
         case .commitEarlierTerms: "entries of earlier terms are committed by counting their copies"
         case .commitMinusOne: "entries are committed by one copy fewer than a quorum"
@@ -238,6 +254,10 @@ extension Sabotage {
         case .learnerPromotesItself, .promotedBehind: "dissertation 4.2.1"
         case .wipedDiskRejoins, .foundsBesideCluster, .reservationKept: "etcd, issue 3504; dissertation 3.8"
         case .newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive: "dissertation 3.8"
+        case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns: "dissertation 3.8"
+        case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes:
+            "dissertation 3.8"
+        case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: "dissertation 3.8"
         case .commitEarlierTerms: "dissertation 3.6.2, figure 3.7"
         case .termNotDurable, .voteNotDurable, .campaignNotDurable: "PySyncObj, issues 84 and 202; dissertation 3.8"
         case .stateNotSynced, .olderStateSlot: "PySyncObj, issue 84; dissertation 3.8"

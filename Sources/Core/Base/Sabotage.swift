@@ -146,6 +146,21 @@
     case emptyMajorityFounds = "empty-majority-founds"
     case foundsOverArchive = "founds-over-archive"
 
+    // Starting
+    case usersAreNoData = "users-are-no-data"
+    case forceKeepsID = "force-keeps-id"
+    case forcesBesideQuorum = "forces-beside-quorum"
+    case forcesAgain = "forces-again"
+    case copyRuns = "copy-runs"
+    case setAsideWithoutQuorum = "set-aside-without-quorum"
+    case soleVoterAsksNobody = "sole-voter-asks-nobody"
+    case successorIgnored = "successor-ignored"
+    case archivedSuccessorIgnored = "archived-successor-ignored"
+    case smallerRivalServes = "smaller-rival-serves"
+    case restoresForeignTimeline = "restores-foreign-timeline"
+    case rivalNotReported = "rival-not-reported"
+    case movesNotPublished = "moves-not-published"
+
     // Memory
     case slowReaderKept = "slow-reader-kept"
     case deletionNotCounted = "deletion-not-counted"

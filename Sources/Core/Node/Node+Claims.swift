@@ -1,4 +1,4 @@
-import Base
+@_spi(Sabotage) import Base
 import Consensus
 import LogFormat
 import Replica
@@ -16,8 +16,6 @@ struct Claim {
     var asking: [String] = []
     var complaint = ""
     var deadline = Instant.zero
-    /// A member with a leader has said that the cluster has removed this one.
-    var isRemovalConfirmed = false
 }
 
 // The claimant greets every member until a committed configuration has it. The leader calls back at the reserved address, and gives the
@@ -30,13 +28,23 @@ extension Node {
     }
 
     /// `--bootstrap auto`. This member greets the others until it follows a leader, because its data may be that of a removed member.
-    public mutating func keepPlaceAutomatically(through contacts: [String]) {
-        automaticContacts = contacts
+    /// The leader publishes a new address that the list gives it, so it does not ask for that.
+    public mutating func keepPlaceAutomatically(among listed: [Founder]) {
+        isAutomatic = true
+        if limits.sabotage != .movesNotPublished { relocation.listed = listed }
+        if listed.contains(where: { $0.name == identity.name && $0.address == address }) { enrolment = nil }
+        let contacts = listed.filter { $0.name != identity.name }.flatMap(\.endpoints)
         claim = Claim(contacts: contacts, isRequired: true, patientUntil: now + limits.callPatience)
     }
 
+    /// Why this member is not in its cluster yet, as it has last logged.
+    public var whyNotEnrolled: String? {
+        guard replica.configuration[identity.member] == nil else { return nil }
+        return [enrolment?.complaint, claim?.complaint].compactMap(\.self).first { !$0.isEmpty }
+    }
+
     private var isClaimOver: Bool {
-        guard automaticContacts != nil else { return replica.isRemoved || isCommittedMember }
+        guard isAutomatic else { return replica.isRemoved || isCommittedMember }
         return isCommittedMember && !replica.isRemoved && replica.leader != nil && !replica.isWarmingUp
     }
 
@@ -45,15 +53,7 @@ extension Node {
     }
 
     mutating func pursueClaim(into effects: inout NodeEffects) {
-        if let automaticContacts {
-            // A member that is removed while it runs is usually about to be stopped.
-            if claim == nil, replica.isRemoved {
-                claim = Claim(contacts: automaticContacts, isRequired: true, patientUntil: .never, deadline: now + limits.rejoinPause)
-                effects.notes.append(.rejoins(after: limits.rejoinPause))
-            }
-            if claim?.isRemovalConfirmed == true { return effects.group.failure = .mustRejoin }
-            if claim != nil, isClaimOver { claim = nil }
-        }
+        if isAutomatic, claim != nil, isClaimOver { claim = nil }
         guard var current = claim, current.deadline <= now else { return }
         guard !isClaimOver else { return claim = nil }
         current.deadline = now + limits.enrolmentPause
@@ -70,15 +70,10 @@ extension Node {
     }
 
     private func obstacle(to claim: Claim) -> String? {
-        if replica.isRemoved {
-            return
-                "this member was removed, and keeps its data until cluster \(identity.cluster) has a leader again. If that cluster is gone for good, "
-                + "empty the data directory"
-        }
-        guard replica.configuration[identity.member] == nil else { return nil }
+        guard !replica.isRemoved, replica.configuration[identity.member] == nil else { return nil }
         guard let known = claim.known?.configuration else { return "no member of cluster \(identity.cluster) answers" }
         guard known[identity.member] == nil else { return nil }
-        guard automaticContacts == nil else { return "waiting for a leader that can connect to this member at \(address)" }
+        guard !isAutomatic else { return "waiting for a leader that can connect to this member at \(address)" }
         guard let reservation = known.reservations(for: hello(to: 0)).first else {
             return "the cluster no longer expects a new member at \(address): add it again"
         }
@@ -90,7 +85,6 @@ extension Node {
         claim?.asking.removeAll { $0 == endpoint }
         guard case .success(let hello) = answer, hello.cluster == identity.cluster, let placed = hello.configuration else { return }
         if hello.isReceiverRemoved { turn.removedAt = placed.index }
-        if hello.isReceiverRemoved, AutoState(hello) == .led { claim.update { $0.isRemovalConfirmed = true } }
         if !placed.configuration.members.isEmpty, placed.index >= claim?.known?.index ?? 0 { claim.update { $0.known = placed } }
     }
 

@@ -16,14 +16,17 @@ public struct Advertisement: Sendable, Equatable {
     }
 
     /// Whether the other member was started with another token.
-    func contradicts(_ hello: Hello) -> Bool {
-        guard let token, let theirs = hello.feature(Rendezvous.tokenFeature) else { return false }
-        return theirs != Rendezvous.digest(of: token)
+    public func contradicts(_ hello: Hello) -> Bool {
+        guard let owner, let theirs = hello.owner else { return false }
+        return theirs != owner
     }
+
+    /// The token's digest, which tells one installation from another.
+    public var owner: String? { token.map(Rendezvous.digest) }
 
     func add(to hello: inout Hello) {
         (hello.peerURLs, hello.clientURLs) = (peerURLs, clientURLs)
-        if let token { hello.features.append(Rendezvous.tokenFeature + Rendezvous.digest(of: token)) }
+        if let owner { hello.features.append(Rendezvous.tokenFeature + owner) }
     }
 }
 
@@ -33,7 +36,7 @@ extension Node {
     public var isListed: Bool {
         guard let own = replica.configuration[identity.member] else { return claim?.isRequired != true }
         // A rolling restart must not go on before the replacement votes.
-        if automaticContacts != nil, own.standing == .joining || replica.isRemoved { return false }
+        if isAutomatic, own.standing == .joining || replica.isRemoved { return false }
         guard replica.featureLevel >= .reservations else { return replica.configuration.neededLevel < .reservations }
         return own.clientURLs == advertisement.clientURLs && (own.claimed == nil || own.standing != .joining)
     }
@@ -41,17 +44,20 @@ extension Node {
     mutating func reviewAnnouncements() { if !unpublished.isEmpty { publishAt = min(publishAt, now) } }
 
     mutating func publish() {
-        let members = unpublished
-        publishAt = members.isEmpty ? .never : now + limits.publishingPause
-        guard replica.featureLevel >= .reservations else { return }
-        for member in members { replica.begin(own: .publish(member)) }
+        let changes = unpublished
+        publishAt = changes.isEmpty ? .never : now + limits.publishingPause
+        for change in changes {
+            if case .publish = change, replica.featureLevel < .reservations { continue }
+            replica.begin(own: change)
+        }
     }
 
-    private var unpublished: [Configuration.Member] {
+    private var unpublished: [MemberChange] {
         guard replica.role == .leader else { return [] }
         let configuration = replica.configuration
         let greetings = [hello(to: 0)] + peers.filter(\.isGreeted).compactMap(\.hello)
-        return greetings.map(\.sender).filter { configuration.publishing($0) != configuration }
+        let announced = greetings.map(\.sender).filter { configuration.publishing($0) != configuration }
+        return greetings.compactMap { move(confirmedBy: $0) } + announced.map(MemberChange.publish)
     }
 
     /// etcd's `--strict-reconfig-check`: after a change, the started and the connected voters must each be a majority of the listed ones.

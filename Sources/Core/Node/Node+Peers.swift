@@ -62,7 +62,7 @@ extension Node {
         }
         for member in members where member.id != identity.member && peer(member.id) == nil {
             peers.insert(Peer(member, now: now), at: peers.firstIndex { $0.id > member.id } ?? peers.endIndex)
-            effects.orders.append(.connect(member.id, address: member.endpoint))
+            effects.orders.append(.connect(member.id, address: firstRoute(to: member)))
             reviewReturnPathsSoon()
         }
         if members.contains(where: { $0.peerURLs.count > 1 }) { searchSoon() }
@@ -112,7 +112,6 @@ extension Node {
         case .failure(let failure): complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)
         case .success(let hello):
             update(id) { $0.hello = hello }
-            lookForSuccessor(into: &effects)
             if let objection = objection(to: hello, from: id) { return complain(id, objection, into: &effects) }
             let disputed = replica.succession.entries(contradictedBy: hello.succession)
             note(id, contradicts: disputed, into: &effects)
@@ -140,13 +139,14 @@ extension Node {
     /// Why this member cannot work with some peers that answer it. Founders that have yet to meet only need time.
     public var objections: [(name: String, reason: String)] {
         peers.filter { replica.configuration[$0.id] != nil }.compactMap { peer in
-            guard let hello = peer.hello, hello.cluster != 0 || hello.from != peer.id else { return nil }
+            guard let hello = peer.hello, hello.cluster != 0 && !hello.isStarting || hello.from != peer.id else { return nil }
             return (objection(to: hello, from: peer.id) ?? objection(toLevelOf: hello)).map { (peer.name, $0) }
         }
     }
 
     private func objection(to hello: Hello, from id: MemberID) -> String? {
         if hello.from != id { return "is member \(hello.from), not \(id): its disk was replaced" }
+        if hello.cluster == identity.cluster, hello.isStarting { return "has not finished its start" }
         if hello.cluster == 0 { return "has not completed cluster bootstrap" }
         if hello.cluster != identity.cluster { return "belongs to cluster \(hello.cluster)" }
         return hello.protocolVersions.contains(Hello.protocolVersion) ? nil : "has no protocol version in common with this member"

@@ -14,6 +14,8 @@ struct Relocation {
 
     /// From the operator.
     var hints: [NamedAddress] = []
+    /// With `--bootstrap auto`: these come before the recorded addresses, at which the original of a copied cluster may run.
+    var listed: [Founder] = []
     /// From the peers' own greetings; at most one for each.
     var announced: [(peer: MemberID, address: String)] = []
     var detours: [Detour] = []
@@ -33,6 +35,30 @@ extension Node {
 
     /// Where to call the member whose configured address this is.
     public func route(to configured: String) -> String { relocation.detours.first { $0.configured == configured }?.address ?? configured }
+
+    /// Where the flags have a member that is recorded at another address.
+    func newListing(of member: Configuration.Member) -> Founder? {
+        relocation.listed.first { $0.name == member.name && !$0.sharesAddress(with: member) }
+    }
+
+    mutating func firstRoute(to member: Configuration.Member) -> String {
+        relocation.detours.removeAll { $0.peer == member.id }
+        guard let listed = newListing(of: member) else { return member.endpoint }
+        let address = member.endpoint(at: listed.endpoint)
+        relocation.detours.append(.init(peer: member.id, configured: member.endpoint, address: address))
+        searchSoon()
+        return address
+    }
+
+    /// Records the listed address of a member that answers there.
+    func move(confirmedBy hello: Hello) -> MemberChange? {
+        guard let member = replica.configuration[hello.from], let listed = newListing(of: member), listed.sharesAddress(with: hello),
+            member.id == identity.member || route(to: member.endpoint).endpointAddress == listed.address
+        else { return nil }
+        let hasURLs = !hello.peerURLs.isEmpty && replica.featureLevel >= .reservations
+        let change: MemberChange = hasURLs ? .listed(.move(member.listedID, peerURLs: hello.peerURLs)) : .add(hello.sender)
+        return (try? replica.configuration.after(change)) == nil ? nil : change
+    }
 
     mutating func noteAddress(in hello: Hello) {
         guard hello.cluster == identity.cluster, let peer = peer(hello.from), peer.name == hello.name else { return }
@@ -74,9 +100,9 @@ extension Node {
     }
 
     private func otherAddresses(of peer: Peer) -> [String] {
-        let hinted = relocation.hints.first { $0.name == peer.name }?.address.description
-        let announced = relocation.announced.first { $0.peer == peer.id }?.address
         let member = replica.configuration[peer.id]
+        let hinted = member.flatMap { newListing(of: $0) }?.endpoint ?? relocation.hints.first { $0.name == peer.name }?.address.description
+        let announced = relocation.announced.first { $0.peer == peer.id }?.address
         let further = member?.peerURLs.dropFirst() ?? []
         let known: [String?] = [peer.address, announced, hinted == announced ? nil : hinted]
         return (known.compactMap(\.self) + further).map { member?.endpoint(at: $0) ?? $0 }.filter { $0 != route(to: peer.address) }
@@ -85,6 +111,9 @@ extension Node {
     mutating func found(_ hello: Hello, at address: String, seeking id: MemberID, _ turn: inout Turn, into effects: inout NodeEffects) {
         guard hello.from == id, hello.cluster == identity.cluster, let peer = peer(id), otherAddresses(of: peer).contains(address)
         else { return }
+        // The original of a copied cluster has the same ids.
+        let isListed = relocation.listed.contains { $0.address == address.endpointAddress }
+        guard !isAutomatic || isListed || !advertisement.contradicts(hello) else { return }
         // Closing a return path would leave the outcome of the writes on it unknown.
         guard !peer.isGreeted || usesReturnPath(to: peer) && !owesAnswers(id) else { return }
         reconnect(to: peer, at: address, &turn, into: &effects)

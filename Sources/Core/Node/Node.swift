@@ -50,8 +50,8 @@ public struct Node: ~Copyable {
     /// Until this member is where it is to be in the configuration.
     var enrolment: Enrolment?
     var claim: Claim?
-    /// With `--bootstrap auto`: the endpoints of the other listed members.
-    var automaticContacts: [String]?
+    /// It runs with `--bootstrap auto`.
+    var isAutomatic = false
     /// Set before the first step.
     public var advertisement = Advertisement()
     /// When a leader next compares the configuration with what the members announce.
@@ -61,8 +61,6 @@ public struct Node: ~Copyable {
     public var announcements: [String] = []
 
     var comparing = Comparing()
-    /// The cluster that has taken this one's place.
-    var successor: ClusterID?
     let startedAt: Instant
     var now: Instant
     /// When `step` is next needed though nothing has happened.
@@ -186,7 +184,7 @@ public struct Node: ~Copyable {
         if replica.featureLevel >= .guardedDirectories, !announcements.contains(DirectoryLayout.finalFeature) {
             hello.features.append(DirectoryLayout.finalFeature)
         }
-        if automaticContacts != nil {
+        if isAutomatic {
             hello.features.append((replica.leader == nil || replica.isRemoved ? AutoState.leaderless : .led).feature)
         }
         advertisement.add(to: &hello)

@@ -93,9 +93,6 @@ public enum PeerNote: Sendable, Equatable {
     case notEnrolled(String)
     /// This leader adds an empty member, perhaps in the place of a lost one.
     case admitting(String, replacing: MemberID?)
-    case rejoins(after: Interval)
     /// This member cannot connect to that one, and tries that one's connection.
     case usesReturnPath(MemberID)
-    /// A quorum was restored without this member, as that cluster.
-    case replaced(by: ClusterID)
 }

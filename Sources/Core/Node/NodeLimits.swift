@@ -26,8 +26,6 @@ public struct NodeLimits: Sendable {
     public var dialPatience = Interval.seconds(2)
     /// A member must have been silent for this long before an empty one of its name replaces it.
     public var replacementGrace = Interval.seconds(5)
-    /// With `--bootstrap auto`: from the removal of a running member until it joins again.
-    public var rejoinPause = Interval.seconds(300)
     /// Between two rounds of a repair.
     public var repairPause = Interval.milliseconds(200)
     /// A repair waits so long for better answers before it trusts the end of its own log, before it gives up, and before it

@@ -98,6 +98,7 @@ extension Replica {
     public var knownCommit: Index { core.raft.knownCommit }
     public var isDiskFull: Bool { room.isDiskFull(core) }
     public var isLeftBehind: Bool { room.isLeftBehind(core) }
+    public var lastWrite: LogPosition { applier.lastWrite }
     public var isWarmingUp: Bool { applier.isWarmingUp }
     public var lagsByHungDisk: Bool { core.lagsByHungDisk }
     public var lagsByDisk: Bool { room.lagsByDisk(core) }

@@ -130,13 +130,13 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
     case diverged(at: Index)
     /// Not a fault: a leader's snapshot is on disk, and does not fit in memory beside the current store.
     case mustReload
-    /// Not a fault: this member was removed, and is to set its data aside and join again.
-    case mustRejoin
+    /// Not a fault: the start has had late evidence, and goes on in a new process.
+    case mustStartOver(String)
 
     /// Whether the restart is part of normal operation.
     public var isPlanned: Bool {
         switch self {
-        case .mustReload, .mustRejoin: true
+        case .mustReload, .mustStartOver: true
         case .storage, .unapplicable, .forked, .diverged: false
         }
     }
@@ -144,7 +144,7 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
     /// Whether a new start mends it.
     public var isRepairable: Bool {
         switch self {
-        case .storage(.damaged), .diverged, .mustReload, .mustRejoin: true
+        case .storage(.damaged), .diverged, .mustReload, .mustStartOver: true
         case .storage(.disk), .unapplicable, .forked: false
         }
     }
@@ -153,7 +153,7 @@ public enum ReplicaFailure: Error, Sendable, CustomStringConvertible {
         switch self {
         case .storage(let failure): failure.description
         case .mustReload: "restarting to load the leader's snapshot, because --memory is too small to hold it beside the current store"
-        case .mustRejoin: "the cluster has removed this member: restarting to set its data aside and join again"
+        case .mustStartOver(let reason): reason
         case .forked(let entries): RecoveryFailure.forked(entries).description
         case .diverged(let index): "this member's store differs from the majority's at entry \(index): check this machine's memory"
         case .unapplicable(.unknownKind(let index, _)): "a later version of swiftwaterd wrote entry \(index): start that version"

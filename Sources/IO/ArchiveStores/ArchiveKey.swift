@@ -3,7 +3,7 @@ public import Base
 import TLS
 
 /// The key of `--archive-key-file`. Each object is encrypted under a key of its own, derived from this one.
-public struct ArchiveKey: ArchiveCipher {
+public struct ArchiveKey: ArchiveCipher, Equatable {
     private let key: Bytes
     public let keyID: String
 

@@ -27,8 +27,13 @@ public struct MarkerFile: Sendable {
         return buffer[..<count].split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    public func write(_ lines: [String] = []) throws(RealDirectory.Failure) {
-        let file = DiskExecutor.Descriptor(try check("open", open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0o600)))
+    public func write(_ lines: [String] = []) throws(RealDirectory.Failure) { try write(lines, flags: O_TRUNC) }
+
+    /// For a line of constant length that fits in a sector. A crash leaves the old line or the new one, and a full disk has room for it.
+    public func overwrite(_ line: String) throws(RealDirectory.Failure) { try write([line], flags: 0) }
+
+    private func write(_ lines: [String], flags: Int32) throws(RealDirectory.Failure) {
+        let file = DiskExecutor.Descriptor(try check("open", open(path, O_WRONLY | O_CREAT | flags | O_CLOEXEC | O_NOFOLLOW, 0o600)))
         defer { extendLifetime(file) }
         var rest = Array(lines.map { $0 + "\n" }.joined().utf8)
         while !rest.isEmpty { rest.removeFirst(try check("write", Glibc.write(file.number, rest, rest.count))) }

@@ -41,12 +41,19 @@ public struct CertificateMaker: ~Copyable {
 
     /// A new authority. Authorities with the same name and `seed`, an Ed25519 private key, accept each other's certificates.
     public static func authority(_ name: String, days: Int, seed: Bytes? = nil) throws(TLSFailure) -> Pair {
-        try make(
-            name, days: days,
-            extensions: [
-                (NID_basic_constraints, "critical,CA:TRUE,pathlen:0"), (NID_key_usage, "critical,keyCertSign,cRLSign"),
-                (NID_subject_key_identifier, "hash"),
-            ], issuer: nil, seed: seed)
+        try make(name, days: days, extensions: authorityExtensions, issuer: nil, seed: seed)
+    }
+
+    private static let authorityExtensions = [
+        (NID_basic_constraints, "critical,CA:TRUE,pathlen:0"), (NID_key_usage, "critical,keyCertSign,cRLSign"),
+        (NID_subject_key_identifier, "hash"),
+    ]
+
+    /// A certificate for this authority's successor of the same name. Sent in a chain, it makes the successor's certificates valid for
+    /// those who trust only this one (RFC 4210, 4.4).
+    public func endorse(successor name: String, days: Int, seed: Bytes) throws(TLSFailure) -> String {
+        let extensions = Self.authorityExtensions + [(NID_authority_key_identifier, "keyid:always")]
+        return try Self.make(name, days: days, extensions: extensions, issuer: (certificate, key), seed: seed).certificate
     }
 
     /// A server's certificate that no authority has signed.

@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// From any thread.
 public final class CredentialStore: Sendable {
-    public let files: CredentialFiles
+    private let source: Mutex<CredentialFiles>
     private let state: Mutex<(credentials: Credentials, revoked: Set<String>, stamps: [Stamp], hasFailed: Bool)>
 
     /// What changes when somebody writes a file, or puts another one in its place.
@@ -24,10 +24,16 @@ public final class CredentialStore: Sendable {
     }
 
     public init(_ files: CredentialFiles, policy: TLSPolicy = TLSPolicy()) throws(TLSFailure) {
-        self.files = files
+        source = Mutex(files)
         let stamps = Self.stamps(of: files)
         let credentials = try Credentials(files, policy: policy)
         state = Mutex((credentials, credentials.revoked, stamps, false))
+    }
+
+    /// Other files take effect at the next `refresh`.
+    public var files: CredentialFiles {
+        get { source.withLock { $0 } }
+        set { source.withLock { $0 = newValue } }
     }
 
     public var current: Credentials { state.withLock { $0.credentials } }

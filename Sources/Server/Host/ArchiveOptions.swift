@@ -1,12 +1,21 @@
 import Archive
 import ArchiveStores
 public import Base
+import EventLoop
+import Logging
 import MemberFiles
+import Synchronization
 
 /// `--archive` and its companions. Making it checks the settings, but does not touch the archive.
 public struct ArchiveOptions: Sendable {
+    private final class Current: Sendable {
+        let archive: Mutex<Archive>
+        init(_ archive: Archive) { self.archive = Mutex(archive) }
+    }
+
     package let url: ArchiveURL
-    package let archive: Archive
+    private let current: Current
+    private let keyFile: String?
     let neighbor: DiskNeighbor
     var limits = ArchiveLimits()
     /// With `--bootstrap auto`: restore the cluster if every member is empty.
@@ -20,9 +29,25 @@ public struct ArchiveOptions: Sendable {
         (limits.retention, limits.shipPause) = (retention, interval)
         do {
             self.url = try ArchiveURL(url)
-            archive = try self.url.open(keyFile: keyFile, beside: neighbor)
+            (self.keyFile, current) = (keyFile, Current(try self.url.open(keyFile: keyFile, beside: neighbor)))
         } catch {
             throw .usage(error.namesFlag ? "\(error)" : "--archive: \(error)")
+        }
+    }
+
+    /// With the newest valid key.
+    package var archive: Archive { current.archive.withLock { $0 } }
+
+    package func watchKey(on loop: Loop, log: Logger) {
+        guard let keyFile, let first = archive.cipher as? ArchiveKey else { return }
+        SecretWatch.begin(keyFile, holding: first, on: loop, log: log) {
+            try ArchiveKey(file: keyFile)
+        } adopt: { key in
+            guard let old = archive.cipher?.keyID, old != key.keyID else { return }
+            current.archive.withLock { $0 = Archive($0.store, cipher: key) }
+            log.warning(
+                "the archive's key has changed: a new timeline begins. Keep the old key, because older points need it",
+                metadata: ["old_key": "\(old)", "new_key": "\(key.keyID)"])
         }
     }
 }

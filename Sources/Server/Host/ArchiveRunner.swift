@@ -8,6 +8,7 @@ import Logging
 import Node
 import Platform
 import Replica
+import Start
 import Synchronization
 import Wire
 
@@ -26,6 +27,8 @@ final class ArchiveRunner: @unchecked Sendable {
     private let versions: FrozenVersions
     private let log: Logger
     private var archiver: Archiver
+    /// With the key of the archiver's timeline.
+    private var archive: Archive
     private var timer: EventLoop.Timer?
     /// Of the base that is being stored.
     private var baseObjection: Objection?
@@ -37,7 +40,7 @@ final class ArchiveRunner: @unchecked Sendable {
 
     init(_ store: Store, _ options: ArchiveOptions, log: Logger) {
         (loop, engine, requests, versions) = (store.loop, store.engine, store.requests, store.versions)
-        (self.options, self.log) = (options, log)
+        (self.options, archive, self.log) = (options, options.archive, log)
         archiver = Archiver(cluster: engine.node.identity.cluster, limits: options.limits)
         engine.node.replica.neededByArchive = archiver.neededEntry
         timer = EventLoop.Timer(loop) { [unowned self] in tick() }
@@ -50,6 +53,7 @@ final class ArchiveRunner: @unchecked Sendable {
         (status.revision, status.lagMs) = (archiver.end?.revision ?? 0, archiver.lagMs(engine.appliedTimes, at: wallMilliseconds()))
         (status.problem, status.gaps) = (archiver.problem?.description ?? "", gaps)
         (status.forks, status.intervalMs) = (forks, options.limits.shipPause.milliseconds)
+        status.restoreObstacle = engine.starter.start.restoreObstacle ?? ""
         return status
     }
 
@@ -80,6 +84,10 @@ final class ArchiveRunner: @unchecked Sendable {
 
     private func advance() {
         guard !isStopped else { return }
+        if archiver.isIdle, !archiver.isFinishing, case let newest = options.archive, newest.cipher?.keyID != archive.cipher?.keyID {
+            (archive, archiver) = (newest, Archiver(cluster: engine.node.identity.cluster, limits: options.limits))
+        }
+        engine.starter.start.instruct(&archiver)
         archiver.advance(engine.node.replica, at: moment)
         engine.node.replica.neededByArchive = archiver.neededEntry
         if !archiver.holdsVersion, let version = version.take() { versions.release(version) }
@@ -108,7 +116,7 @@ final class ArchiveRunner: @unchecked Sendable {
     private func run(_ job: ArchiveJob, on lane: Archiver.Lane) {
         let objection = Objection()
         if job.isBase { baseObjection = objection }
-        _ = ThreadTask(name: "archive") { [self, archive = options.archive] in
+        _ = ThreadTask(name: "archive") { [self, archive] in
             let done = job.run(on: archive) { objection.reason.withLock { $0 } }
             loop.perform { [self] in
                 if lane == .base { baseObjection = nil }

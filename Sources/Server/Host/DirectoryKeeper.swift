@@ -32,14 +32,6 @@ final class DirectoryKeeper {
 
     func raiseCopyFloor() { floor?.raise(to: engine.node.durableSequence, on: loop) }
 
-    /// Has the next start set this member's data aside.
-    func markRemoved() throws(DiskError) {
-        do { try RemovedData(in: directory.survey.root).mark(engine.node.identity.member) } catch {
-            log.error("cannot mark \(directory.path) as a removed member's: \(error)")
-            if case .disk(_, let cause) = error { throw cause }
-        }
-    }
-
     /// Guards a flat directory once the upgrade is finalized.
     func guardIfDue() {
         guard guardsAt != .never, engine.node.replica.featureLevel >= .guardedDirectories, !isGuarding, loop.now >= guardsAt else { return }

@@ -16,8 +16,8 @@ public protocol HTTPFrontend: AnyObject, Sendable {
     /// Starts to take the server's HTTP clients, and to listen at `options.http`. Returns that listener's port.
     /// Probes are answered from here on.
     func attach(to server: GRPCServer, options: MemberOptions) throws(NetworkError) -> UInt16?
-    /// The start has begun to repair the data directory. This may come before `attach`.
-    func noteRepair()
+    /// The start begins or ends a repair of the data directory.
+    func note(isRepairing: Bool)
     /// Until `serve`, probes take their reasons from `progress`.
     func follow(_ progress: StartProgress, _ hold: StartHold)
     func serve(_ services: Services)

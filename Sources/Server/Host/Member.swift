@@ -50,7 +50,8 @@ public actor Member {
         let (directory, health, wasDamaged) = (started.directory, started.health, started.wasDamaged)
         hold = started.hold
         (self.loop, self.log, http) = (loop, log, started.http)
-        engine = Engine(started.node)
+        let starter = started.starter
+        engine = Engine(started.node, startedBy: starter)
         store = Store(engine, on: loop, options: options, ledger: server.ledger, audit: audit, log: log)
         gauge = MemoryGauge(options)
         threads = Threads(loop, engine, directory.files)
@@ -79,9 +80,12 @@ public actor Member {
         grpc.serve(methods, telemetry)
         http?.serve(Services(store: store, methods: methods, telemetry: telemetry, faults: peers.faults))
         hold.store = store
+        hold.onEnd = grpc.updateHealth
+        engine.starter.follow(engine)
         timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
         turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
         every(.milliseconds(250)) { [grpc, store] in
+            store.engine.starter.step()
             grpc.updateHealth()
             store.gate.renewTokensIfDue()
         }
@@ -165,9 +169,6 @@ public actor Member {
         if case .diverged = failure {
             do { try threads.disk.directory.removeSnapshots() } catch { failure = .storage(.disk(error)) }
         }
-        if case .mustRejoin = failure {
-            do { try directory.markRemoved() } catch { failure = .storage(.disk(error)) }
-        }
         onFailure.take()?(failure)
     }
 
@@ -188,6 +189,7 @@ public actor Member {
         store.isStopping = true
         log.info("shutting down")
         telemetry.tap.close()
+        engine.starter.stop()
         for chore in chores { chore.close() }
         for watch in credentialWatches { watch.close() }
         archive?.beginFinishing()

@@ -4,6 +4,7 @@ public import Keyspace
 import MemberFiles
 import Platform
 public import Replica
+import Start
 import Storage
 public import TLS
 
@@ -15,6 +16,8 @@ public struct MemberOptions: Sendable {
     public var recovery = RecoveryOptions()
     /// See `RootPassword`.
     public var rootPassword: Bytes?
+    /// See `RootReset`.
+    public var rootResetTag: String?
     public var passwordHash = Password.Scheme.scrypt
     /// Where it serves clients and peers alike.
     public var listen = HostPort(host: "127.0.0.1", port: 7401)

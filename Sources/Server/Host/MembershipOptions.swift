@@ -1,3 +1,4 @@
+import ArchiveStores
 public import Base
 import Consensus
 import LogFormat
@@ -5,20 +6,10 @@ import MemberFiles
 public import Node
 
 /// How a member gets into its cluster, how it is listed there, and which changes it passes on.
+import Platform
+public import Start
 public struct MembershipOptions: Sendable {
-    /// What a member with an empty directory does with its list of members.
-    public enum Start: String, CaseIterable, Sendable {
-        /// Founds the cluster once all of them have met.
-        case all
-        /// Founds the cluster with a majority of them, or joins the one that they have founded.
-        case majority
-        /// Claims the place that their cluster has reserved for it.
-        case existing
-        /// Founds the cluster with all of them, joins it, or takes its own place again: see `AutoBootstrap`.
-        case auto
-    }
-
-    public var start = Start.all
+    public var start = BootstrapMode.all
     public var token = ""
     /// The alternative to `MemberOptions.initialCluster`.
     public private(set) var initialPeers: [Founder] = []
@@ -57,17 +48,14 @@ public struct MembershipOptions: Sendable {
 extension MemberOptions {
     package var founders: [Founder] { membership.initialPeers + initialCluster.map { Founder($0) } }
 
-    /// Not on a shared port, where certificates identify members by name, nor where an empty member finds its place by name.
-    var mayRename: Bool { [.majority, .existing].contains(membership.start) && listeners.hasPeerListener }
-
-    package func checkName(of identity: Identity) throws(StartFailure) {
-        if let name, name != identity.name, !mayRename {
-            throw .usage(
-                """
-                the data directory \(dataDirectory) belongs to '\(identity.name)', not to '\(name)': \
-                a member cannot be renamed
-                """)
-        }
+    package var startSettings: StartSettings {
+        var settings = StartSettings()
+        (settings.name, settings.mode, settings.founders) = (name, membership.start, founders)
+        (settings.join, settings.isLearner, settings.force) = (join, isLearner, recovery.force)
+        (settings.hasPeerListener, settings.isInPlaceOfEtcd) = (listeners.hasPeerListener, recovery.convertsEtcdData)
+        (settings.archive, settings.restoresArchive) = (archive?.url.description, archive?.restores ?? false)
+        (settings.directory, settings.version) = (dataDirectory, softwareVersion)
+        return settings
     }
 
     func validateMembership() throws(StartFailure) {

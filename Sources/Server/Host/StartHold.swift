@@ -13,10 +13,15 @@ public final class StartHold {
         case ownData
         /// The member's own state, which is true as soon as it runs.
         case status
+        /// gRPC's health check, which is answered at any time.
+        case health
     }
 
     /// For a request without a deadline.
     public static let patience = Interval.seconds(60)
+    /// etcd answers nothing before its first election, and clients such as RabbitMQ's give up for good on a first bad answer. So under
+    /// etcd's name, `status` and `health` wait this long, or for three quarters of their deadline.
+    private static let electionPatience = Interval.seconds(5)
     public static let reviewPause = Interval.milliseconds(20)
 
     private let server: GRPCServer
@@ -24,26 +29,31 @@ public final class StartHold {
     private var isOver = false
     /// Set once the member runs.
     var store: Store?
+    var onEnd: () -> Void = {}
+    private let awaitsElection: Bool
 
-    package init(_ server: GRPCServer) {
-        self.server = server
+    package init(_ server: GRPCServer, awaitsElection: Bool) {
+        (self.server, self.awaitsElection) = (server, awaitsElection)
         server.holdsCall = verdict
         server.whileNotReady { Self.isRetriedByText($0) ? EtcdStatus.noConnection : nil }
         timer = EventLoop.Timer(server.loop, review)
         timer?.start(after: Self.reviewPause, repeating: Self.reviewPause)
     }
 
-    public func holds(_ need: Need) -> Bool {
+    public func holds(_ need: Need, age: Interval = .zero, timeout: Interval = patience) -> Bool {
+        let isEarly = awaitsElection && age < min(Self.electionPatience, Interval(nanoseconds: timeout.nanoseconds / 4 * 3))
+        if need == .health, !isEarly { return false }
         guard let store, !isOver else { return !isOver }
         let cluster = store.cluster
         isOver = cluster.isReady || cluster.isRemoved || store.isStopping
+        if isOver { onEnd() }
         // These end only with an operator's help, so clients are better off with an error.
         guard !isOver, !cluster.lagsByDisk else { return false }
         guard !store.engine.awaitsRootPassword else { return true }
         switch need {
         case .quorum: return true
         case .ownData: return cluster.leader != nil || cluster.configuration[cluster.memberID] == nil
-        case .status: return false
+        case .status, .health: return isEarly
         }
     }
 
@@ -58,7 +68,11 @@ public final class StartHold {
 
     private func verdict(on call: ServerCall) -> HoldVerdict {
         let path = call.path
-        guard [.shared, .client, .clientGRPC].contains(call.role), let need = Self.need(ofMethod: path), holds(need) else { return .pass }
+        guard [.shared, .client, .clientGRPC].contains(call.role), let need = Self.need(ofMethod: path),
+            holds(need, age: call.age, timeout: call.givenTimeout ?? Self.patience)
+        else { return .pass }
+        // These are answered in the end.
+        if need == .health || need == .status && store?.engine.awaitsRootPassword == false { return .hold }
         guard call.age >= Self.patience(of: call) else { return .hold }
         if Self.isRetriedByText(path) { return .refuse(EtcdStatus.noConnection) }
         let reason = store?.cluster.whyNotReady ?? server.unknownMethod.message
@@ -79,6 +93,7 @@ public final class StartHold {
     }
 
     private static func need(ofMethod path: String) -> Need? {
+        if path.hasPrefix("/grpc.health.v1.Health/") { return .health }
         guard ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb."].contains(where: path.hasPrefix) else { return nil }
         if path == "/etcdserverpb.Maintenance/Status" { return .status }
         let local = ["KV/Range", "Watch/", "Cluster/", "Maintenance/"]

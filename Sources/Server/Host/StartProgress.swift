@@ -11,6 +11,14 @@ public final class StartProgress: Sendable {
         /// Nil if the work is not measured.
         public var bytes: Int?
         var total: Int?
+        /// See `Start.obstacle`.
+        public internal(set) var obstacle: String?
+        public internal(set) var isHeld = false
+
+        /// For probes and refused calls.
+        public var reason: String {
+            (isHeld ? [obstacle] : ["this member is \(name)", obstacle]).compactMap(\.self).joined(separator: ": ")
+        }
 
         public var description: String { bytes.map { ProgressLog.text(name, bytes: $0, of: total) } ?? name }
     }
@@ -26,7 +34,12 @@ public final class StartProgress: Sendable {
         current.withLock { $0 = Phase(name: name, bytes: bytes, total: total) }
     }
 
-    package func wait(for what: String) { current.withLock { $0 = Phase(name: "waiting for \(what)", isWaiting: true) } }
+    package func wait(for what: String) {
+        current.withLock { if $0.name != "waiting for \(what)" { $0 = Phase(name: "waiting for \(what)", isWaiting: true) } }
+    }
+
+    /// It holds until the phase changes.
+    package func explain(_ obstacle: String?, isHeld: Bool = false) { current.withLock { ($0.obstacle, $0.isHeld) = (obstacle, isHeld) } }
 
     /// For a timer, so that a stalled start is logged too. A wait logs its own reasons.
     public func logIfDue() {

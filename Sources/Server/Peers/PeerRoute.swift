@@ -4,6 +4,7 @@ import EventLoop
 import GRPC
 public import Keyspace
 import Node
+import Start
 import TLS
 
 /// How to connect to another member.

@@ -8,6 +8,7 @@ import LogFormat
 import Logging
 import Node
 import Replica
+import Start
 import TLS
 import Wire
 
@@ -63,6 +64,7 @@ final class RaftService {
                 call.preferConnection(of: peer.from.rawValue)
                 call.meterConnection(with: peers.traffic[peer.from]?.bytes)
             }
+            engine.starter.step(.greeted(peer))
             engine.input.heard.append(.greetedBy(peer))
             call.reply(codec.encode(engine.node.hello(to: peer.from)))
         }

@@ -3,10 +3,12 @@ import Base
 import Consensus
 import Node
 import Replica
+import Start
 
 /// The node and the input of its next turn. Services and peers read the node and add to the input; only `Member` steps it.
 final class Engine {
     var node: Node
+    let starter: StartRunner
     var input = NodeInput()
     var appliedTimes = AppliedTimes()
     /// From the start until `RootPassword` has found authentication on.
@@ -14,7 +16,13 @@ final class Engine {
     /// No client may be served.
     var awaitsRootPassword: Bool { requiresAuth && !node.replica.isAuthOn }
 
-    init(_ node: consuming Node) { self.node = node }
+    /// See `Start.obstacle`, which is reviewed only a few times a second.
+    var obstacle: String? { node.replica.leader != nil && node.isListed ? nil : starter.start.obstacle }
+
+    init(_ node: consuming Node, startedBy starter: StartRunner) {
+        self.node = node
+        self.starter = starter
+    }
 
     /// Also of one that is a member no more, as long as it is spoken to.
     func name(of id: MemberID) -> String { node.peer(id)?.name ?? node.replica.configuration[id]?.name ?? "member \(id)" }

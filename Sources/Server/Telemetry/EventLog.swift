@@ -5,6 +5,7 @@ import LogFormat
 import Logging
 import Node
 import Replica
+import Start
 
 /// Writes the events that an operator wants to read about. Those that happen for every message are for the dashboard and the simulator.
 final class EventLog {
@@ -170,14 +171,10 @@ final class EventLog {
         case .admitting(let name, let lost?):
             log.warning(
                 "\(name) has lost its data: replacing it by a member that votes once it has caught up", metadata: ["old_id": "\(lost)"])
-        case .rejoins(let pause):
-            log.warning(
-                "this member was removed. Stop it, or it joins again in \(pause.milliseconds / 1000) s, because of --bootstrap auto")
         case .usesReturnPath(let peer):
             log.warning(
                 "cannot connect to \(name(of: peer)), so using its connection to this member. Check DNS, firewalls and its peer URL",
                 metadata: ["address": "\(address(of: peer))"])
-        case .replaced(let cluster): log.noteReplacement(by: cluster)
         }
     }
 
@@ -202,19 +199,5 @@ extension IgnoreReason {
         case .wrongCluster, .wrongGroup, .notForMe, .fromMyself, .malformed, .secondLeader, .contradictsCommitted: true
         case .staleTerm, .notAMember, .notExpected, .hasLeader: false
         }
-    }
-}
-
-extension Configuration {
-    /// "n1, n2, n3 (joining)": for the log.
-    package var summary: String {
-        let started: [String] = members.sorted { $0.name < $1.name }.map { member in
-            switch member.standing {
-            case .voter: member.name
-            case .joining: "\(member.name) (joining)"
-            case .learner: "\(member.name) (learner)"
-            }
-        }
-        return (started + reservations.map { "\($0.label) (not started)" }).joined(separator: ", ")
     }
 }

@@ -10,6 +10,7 @@ import MemberFiles
 import Node
 import Platform
 import Server
+import Start
 import Wire
 
 // A start on etcd's files: `CopyChoice` decides, and this carries its calls.
@@ -21,19 +22,21 @@ extension Startup {
         var hello: Hello? { try? result.get() }
     }
 
+    private static let converting = "this member is converting etcd's data, or waiting for the other members to start"
+
     /// Returns when the directory holds the converted store, or this member is to join with an empty one.
-    func convert(_ directory: inout DataDirectory, at address: HostPort, on server: GRPCServer) async throws(StartFailure) {
-        server.unknownMethod = Status(.unavailable, "this member is converting etcd's data, or waiting for the other members to start")
+    func convert(_ directory: inout DataDirectory, at address: HostPort, isForced: Bool, on server: GRPCServer) async throws(StartFailure) {
+        server.unknownMethod = Status(.unavailable, Self.converting)
         progress.enter("reading etcd's log")
         let converter = try await StoreConverter.open(directory.survey.etcd, options: options, progress: progress, log: log)
         let (own, membership, cluster) = (converter.copy, converter.source.membership, converter.source.log.cluster)
         log.info(
             "found etcd's data in \(directory.survey.etcd.path)",
             metadata: ["id": "\(own.member)", "last_term": "\(own.end.term)", "last_index": "\(own.end.index)"])
-        if membership.removed.contains(own.member), !options.recovery.forcesNewCluster { throw removal() }
+        if membership.removed.contains(own.member), !isForced { throw removal() }
         let (isAlone, isRestored) = (membership.members.map(\.id) == [own.member], CopyChoice(own: own).isRestored)
         // Members of the old cluster may still run, so the cluster gets a new id.
-        if isAlone ? isRestored : options.recovery.forcesNewCluster {
+        if isAlone ? isRestored : isForced {
             guard membership[own.member] != nil else { throw notAMember }
             let all = try Configuration(membership, convertedBy: own.member)
             let (origin, new) = (ConversionOrigin(end: own.end, compared: []), ClusterID.drawn())
@@ -55,6 +58,8 @@ extension Startup {
     func retry(_ attempt: () async throws(StartFailure) -> String?) async throws(StartFailure) {
         var reportAt = loop.now + .seconds(1)
         while let obstacle = try await attempt() {
+            progress.explain(obstacle)
+            listening.server.unknownMethod = Status(.unavailable, "\(Self.converting): \(obstacle)")
             if loop.now >= reportAt {
                 log.warning("\(obstacle)")
                 reportAt = loop.now + .seconds(10)
@@ -80,7 +85,7 @@ extension Startup {
         let (own, membership, cluster) = (converter.copy, converter.source.membership, converter.source.log.cluster)
         let known = membership.members.filter { $0.id != own.member }.flatMap(\.peerURLs)
         // The flags may name peers that a lagging log does not.
-        let hinted = own.awaited == [own.member] ? [] : peersInFlags(of: converter.name).filter { !known.contains($0) }
+        let hinted = own.awaited == [own.member] ? [] : options.startSettings.peers(of: converter.name).filter { !known.contains($0) }
         let answers = try await greet(known + hinted, with: hello)
         try checkBelongs(converter, answers)
         let claims = answers.compactMap(\.hello).compactMap { peer -> (hello: Hello, claim: ConversionClaim)? in
@@ -136,10 +141,6 @@ extension Startup {
     }
 
     // MARK: Calls
-
-    func peersInFlags(of name: String) -> [String] {
-        options.founders.filter { $0.name != name }.map(\.endpoint) + (options.join.map { [$0.description] } ?? [])
-    }
 
     func refuseEtcd(among endpoints: [String]) async throws(StartFailure) {
         let answers: [(String, Bool)] = await ask(endpoints) { EtcdProbe.ask($0, by: options, on: loop, then: $1) }

@@ -47,7 +47,8 @@ extension Startup {
             try directory.record.begin(in: directory.files)
         }
         guard configuration[own] != nil else {
-            _ = try await makeMember(in: directory.files)
+            try options.checkFirstAddress(of: options.name ?? "n1")
+            _ = try await create(Identity(member: MemberID(.random(in: 1 ... .max)), name: options.name ?? "n1"), in: directory.files)
             return nil
         }
         let identity = Identity(member: own, name: converter.name, cluster: cluster, configuration: unknown.configuration.encode())

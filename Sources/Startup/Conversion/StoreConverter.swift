@@ -9,6 +9,8 @@ import MemberFiles
 import Node
 import Platform
 import Server
+import Start
+import Storage
 import TLS
 
 /// Turns the database and log of a stopped etcd member into this member's first snapshot. The slow steps run off the event loop, so that

@@ -172,11 +172,13 @@ package struct Program: Sendable {
         return try EndpointList(text, of: Self.environmentVariable)
     }
 
-    package func client(_ connection: Grammar.Connection) throws(UsageError) -> Client {
+    /// With `others`, it calls the connection's endpoints and those, and learns no more.
+    package func client(_ connection: Grammar.Connection, andOnly others: [Endpoint]? = nil) throws(UsageError) -> Client {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
         options.credentials = try credentials(connection)
         options.token = try token(connection)
-        return Client(endpoints: try cluster(connection, options), options: options)
+        options.learnsEndpoints = others == nil
+        return Client(endpoints: try cluster(connection, options) + (others ?? []), options: options)
     }
 
     /// The endpoints that the user named, or else all members of the default cluster.

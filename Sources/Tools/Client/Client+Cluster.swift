@@ -142,10 +142,9 @@ extension Client {
 
     /// Refused when it would leave no majority that can be reached, unless it is forced.
     public func removeServer(name: String, isForced: Bool = false) async throws(ClientError) -> Wire.ChangeResponse {
-        try await change(
-            MethodPath(Wire.Path.clusterRemoveServer),
-            codec.encode(removal: Wire.ChangeRequest(name: name, address: "", isForced: isForced)),
-            timeout: options.changeTimeout)
+        var request = Wire.ChangeRequest(name: name, address: "", isForced: isForced)
+        request.mayBePassedOn = !options.learnsEndpoints
+        return try await change(MethodPath(Wire.Path.clusterRemoveServer), codec.encode(removal: request), timeout: options.changeTimeout)
     }
 
     /// Puts the member that runs at `address` in the place of a lost one: lets it in, and when it votes, lets the other go.

@@ -88,6 +88,7 @@ public actor Client {
 
     /// Remembers where members are.
     func learn(_ found: [Endpoint]) {
+        guard options.learnsEndpoints else { return }
         for endpoint in found where !endpoints.contains(endpoint) && endpoints.count < Self.maxEndpoints {
             endpoints.append(endpoint)
         }

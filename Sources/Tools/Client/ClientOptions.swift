@@ -16,6 +16,8 @@ public struct ClientOptions: Sendable {
     /// Writes travel in a session that is opened with the first one, and are applied once however often they are sent
     /// (Raft dissertation 6.3). Without, a write is sent once.
     public var usesSession = true
+    /// The members that answers name are called too. Those of a cluster on copied volumes may be the original's.
+    public var learnsEndpoints = true
     /// How long connecting to a member may take.
     public var connectTimeout = Interval.seconds(1)
     /// How long a member may leave a connection unanswered before the next one is tried beside it.

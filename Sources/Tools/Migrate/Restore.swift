@@ -77,7 +77,7 @@ struct FirstMember {
     func make(
         of keyspace: consuming Keyspace, from source: RestoreSource, followed: String? = nil, _ format: OutputFormat
     ) throws(Failure) -> Printed {
-        let restoring = Restoring(name: name, address: address, behind: source.index, parent: source.parentage)
+        let restoring = Restoring(name: name, address: address, behind: source.index, of: source.cluster, archived: source.archived)
         let revision = followed == nil ? RevisionClock.revision(after: source.revision, at: source.timeMs, nowMs: wallMilliseconds()) : nil
         let (auth, space) = (keyspace.auth, keyspace.space)
         var remarks = source.remarks
@@ -130,7 +130,7 @@ struct RestoreSource {
     var cluster: ClusterID = 0
     /// False for a data directory that is known to have lost entries.
     var isIntact = true
-    var parentage: Parentage?
+    var archived: Restoration?
 
     var headline: String { "\(grouped(UInt64(keyCount))) keys at revision \(revision), from \(origin)" }
 
@@ -160,7 +160,7 @@ struct RestoreSource {
 
     init(_ found: Restoration, _ keyspace: borrowing Keyspace) {
         let (timeline, point) = (found.timeline, found.point)
-        (cluster, parentage) = (timeline.cluster, found.parentage)
+        (cluster, archived) = (timeline.cluster, found)
         (index, revision, keyCount, timeMs) = (point.index, point.revision, keyspace.count, keyspace.logTimeMs)
         (origin, remarks) = ("timeline \(timeline) of cluster \(timeline.cluster) as of \(WallTime.text(point.wallMs))", found.warnings)
         json = (

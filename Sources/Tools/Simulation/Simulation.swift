@@ -14,8 +14,8 @@ public struct Simulation {
     public mutating func run() -> RunResult {
         var result = World(plan, sink: trace).run()
         var elapsed = result.statistics.virtualTime
-        for isAutomatic in [false, true] where plan.hasInstallation && result.violation == nil {
-            let installation = Installation(plan, isAutomatic: isAutomatic, after: elapsed, sink: trace)
+        for kind in plan.installations where result.violation == nil {
+            let installation = Installation(plan, kind, after: elapsed, sink: trace)
             installation.run()
             result.violation = installation.violation
             result.traceHash ^= installation.hash.value

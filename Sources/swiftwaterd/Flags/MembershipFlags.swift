@@ -2,8 +2,9 @@ import ArgumentParser
 import Base
 import MemberFiles
 import Server
+import Start
 
-extension MembershipOptions.Start: ExpressibleByArgument {}
+extension BootstrapMode: ExpressibleByArgument {}
 
 /// How a member enters and leaves its cluster, and how it is listed there.
 struct MembershipFlags: ParsableArguments {
@@ -12,7 +13,7 @@ struct MembershipFlags: ParsableArguments {
             "At the first start: wait for all founders, wait for a majority, or join an existing cluster that has added this member. "
                 + "With auto, an empty member founds, joins or takes its own place again.",
             valueName: "mode"))
-    var bootstrap = MembershipOptions.Start.all
+    var bootstrap = BootstrapMode.all
 
     @Option(
         help: ArgumentHelp(

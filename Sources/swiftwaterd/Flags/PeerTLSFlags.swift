@@ -80,9 +80,8 @@ struct PeerTLSFlags: ParsableArguments {
         }
         var policy = common
         (policy.user, policy.trust, policy.clientCertificates) = (.commonName, .file, .required)
-        listeners.peerSecret = PeerSecret(try readSecret(from: file, for: "peer-secret-file", length: PeerSecret.lengths), policy: policy)
-        // Whoever has the secret can name any address.
-        listeners.checksPeerAddress = false
+        let read = { @Sendable () throws(StartFailure) in try readSecret(from: file, for: "peer-secret-file", length: PeerSecret.lengths) }
+        listeners.peerSecret = PeerSecret(try read(), in: file, policy: policy, read: read)
     }
 
     private func validate(for urls: [ListenURL]) throws(StartFailure) {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Server
+import Start
 
 struct RecoveryFlags: ParsableArguments {
     @Flag(help: "Start from the files of a stopped etcd in --data-dir, and keep the data in its 'member' folder.")
@@ -8,11 +9,14 @@ struct RecoveryFlags: ParsableArguments {
     @Flag(help: "Keep this member's data and remove all other members. Only for a cluster that has permanently lost its majority.")
     var forceNewCluster = false
 
-    @Option(help: ArgumentHelp("The same, but only if this is --name. For settings that all members share.", valueName: "name"))
+    @Option(
+        help: ArgumentHelp(
+            "The same, but only if this is --name and no quorum answers. For settings that all members share.", valueName: "name"))
     var forceNewClusterOn: String?
 
     func apply(to options: inout MemberOptions) {
         options.recovery.convertsEtcdData = convertEtcdData
-        options.recovery.forcesNewCluster = forceNewCluster || forceNewClusterOn != nil && forceNewClusterOn == options.name
+        if let forceNewClusterOn, forceNewClusterOn == options.name { options.recovery.force = .ifQuorumIsLost }
+        if forceNewCluster { options.recovery.force = .always }
     }
 }

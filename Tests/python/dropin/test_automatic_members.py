@@ -1,43 +1,22 @@
 """`--bootstrap auto`, which is `--initial-cluster-state auto` under etcd's name."""
 
-import json
 import shutil
 
 import pytest
-from etcd_rig import SCALE, NativeMember, http_get, initial_cluster
+from automatic_steps import AUTO, archive_to, put_and_archive, refuses_writes, wait_for_votes, wipe
+from etcd_rig import SCALE, NativeMember, initial_cluster
 from expect import eventually
 from installer_pki import authority
 
 pytestmark = pytest.mark.suite(seconds=110, io_threads=(0, 2))
-AUTO = {"initial-cluster-state": "auto"}
 
 
 def says(member, text):
     eventually(lambda: text in member.log(), f"{member.name} logs '{text}'")
 
 
-def wait_for_votes(members):
-    for member in members:
-        eventually(lambda each=member: each.assert_running() or http_get(f"{each.client_url}/readyz")[0] == 200, f"{member.name} is ready")
-    listed = members[0].json("member", "list")["members"]
-    assert sorted(each["name"] for each in listed if not each.get("isLearner")) == [member.name for member in members]
-    return {each["name"]: each["ID"] for each in listed}
-
-
-def wipe(*members):
-    for member in members:
-        member.kill()
-    for member in members:
-        shutil.rmtree(member.data)
-        member.start(wait=False)
-
-
 def value(member, key="k"):
     return member.ctl("get", key, "--print-value-only").strip()
-
-
-def refuses_writes(member):
-    return member.try_ctl("--command-timeout=1s", "put", "stray", "1").returncode != 0
 
 
 def native(etcd, count=3, listed=3):
@@ -178,18 +157,6 @@ def test_data_that_was_set_aside_blocks_founding(etcd):
     assert refuses_writes(member)
     shutil.rmtree(member.data / "removed-1")
     member.wait_until_ready()
-
-
-def put_and_archive(member, key, text):
-    revision = member.json("put", key, text)["header"]["revision"]
-    names = member.rig.directory.glob
-    eventually(lambda: any(path.name.split("-")[4:5] == [str(revision)] for path in names("archive/*/*/*")), "the write is archived")
-
-
-def archive_to(etcd, members, restore):
-    for member in members:
-        member.env = {"SWIFTWATER_ARCHIVE": f"file://{etcd.directory}/archive", "SWIFTWATER_ARCHIVE_INTERVAL": "100ms",
-                      "SWIFTWATER_ARCHIVE_RESTORE": json.dumps(restore)}
 
 
 def test_the_archive_blocks_founding_or_restores(etcd, founders):

@@ -1,13 +1,15 @@
 """Requests that arrive before a member is ready, and the root password that must be in force by then."""
 
+import contextlib
 import http.client
 import json
+import time
 
 import grpc
 import pytest
 from etcd import rpc_pb2 as rpc
 from etcd import rpc_pb2_grpc as rpc_grpc
-from etcd_rig import ETCD_BIN, http_get
+from etcd_rig import ETCD_BIN, http_get, initial_cluster
 from expect import eventually
 from rig import PATIENCE
 
@@ -60,6 +62,43 @@ def test_rescue_needs_no_quorum_while_writes_wait(etcd):
             put.result(timeout=4)
         second.start()
         assert put.result().header.revision
+
+
+def test_health_and_status_wait_for_the_first_election_and_then_tell_the_truth(etcd):
+    first, second = etcd.cluster(2, failover=True)
+    second.stop()
+    first.stop()
+    with start_alone(first) as channel:
+        health, status = channel.unary_unary("/grpc.health.v1.Health/Check"), rpc_grpc.MaintenanceStub(channel).Status
+
+        def check():
+            return health.future(b"", timeout=PATIENCE), status.future(rpc.StatusRequest(), timeout=PATIENCE)
+        asked = time.monotonic()
+        calls, waits = check(), []
+        for call in calls:
+            call.add_done_callback(lambda _: waits.append(time.monotonic() - asked))
+        eventually(lambda: len(waits) == 2, "both are answered")
+        assert min(waits) > 4 and calls[0].result() == b"\x08\x02" and calls[1].result().errors == ["etcdserver: no leader"]
+        second.start(wait=False)
+        asked = time.monotonic()
+        serving, report = (call.result() for call in check())
+        # On a busy machine, the election may outlast the wait.
+        assert serving == b"\x08\x01" and report.leader and not report.errors or time.monotonic() - asked > 4
+
+
+def test_a_joining_member_never_reports_a_partial_store_as_sound(etcd):
+    first, joining = etcd.member().start(), etcd.member("m2")
+    with grpc.insecure_channel(first.endpoint) as channel:
+        for number in range(30):
+            last = rpc_grpc.KVStub(channel).Put(rpc.PutRequest(key=b"%d" % number, value=bytes(1_000_000)), timeout=PATIENCE)
+    first.ctl("member", "add", "m2", f"--peer-urls={joining.peer_url}")
+    joining.flags |= {"initial-cluster": initial_cluster([first, joining]), "initial-cluster-state": "existing"}
+    with start_alone(joining) as channel:
+        def sound_report():
+            with contextlib.suppress(grpc.RpcError):
+                report = rpc_grpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=0.1)
+                return not report.errors and report
+        assert eventually(sound_report, "it lists no error", pause=0).header.revision == last.header.revision
 
 
 def test_the_go_client_moves_on_to_a_ready_member(etcd):

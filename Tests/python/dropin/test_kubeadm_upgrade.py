@@ -7,7 +7,7 @@ import pytest
 from etcd_rig import SCALE, leader, output
 from expect import eventually
 from kubeadm_checks import OBJECTS, create, objects, stored
-from switch_steps import assert_keeps_etcd_out, kill, logs, tool
+from switch_steps import assert_keeps_etcd_out, kill, tool
 
 OLD = os.environ.get("SWIFTWATER_OLD_BIN_DIR")
 pytestmark = [pytest.mark.suite(slow=True, needs=("kubeadm", "kube-apiserver"), needs_root=True, seconds=180),
@@ -52,7 +52,7 @@ def test_every_object_survives_an_upgrade_a_rollback_and_the_way_back(plane, etc
     words = [*first.prefix, etcd.binaries / "swiftwater", f"--endpoints={first.client_url}", *first.ctl_flags, "upgrade", "finalize"]
     eventually(lambda: etcd.run(*words).returncode == 0, "the upgrade is finalized")
     for node in plane.nodes:
-        logs(node, "etcd can no longer start")
+        eventually((node.data / "member/snap/db").is_dir, f"{node.name} has its guard")
     check_and_write("finalized")
 
     last = leader(plane.nodes)

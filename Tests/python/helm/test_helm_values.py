@@ -116,6 +116,16 @@ def test_members_mount_the_certificate_from_cert_manager(rig):
     assert variables(members)["ETCD_KEY_FILE"] == "/etc/swiftwater/client/tls.key"
 
 
+@pytest.mark.parametrize("forced", ["", "db-swiftwater-0"])
+def test_only_an_installation_and_a_force_go_ahead_without_a_leader(rig, forced):
+    objects = render(rig, "--set", f"forceNewClusterOn={forced},auth.rbac.resetRootPassword=20270101")
+    lenient = {job["metadata"]["annotations"]["helm.sh/hook"].split(",")[0]:
+               {"--only-with-leader", "--only-these-addresses"} <= set(job["spec"]["template"]["spec"]["containers"][0]["args"])
+               for (kind, _), job in objects.items() if kind == "Job"}
+    assert lenient == {"post-install": True, "pre-upgrade": bool(forced)}
+    assert variables(objects["StatefulSet", "db-swiftwater"])["SWIFTWATER_RESET_ROOT_PASSWORD"] == "20270101"
+
+
 def test_the_alerts_are_the_packaged_ones_and_fire_for_this_release_alone(rig):
     assert (CHART / "files/alerts.yml").read_text() == (ROOT / "packaging/monitoring/alerts.yml").read_text()
     objects = render(rig, "--set", "metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true")

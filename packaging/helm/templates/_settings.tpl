@@ -26,6 +26,9 @@ ETCD_AUTH_TOKEN: {{ print "jwt,ttl=" .Values.auth.token.ttl | quote }}
 {{- if include "swiftwater.rootSecret" . }}
 SWIFTWATER_ROOT_PASSWORD_FILE: /etc/swiftwater/root/{{ include "swiftwater.rootKey" . }}
 {{- end }}
+{{- with .Values.auth.rbac.resetRootPassword }}
+SWIFTWATER_RESET_ROOT_PASSWORD: {{ kindIs "string" . | ternary . (int64 .) | toString | replace "$" "$$" | quote }}
+{{- end }}
 {{- if $tls.secret }}
 ETCD_CERT_FILE: {{ $tls.cert }}
 ETCD_KEY_FILE: {{ $tls.key }}

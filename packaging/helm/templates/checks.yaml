@@ -11,7 +11,7 @@
 {{- end -}}
 
 {{- if not (include "swiftwater.rootSecret" .) -}}
-{{- if or $auth.rbac.rootPassword $auth.rbac.existingSecret (not (dig "allowNoneAuthentication" true $auth.rbac)) -}}
+{{- if or $auth.rbac.rootPassword $auth.rbac.resetRootPassword $auth.rbac.existingSecret (not (dig "allowNoneAuthentication" true $auth.rbac)) -}}
 {{- fail "auth.rbac asks for a password, but authentication is off: set auth.rbac.create=true" -}}
 {{- end -}}
 {{- end -}}

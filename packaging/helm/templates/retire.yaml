@@ -11,17 +11,27 @@
 {{- end -}}
 {{- end -}}
 {{- if $leaving -}}
-{{- $hook := dict "helm.sh/hook" "pre-upgrade,post-upgrade,pre-rollback,post-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
-# Removes members before the replica count falls. It runs again afterwards, for a pod that restarted and joined in between.
+{{- /* An installation and a force may be the repair of a cluster without a leader, so that must not fail them. */ -}}
+{{- $lenient := list "--only-with-leader" "--only-these-addresses" -}}
+{{- $jobs := list
+  (dict "suffix" "-retire" "when" "pre-upgrade,post-upgrade,pre-rollback,post-rollback"
+    "flags" (empty .Values.forceNewClusterOn | ternary list (append $lenient "--timeout=10s")))
+  (dict "suffix" "-shrink" "when" "post-install" "flags" (append $lenient "--timeout=30s")) -}}
+{{- range $jobs }}
+{{- $hook := dict "helm.sh/hook" .when "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $args := concat (list "retire") .flags $leaving }}
+---
+# Removes the members beyond replicaCount: before it falls, afterwards for a pod that joined in between, and when kept claims are reused.
 apiVersion: batch/v1
 kind: Job
-{{ include "swiftwater.metadata" (dict "top" . "suffix" "-retire" "annotations" $hook) }}
+{{ include "swiftwater.metadata" (dict "top" $ "suffix" .suffix "annotations" $hook) }}
 spec:
   backoffLimit: 2
   template:
     metadata:
-      labels: {{ include "swiftwater.commandLabels" . }}
-      annotations: {{ toJson .Values.preUpgradeJob.podAnnotations }}
+      labels: {{ include "swiftwater.commandLabels" $ }}
+      annotations: {{ toJson $.Values.preUpgradeJob.podAnnotations }}
     spec:
-      {{- include "swiftwater.commandPod" (dict "top" . "endpoints" (join "," $staying) "args" (prepend $leaving "retire")) | nindent 6 }}
+      {{- include "swiftwater.commandPod" (dict "top" $ "endpoints" (join "," $staying) "args" $args) | nindent 6 }}
+{{- end }}
 {{- end }}

@@ -41,14 +41,16 @@ struct Metrics {
         return page.text + EtcdMetrics(report, measured).text() + ProcessMetrics.text()
     }
 
+    private static let heldHelp = "1 while this member neither votes nor serves, because its data is superseded."
     private static let quorumHelp = "1 while a leader is known."
     private static let repairingHelp = "1 until damaged or lost data is replaced."
 
     /// The whole page until the member has started.
-    static func whileStarting(isRepairing: Bool) -> String {
+    static func whileStarting(isRepairing: Bool, isHeld: Bool) -> String {
         var page = MetricsPage(prefix: "swiftwater_")
         page.add("disk_repairing", .gauge, repairingHelp, isRepairing ? 1 : 0)
         page.add("has_quorum", .gauge, quorumHelp, 0)
+        page.add("held", .gauge, heldHelp, isHeld ? 1 : 0)
         return page.text + EtcdMetrics.whileStarting
     }
 
@@ -60,6 +62,8 @@ struct Metrics {
         page.add("supported_feature_level", .gauge, "The highest feature level that this member supports.", status.supportedFeatureLevel)
         page.add("leader", .gauge, "1 on the leader.", status.role == .leader ? 1 : 0)
         page.add("has_quorum", .gauge, Self.quorumHelp, report.hasQuorum ? 1 : 0)
+        page.add("held", .gauge, Self.heldHelp, 0)
+        page.add("rival_cluster", .gauge, "1 while another cluster answers at a member's address.", status.rivals.isEmpty ? 0 : 1)
         page.add("term", .gauge, "The current term.", status.term.rawValue)
         page.add("leader_changes_total", .counter, "Leader changes seen by this member.", report.counters.leaderChanges)
         page.add("first_log_index", .gauge, "Index of the first entry in the log.", status.firstLogIndex.rawValue)
@@ -143,6 +147,7 @@ struct Metrics {
         page.add("archive_failing", .gauge, "1 while an operation on the archive fails or hangs.", archive.problem.isEmpty ? 0 : 1)
         page.add("archive_gaps_total", .counter, "Times that entries were discarded unarchived, or objects were lost.", archive.gaps)
         page.add("archive_forks_total", .counter, "Times that this member left a timeline that held another history.", archive.forks)
+        page.add("archive_restore_blocked", .gauge, "1 while an automatic restore would wait.", archive.restoreObstacle.isEmpty ? 0 : 1)
         page.add("archive_interval_seconds", .gauge, "The time between uploads.", Double(archive.intervalMs) / 1_000)
     }
 

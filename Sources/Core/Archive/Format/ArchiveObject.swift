@@ -12,6 +12,7 @@ public struct ArchivePoint: Hashable, Sendable, CustomStringConvertible {
 
     public var description: String { "revision \(revision) (\(WallTime.text(wallMs)))" }
 
+    func isSameEntry(as other: ArchivePoint) -> Bool { (index, term, logMs) == (other.index, other.term, other.logMs) }
     func isEntry(_ entry: Entry) -> Bool { (index, term, logMs) == (entry.index, entry.term, entry.timeMs) }
 }
 

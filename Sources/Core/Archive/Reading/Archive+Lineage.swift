@@ -19,28 +19,33 @@ public struct Parentage: Sendable {
     func isParent(of cluster: ClusterID) -> Bool { child(salt: UInt32(cluster.rawValue >> 32)) == cluster }
 }
 
-extension Archive {
-    public func holdsData() throws(ArchiveError) -> Bool { try !filledTimelines().isEmpty }
-
-    /// The latest state of the one timeline that descends from all others. Refuses a fork, and unrelated clusters.
-    public func planNewestDescendant() throws(ArchiveError) -> RestorePlan {
-        let all = try filledTimelines()
-        let newest = all.filter { older in !all.contains { $0.descends(from: older) } }
-        guard newest.count == 1 else {
-            let problem = "the archive has forked: none of these timelines continues the others. Move all but one out of it:"
-            throw all.isEmpty ? ArchiveError(.notHeld, "nothing has been archived there") : ArchiveError(.usage, problem + lines(newest))
-        }
-        return try plan(.latest, TimelineChoice(named: "\(newest[0].timeline)"))
-    }
-
-    private func filledTimelines() throws(ArchiveError) -> [Catalog] { try timelines().map(tail(of:)).filter { $0.end != nil } }
+/// What the archive knows of one cluster's relatives of the same owner.
+public struct Relatives: Sendable {
+    public var descendants: [(cluster: ClusterID, lineage: Lineage)] = []
+    /// With the time of the last archived entry.
+    public var ancestors: [(cluster: ClusterID, lastMs: UInt64)] = []
+    /// The time of the cluster's own last entry or idle mark. It is looked up only if there are relatives.
+    public var ownMs: UInt64 = 0
 }
 
-extension Catalog {
-    /// By a restore, or by a change of key.
-    fileprivate func descends(from other: Catalog) -> Bool {
-        guard timeline.cluster == other.timeline.cluster else { return Parentage(other).isParent(of: timeline.cluster) }
-        guard timeline.keyID != other.timeline.keyID, let end, let last = other.end else { return false }
-        return end.index > last.index && end.wallMs >= last.wallMs
+extension Archive {
+    /// All descendants, and those of the named ancestors that have a timeline.
+    public func relatives(of cluster: ClusterID, owner: String?, ancestors: [ClusterID]) throws(ArchiveError) -> Relatives {
+        let timelines = try timelines()
+        var found = Relatives()
+        for timeline in timelines where timeline.cluster != cluster {
+            let label = try label(of: timeline)
+            guard label.owner == owner else { continue }
+            if label.lineage.forkMs(from: cluster) != nil { found.descendants.append((timeline.cluster, label.lineage)) }
+            if ancestors.contains(timeline.cluster), let end = try tail(of: timeline).end {
+                found.ancestors.append((timeline.cluster, end.wallMs))
+            }
+        }
+        guard !found.descendants.isEmpty || !found.ancestors.isEmpty else { return found }
+        for timeline in timelines where timeline.cluster == cluster {
+            guard let branch = try branch(timeline), !branch.label.isForeign(to: owner) else { continue }
+            found.ownMs = max(found.ownMs, branch.lastMs)
+        }
+        return found
     }
 }

@@ -15,6 +15,8 @@ public struct Restoration: Sendable {
     /// The damage in the bases that were passed over.
     public let skipped: [ArchiveError]
     public let parentage: Parentage
+    /// That of the timeline's cluster.
+    public let lineage: Lineage
 }
 
 extension Archive {
@@ -45,7 +47,7 @@ extension Archive {
         let end = isPlaced ? nil : try examineEnd(of: plan, at: point)
         return Restoration(
             timeline: plan.base.timeline, point: point, spanEnd: plan.catalog.spans[0].last, endMs: end?.ms, silence: end?.silence,
-            skipped: skipped, parentage: Parentage(first.catalog))
+            skipped: skipped, parentage: Parentage(first.catalog), lineage: try label(of: plan.base.timeline).lineage)
     }
 
     /// The same target from the base before, if the log between the two is whole.

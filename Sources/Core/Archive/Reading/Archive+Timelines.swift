@@ -85,6 +85,8 @@ extension Catalog {
     /// Whether this timeline went on after the end of the other.
     public func outlasts(_ other: Catalog) -> Bool {
         guard let end, let last = other.end else { return end != nil }
+        // Two members may have archived the same entry under different keys, each with its own time.
+        if isRekeyed(other), end.isSameEntry(as: last) { return false }
         return end.wallMs > last.wallMs || isRekeyed(other) && end.index > last.index
     }
 

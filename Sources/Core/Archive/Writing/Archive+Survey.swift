@@ -4,6 +4,7 @@ import Consensus
 /// What a member knew when it asked for a listing.
 struct Bearings: Sendable {
     let cluster: ClusterID
+    var owner: String?
     let succession: Succession
     let timeline: Timeline?
     let end: ArchivePoint?
@@ -40,6 +41,8 @@ extension Archive {
         let unused = Timeline(cluster: known.cluster, keyID: cipher?.keyID, generation: (generations.last?.generation ?? 0) + 1)
         var found: Catalog?
         for timeline in known.isWriter ? [known.timeline ?? unused] : generations.reversed() {
+            // A copy of the volumes has the same cluster ID, and must not add its writes to the original's timeline.
+            if known.owner != nil, !known.isWriter, try label(of: timeline).isForeign(to: known.owner) { continue }
             let catalog = try tail(of: timeline)
             let isForeign = catalog.end.map(known.succession.contradicts) ?? false
             if found == nil || !isForeign { found = catalog }

@@ -8,7 +8,7 @@ public struct ArchiveJob: Sendable {
         case survey(Bearings)
         /// Find the archive's end for a follower.
         case follow(Bearings)
-        case claim(Claim)
+        case claim(Claim, TimelineLabel)
         /// Check that the timeline ends as its leader has left it.
         case check(Timeline, ExpectedTail)
         /// Check that the segment ends with this entry.
@@ -47,7 +47,8 @@ public struct ArchiveJob: Sendable {
             case .follow(let known):
                 if let end = try archive.follow(known) { return .followed(end) }
                 return .surveyed(try archive.survey(known))
-            case .claim(let claim):
+            case .claim(let claim, let label):
+                try archive.put(label, on: claim.timeline)
                 // A versioned bucket would keep every copy.
                 if (try? archive.claim(of: claim.timeline)) != claim { try archive.put(claim) }
                 return .claimed

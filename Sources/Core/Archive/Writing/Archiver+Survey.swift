@@ -15,7 +15,8 @@ struct Comparison: Sendable {
 extension Archiver {
     mutating func beginSurvey(_ replica: borrowing Replica, leading: Term?, at moment: Moment) {
         let isWriter = leading != nil && claim?.term == leading
-        let known = Bearings(cluster: cluster, succession: replica.succession, timeline: timeline, end: end, isWriter: isWriter)
+        let known = Bearings(
+            cluster: cluster, owner: label.owner, succession: replica.succession, timeline: timeline, end: end, isWriter: isWriter)
         begin(.survey(leading), leading == nil ? .follow(known) : .survey(known), at: moment)
     }
 

@@ -44,7 +44,7 @@ public struct Archiver: Sendable {
         case survey(Term?)
         case confirmation(Comparison)
         case comparison(Comparison)
-        case claim
+        case claim(TimelineLabel)
         case check
         /// A linearizable read that began at this time, for an idle mark.
         case idleness(wallMs: UInt64)
@@ -64,6 +64,9 @@ public struct Archiver: Sendable {
     /// The host takes these after each call.
     public var orders: [Order] = []
     public var events: [Event] = []
+    /// The host keeps these two as `Start` has them. While it may not write, a leader only watches, as a follower does.
+    public var label = TimelineLabel()
+    public var mayWrite = true
     public internal(set) var timeline: Timeline?
     /// The archive's end, as far as this member knows.
     public internal(set) var end: ArchivePoint?
@@ -81,12 +84,13 @@ public struct Archiver: Sendable {
     var claim: Claim?
     /// `claim` is stored.
     var isClaimed = false
+    private var storedLabel: TimelineLabel?
     var expected = ExpectedTail()
     var due = Instant.zero
     var checkDue = Instant.zero
     var markDue = Instant.zero
     var step = Step.idle
-    private(set) var isFinishing = false
+    public private(set) var isFinishing = false
     private(set) var ledTerm: Term?
     /// The last entry that this member applied as the leader.
     private var ledThrough: Index = 0
@@ -101,6 +105,9 @@ public struct Archiver: Sendable {
 
     public var problem: ArchiveError? { logProblem ?? bases.problem ?? bases.pruneProblem }
 
+    /// Nothing is under way, so the host may replace this archiver.
+    public var isIdle: Bool { if case .idle = step, case .idle = bases.step { true } else { false } }
+
     /// The first entry that the log should keep. It is the last archived one, with which a new leader compares its log.
     public var neededEntry: Index { bases.start ?? end?.index ?? 0 }
 
@@ -114,7 +121,8 @@ public struct Archiver: Sendable {
 
     /// Whether a stopping member should wait for the archive.
     public func hasMoreToShip(_ replica: borrowing Replica) -> Bool {
-        isBehind(replica) ? duty != nil || replica.role == .leader : duty != nil && replica.role == .leader && markDue == .zero
+        let isWriter = replica.role == .leader && mayWrite
+        return isBehind(replica) ? duty != nil || isWriter : duty != nil && isWriter && markDue == .zero
     }
 
     /// Whether a member that stops now may leave entries that nobody has archived.
@@ -126,7 +134,7 @@ public struct Archiver: Sendable {
 
     /// Call it ten times a second, and after each `answer` and `finish`.
     public mutating func advance(_ replica: borrowing Replica, at moment: Moment) {
-        let leading = replica.role == .leader ? replica.term : nil
+        let leading = replica.role == .leader && mayWrite ? replica.term : nil
         if leading != ledTerm, leading != nil { due = .zero }
         ledTerm = leading
         if leading != nil { ledThrough = replica.appliedIndex }
@@ -145,7 +153,9 @@ public struct Archiver: Sendable {
 
     private mutating func write(_ replica: borrowing Replica, at moment: Moment) {
         guard let claim else { return }
-        guard isClaimed else { return begin(.claim, .claim(claim), at: moment) }
+        // The label says that the cluster has taken writes before the timeline holds any.
+        label.lineage.note(writeAt: replica.lastWrite.index)
+        guard isClaimed, storedLabel == label else { return begin(.claim(label), .claim(claim, label), at: moment) }
         guard !needsBase, let end else { return }
         if !isFinishing, moment.now >= checkDue { return begin(.check, .check(claim.timeline, expected), at: moment) }
         if isBehind(replica) {
@@ -194,7 +204,7 @@ public struct Archiver: Sendable {
         case (.survey, .followed(let point)): follow(to: point, at: moment)
         case (.comparison(let comparison), .compared(let differs)):
             if differs { take(comparison, isFork: true, at: moment) } else { compareNext(comparison, at: moment) }
-        case (.claim, .claimed): isClaimed = true
+        case (.claim(let label), .claimed): (isClaimed, storedLabel) = (true, label)
         case (.check, .checked):
             expected.shorten()
             checkDue = moment.now + limits.lookPause

@@ -3,7 +3,7 @@ public import Base
 /// A change in the log: one byte of kind, the name of the user or role where there is one, then its fields.
 extension AuthChange {
     fileprivate enum Code: UInt8 {
-        case enable = 1, disable, signIn, signOut, renew
+        case enable = 1, disable, signIn, signOut, renew, resetRoot
         case addUser = 16, deleteUser, setPassword, grantRole, revokeRole, limit
         case addRole = 32, deleteRole, grantKeys, revokeKeys, grantAdminister, revokeAdminister
     }
@@ -23,6 +23,7 @@ extension AuthChange {
         case .renew(let tokens):
             writer.put(.renew)
             writer.writeList(tokens) { $0.write($1) }
+        case .resetRoot(let hash, let tag): writer.put(.resetRoot, hash, tag)
         case .user(let name, .add(let hash)): writer.put(.addUser, name, hash)
         case .user(let name, .delete): writer.put(.deleteUser, name)
         case .user(let name, .setPassword(let hash)): writer.put(.setPassword, name, hash)
@@ -46,7 +47,7 @@ extension AuthChange {
 
     /// Any bytes at all are safe to pass.
     public init(decoding bytes: Bytes, version: UInt64) throws(Command.Failure) {
-        guard version == Self.version || version == Self.lifetimeVersion else { throw .unknownVersion(version) }
+        guard (Self.version...Self.resetVersion).contains(version) else { throw .unknownVersion(version) }
         // The table keeps names for long: they must not keep the frame of their entry.
         var fields = FieldReader(bytes.compacted())
         let code = try fields.byte()
@@ -59,6 +60,9 @@ extension AuthChange {
                 lifetime: version == Self.lifetimeVersion ? TokenLifetime(from: &fields) : nil)
         case .signOut: self = try .signOut(token: fields.caller())
         case .renew: self = try .renew(fields.list { (fields) throws(Command.Failure) in try fields.caller() })
+        case .resetRoot:
+            guard version == Self.resetVersion else { throw .unknownForm(code) }
+            self = try .resetRoot(hash: fields.counted(), tag: fields.counted())
         case .addUser: self = try .user(fields.counted(), .add(hash: fields.counted()))
         case .deleteUser: self = try .user(fields.counted(), .delete)
         case .setPassword: self = try .user(fields.counted(), .setPassword(hash: fields.counted()))
@@ -79,11 +83,16 @@ extension AuthChange {
 
 /// The table in a snapshot: one record, with users and roles in the order of their names, and tokens in that of their digests.
 extension AuthTable {
+    private static let onFlag: UInt64 = 1
+    /// `rootResets` follow the tokens.
+    private static let resetsFlag: UInt64 = 2
+
     /// Nil for a table that was never changed.
     public func encode() -> Bytes? {
         guard generation > 0 else { return nil }
         var writer = ByteWriter(capacity: 4_096)
-        for number in [isOn ? 1 : 0, revision, generation] { writer.writeVarint(number) }
+        let flags = (isOn ? Self.onFlag : 0) | (rootResets.isEmpty ? 0 : Self.resetsFlag)
+        for number in [flags, revision, generation] { writer.writeVarint(number) }
         writer.writeList(users) { writer, user in
             writer.writeCounted(user.name)
             writer.writeCounted(user.passwordHash)
@@ -96,6 +105,7 @@ extension AuthTable {
             writer.writeList(role.permissions) { $0.write($1) }
         }
         writer.writeList(tokens.tokens) { $1.encode(into: &$0) }
+        if !rootResets.isEmpty { writer.writeList(rootResets) { $0.write($1) } }
         return writer.finish()
     }
 
@@ -107,7 +117,8 @@ extension AuthTable {
     }
 
     init(from fields: inout FieldReader) throws(Command.Failure) {
-        (isOn, revision, generation) = try (fields.number() == 1, fields.number(), fields.number())
+        let flags = try fields.number()
+        (isOn, revision, generation) = try (flags & Self.onFlag != 0, fields.number(), fields.number())
         let users = try fields.list { (fields) throws(Command.Failure) in
             try User(
                 fields.counted(), passwordHash: fields.counted(),
@@ -119,6 +130,7 @@ extension AuthTable {
                 permissions: fields.list { (fields) throws(Command.Failure) in try fields.permission() })
         }
         let given = try fields.list { (fields) throws(Command.Failure) in try TokenTable.Token(from: &fields) }
+        if flags & Self.resetsFlag != 0 { rootResets = try fields.list { (fields) throws(Command.Failure) in try fields.caller() } }
         guard max(revision, generation) < 1 << 62, zip(given, given.dropFirst()).allSatisfy({ $0.digest < $1.digest }) else {
             throw .tooLong(at: fields.offset)
         }

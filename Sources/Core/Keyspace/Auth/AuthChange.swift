@@ -11,6 +11,8 @@ public enum AuthChange: Equatable, Sendable {
     case signOut(token: Caller)
     /// These tokens are in use.
     case renew([Caller])
+    /// Sets root's password and ends its tokens, unless a reset with this tag has been made before.
+    case resetRoot(hash: Bytes, tag: Bytes)
 
     public enum OfUser: Equatable, Sendable {
         /// Empty: without a password.
@@ -34,9 +36,16 @@ public enum AuthChange: Equatable, Sendable {
 
     public static let version: UInt64 = 1
     static let lifetimeVersion: UInt64 = 2
+    static let resetVersion: UInt64 = 3
 
     /// The lowest entry version that can hold this change.
-    public var version: UInt64 { if case .signIn(_, _, _, .some) = self { Self.lifetimeVersion } else { Self.version } }
+    public var version: UInt64 {
+        switch self {
+        case .signIn(_, _, _, .some): Self.lifetimeVersion
+        case .resetRoot: Self.resetVersion
+        default: Self.version
+        }
+    }
 }
 
 /// For the audit trail.
@@ -48,6 +57,7 @@ extension AuthChange: CustomStringConvertible {
         case .signIn(let user, _, _, _): "sign in as \(user.brief)"
         case .signOut: "sign out"
         case .renew(let tokens): "renew \(tokens.count) tokens"
+        case .resetRoot: "reset the password of root"
         case .user(let name, .add): "add user \(name.brief)"
         case .user(let name, .delete): "delete user \(name.brief)"
         case .user(let name, .setPassword): "set the password of \(name.brief)"

@@ -1,6 +1,8 @@
 public import Base
 
 extension AuthTable {
+    public func hasResetRoot(tag: Bytes) -> Bool { rootResets.contains(Caller(name: tag)) }
+
     /// The next step towards authentication with this password for root. Nil once authentication is on.
     public func nextChange(toEnableWithRootHash hash: Bytes) -> AuthChange? {
         guard !isOn else { return nil }

@@ -13,12 +13,15 @@ public struct AuthTable: Equatable, Sendable {
     var usersByID: [Caller: User] = [:]
     var rolesByName: [Bytes: UserRole] = [:]
     var tokens = TokenTable()
+    /// Digests of the tags that have reset root's password, oldest first.
+    var rootResets: [Caller] = []
 
     // They decide what an entry does, so another value needs another feature level.
     static let mostUsers = 10_000
     static func mostRolesOfUser(at level: FeatureLevel) -> Int { level >= .quotas ? 1_000 : 100 }
     static func mostPermissionsOfRole(at level: FeatureLevel) -> Int { level >= .quotas ? 10_000 : 1_000 }
     static let mostPermissions = 50_000
+    static let mostRootResets = 10_000
     static let longestName = 512
     static let longestKey = 1_024
 
@@ -60,6 +63,11 @@ public struct AuthTable: Equatable, Sendable {
         case .signOut(let token):
             guard tokens[token] != nil else { return }
             tokens.removeAll { $0.digest == token }
+        case .resetRoot(let hash, let tag):
+            guard !hasResetRoot(tag: tag) else { return }
+            try apply(.setPassword(hash: hash), toUser: User.root, at: level)
+            rootResets = rootResets.suffix(Self.mostRootResets - 1) + [Caller(name: tag)]
+            revision += 1
         case .enable:
             guard let root = self[user: User.root] else { throw .noRootUser }
             guard root.isRoot else { throw .noRootRole }

@@ -183,7 +183,8 @@ public struct AutoBootstrap: ClusterSearch {
         if let survivor = settled.first {
             return """
                 this member is empty, and cluster \(survivor.cluster) of \(settled.map(\.name).joined(separator: ", ")) has no quorum to \
-                admit it. Bring back the lost data directories, or see docs/operate/recovery.md
+                admit it. Bring back the lost data directories. If they are gone for good, restart the best survivor with \
+                --force-new-cluster-on NAME (with Helm, forceNewClusterOn; see docs/operate/recovery.md)
                 """
         }
         let objections = contacts.compactMap { contact in objection(of: contact).map { "\(contact.founder.name) \($0)" } }

@@ -8,7 +8,9 @@ import Replica
 extension Node {
     mutating func consider(_ applicant: Hello, into effects: inout NodeEffects) {
         guard change(admitting: applicant) != nil, introductions.count < limits.maxIntroductions else { return }
-        let endpoint = replica.configuration[name: applicant.name]?.endpoint ?? applicant.endpoint
+        let lost = replica.configuration[name: applicant.name]
+        let moved = lost.flatMap { newListing(of: $0) }.flatMap { $0.sharesAddress(with: applicant) ? $0.endpoint : nil }
+        let endpoint = moved ?? lost?.endpoint ?? applicant.endpoint
         let call = introductions.add(.applicant(applicant.sender))
         effects.orders.append(.introduce(call, name: applicant.name, address: endpoint, hello(to: 0)))
     }
@@ -20,7 +22,7 @@ extension Node {
     }
 
     private func change(admitting hello: Hello) -> MemberChange? {
-        guard automaticContacts != nil, replica.role == .leader, !replica.isChangingMembers, isApplicant(hello) else { return nil }
+        guard isAutomatic, replica.role == .leader, !replica.isChangingMembers, isApplicant(hello) else { return nil }
         let configuration = replica.configuration
         var change = MemberChange.add(Configuration.Member(id: hello.from, name: hello.name, address: hello.address))
         if let lost = configuration[name: hello.name] {
@@ -38,7 +40,7 @@ extension Node {
         AutoState(hello) != nil && (hello.cluster == 0 || hello.cluster == identity.cluster) && !advertisement.contradicts(hello)
             && hello.from != 0 && replica.configuration[hello.from] == nil && Configuration.isName(hello.name)
             && HostPort(hello.address)?.isUnspecified == false && hello.protocolVersions.contains(Hello.protocolVersion)
-            && objection(toLevelOf: hello) == nil
+            && objection(toLevelOf: hello) == nil && !hello.isStarting
     }
 
     private func isSilent(_ id: MemberID) -> Bool {

@@ -9,10 +9,12 @@ import Storage
 /// The whole log is kept, because its uncommitted end may hold the only copy of an acknowledged write. The cluster id changes, because
 /// the old peers may return with a majority and a higher term, and could otherwise overwrite this log.
 public enum ForcedCluster {
-    /// Returns nil, and changes nothing, if the member is already alone or knows no configuration.
+    /// Safe to repeat. Returns nil, and changes nothing, if no configuration has the member.
+    /// `announce` runs once the data is known to be intact, before the first change.
     public static func force(
-        _ recovered: Recovered, in directory: some DirectoryImage, as cluster: ClusterID, limits: StorageLimits = StorageLimits()
-    ) throws(RecoveryFailure) -> Recovered? {
+        _ recovered: Recovered, in directory: some DirectoryImage, as cluster: ClusterID, limits: StorageLimits = StorageLimits(),
+        announce: () throws -> Void
+    ) throws -> Recovered? {
         var identity = recovered.identity
         var known = recovered.bootstrap.map { [$0] } ?? []
         var timeMs = recovered.tail.last?.timeMs ?? 0
@@ -23,12 +25,12 @@ public enum ForcedCluster {
             (known, timeMs) = ([point.configuration.configuration], max(timeMs, point.timeMs))
         }
         known += recovered.configurations.filter { $0.index > recovered.snapshot?.index ?? 0 }.map(\.configuration)
-        guard let alone = known.last(where: { $0[identity.member] != nil })?.reduced(to: identity.member), alone != known.last else {
-            return nil
-        }
+        guard let alone = known.last(where: { $0[identity.member] != nil })?.reduced(to: identity.member) else { return nil }
+        try announce()
         // The id changes first: after a crash between the two writes the member is cut off, but cannot lead.
         identity.cluster = cluster
         let renamed = try Storage.rewrite(recovered, in: directory, limits: limits) { $0.write(token: 1, identity: identity) }
+        guard alone != known.last else { return renamed }
         let term = renamed.hardState.term.next
         let entry = Entry(term: term, index: renamed.lastIndex.next, kind: .configuration, timeMs: timeMs, data: alone.encode())
         return try Storage.rewrite(renamed, in: directory, limits: limits) {

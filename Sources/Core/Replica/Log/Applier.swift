@@ -19,6 +19,8 @@ struct Applier: ~Copyable {
     private var applying: (through: Index, since: Instant) = (0, .zero)
     /// This member fell far behind in applying while it followed, and has not caught up since.
     private(set) var hasBacklog = false
+    /// The last write of a client that this process has applied.
+    var lastWrite = LogPosition(index: 0, term: 0)
     /// See `owesRest`: when the last costly turn began, and the end of the rest after it.
     private var costlyTurnAt: Instant?
     private var restsUntil = Instant.zero

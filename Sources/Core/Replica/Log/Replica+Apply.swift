@@ -54,6 +54,7 @@ extension Replica {
         if core.limits.sabotage == .historyByWallClock { core.keyspace.ageHistory(to: core.input.wallMs) }
         record?.note(entry, core.keyspace)
         core.successionRecord.note(entry)
+        if entry.isClientWrite { applier.lastWrite = entry.position }
         snapshotter.noteApplied(entry, core)
         memory.noteApplied(entry, &snapshotter, &core, into: &effects)
         leases.noteTouched(core)

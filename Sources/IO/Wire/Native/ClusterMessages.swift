@@ -48,6 +48,8 @@ extension Wire {
         public var lostEntries: [LostEntries] = []
         /// Connected members that this one cannot work with.
         public var objections: [Objection] = []
+        public var obstacle = ""
+        public var rivals = ""
         /// The cluster's, and the highest that this member supports; 0 from versions that do not report them.
         public var featureLevel: UInt64 = 0
         public var supportedFeatureLevel: UInt64 = 0
@@ -73,6 +75,7 @@ extension Wire {
         public var gaps: UInt64 = 0
         public var forks: UInt64 = 0
         public var intervalMs: UInt64 = 0
+        public var restoreObstacle = ""
 
         public init() {}
     }
@@ -179,6 +182,8 @@ extension Wire {
         public var isForced: Bool
         /// AddServer: the new member asks for itself.
         public var isFromNewcomer = false
+        /// For a removal: a follower asks its leader, instead of naming it.
+        public var mayBePassedOn = false
 
         public init(name: String, address: String, isLearner: Bool = false, isForced: Bool = false) {
             self.name = name

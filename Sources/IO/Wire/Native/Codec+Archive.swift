@@ -9,6 +9,7 @@ extension Wire.Codec {
         message.pointee.url = arena.copy(status.url)
         message.pointee.timeline = arena.copy(status.timeline)
         message.pointee.problem = arena.copy(status.problem)
+        message.pointee.restore_obstacle = arena.copy(status.restoreObstacle)
         (message.pointee.revision, message.pointee.lag_ms, message.pointee.gaps) = (status.revision, status.lagMs, status.gaps)
         (message.pointee.forks, message.pointee.interval_ms) = (status.forks, status.intervalMs)
         return message
@@ -42,6 +43,7 @@ extension Swiftwater__V1__ArchiveStatus {
             status.url = try url.text("archive.url", most: .max)
             status.timeline = try timeline.text("archive.timeline")
             status.problem = try problem.text("archive.problem", most: .max)
+            status.restoreObstacle = try restore_obstacle.text("archive.restore_obstacle", most: .max)
             (status.revision, status.lagMs, status.gaps) = (revision, lag_ms, gaps)
             (status.forks, status.intervalMs) = (forks, interval_ms)
             return status

@@ -115,7 +115,9 @@ extension Wire.Codec {
             say(.revokePermission, role: role)
             message.pointee.permission = build(Permission(.read, keys))
         // Only members make these: a request without an action is refused.
-        case .change(.signIn), .change(.signOut), .change(.renew), .change(.user(_, .add)), .change(.user(_, .setPassword)): break
+        case .change(.signIn), .change(.signOut), .change(.renew), .change(.resetRoot), .change(.user(_, .add)),
+            .change(.user(_, .setPassword)):
+            break
         }
         return pack(message)
     }

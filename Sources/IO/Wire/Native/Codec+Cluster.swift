@@ -39,6 +39,7 @@ extension Wire.Codec {
         (message.pointee.n_objections, message.pointee.objections) = build(status.objections.map(build))
         (message.pointee.feature_level, message.pointee.supported_feature_level) = (status.featureLevel, status.supportedFeatureLevel)
         (message.pointee.store_bytes, message.pointee.quota_bytes) = (status.storeBytes, status.quotaBytes)
+        (message.pointee.obstacle, message.pointee.rivals) = (arena.copy(status.obstacle), arena.copy(status.rivals))
         message.pointee.archive = status.archive.map(build(archive:))
         return pack(message)
     }
@@ -106,6 +107,8 @@ extension Wire.Codec {
                         name: try loss.name.text("lost_entries.name"), through: Index(loss.through_index),
                         isRestored: loss.restored != 0))
             }
+            status.obstacle = try message.obstacle.text("obstacle", most: .max)
+            status.rivals = try message.rivals.text("rivals", most: .max)
             for number in 0..<message.n_objections {
                 let objection = message.objections[number]!.pointee
                 status.objections.append(
@@ -164,15 +167,17 @@ extension Wire.Codec {
         message.pointee.name = arena.copy(change.name)
         message.pointee.address = arena.copy(change.address)
         message.pointee.force = change.isForced ? 1 : 0
+        message.pointee.pass_on = change.mayBePassedOn ? 1 : 0
         return pack(message)
     }
 
     public func decodeRemoval(_ span: RawSpan) throws(Wire.DecodeFailure) -> Wire.ChangeRequest {
         try unpack(swiftwater__v1__remove_server_request__unpack, "RemoveServerRequest", span) {
             message throws(Wire.DecodeFailure) in
-            Wire.ChangeRequest(
-                name: try message.name.text("name"), address: try message.address.text("address"),
-                isForced: message.force != 0)
+            var request = Wire.ChangeRequest(
+                name: try message.name.text("name"), address: try message.address.text("address"), isForced: message.force != 0)
+            request.mayBePassedOn = message.pass_on != 0
+            return request
         }
     }
 

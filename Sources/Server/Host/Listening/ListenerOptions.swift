@@ -29,7 +29,8 @@ public struct ListenerOptions: Sendable {
     /// etcd lets any certificate without hosts pass, which includes kubeadm's client certificates. A peer's can lack them only if it
     /// is just for dialling.
     package var sourceRule: SourceRule? {
-        guard checksPeerAddress else { return nil }
+        // Whoever has the secret can sign for any host. The check would only refuse a new pod until DNS has its address.
+        guard checksPeerAddress, peerSecret == nil else { return nil }
         return dialCredentials != nil || peerCredentials?.current.policy.allowedNames.isEmpty == false ? .thoseWithHosts : .all
     }
 }

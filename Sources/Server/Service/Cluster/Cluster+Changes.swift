@@ -46,6 +46,11 @@ extension Cluster {
     }
 
     public func remove(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        if request.mayBePassedOn, let leader, engine.node.reaches(leader) {
+            return askLeader(
+                call, Wire.ChangeRequest(name: request.name, address: request.address, isForced: request.isForced), removes: true,
+                then: then)
+        }
         guard isLeader else { return then(response(.notLeader, to: call)) }
         call.visit?.note("remove member \(request.name.prefix(64))")
         if let failure = wrongAddress(in: request) { return call.fail(failure) }

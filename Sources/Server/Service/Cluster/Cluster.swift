@@ -7,6 +7,7 @@ import LogFormat
 import Node
 import Platform
 import Replica
+import Start
 import TLS
 import Wire
 
@@ -73,6 +74,7 @@ public final class Cluster {
     public var isReady: Bool { whyNotReady == nil }
 
     public var whyNotReady: String? {
+        if let obstacle = engine.obstacle { return obstacle }
         if engine.node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and is waiting to recover them" }
         if engine.node.replica.isLeftBehind { return "this member's disk is full, and it has fallen behind" }
         if engine.node.replica.lagsByHungDisk { return Self.hungDisk }
@@ -86,6 +88,11 @@ public final class Cluster {
             return "this member is over a second behind in applying its log"
         }
         return engine.node.replica.isStalled ? "this member is behind its leader, and is waiting for entries or a snapshot" : nil
+    }
+
+    /// This member has started or joined, and does not have the cluster's data yet.
+    public var isCatchingUp: Bool {
+        engine.node.replica.isWarmingUp || engine.node.replica.isStalled || configuration[memberID] == nil && !isRemoved
     }
 
     static let hungDisk = "this member's disk is stalled, and it has fallen behind"
@@ -133,6 +140,7 @@ public final class Cluster {
                 Wire.LostEntries(name: engine.name(of: peer.id), through: through, isRestored: peer.hasRegained))
         }
         status.objections = engine.node.objections.map(Wire.Objection.init)
+        (status.obstacle, status.rivals) = (engine.obstacle ?? "", engine.starter.start.rivals ?? "")
         status.archive = archiveStatus()
         return status
     }

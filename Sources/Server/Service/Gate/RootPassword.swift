@@ -36,7 +36,15 @@ struct RootPassword {
         guard auth[user: User.root]?.passwordHash ?? Bytes() == known else { return enforce() }
         guard let change = auth.nextChange(toEnableWithRootHash: hash) else {
             store.engine.requiresAuth = false
-            if hash != known { log.warning("root has another password than --root-password-file, and keeps it: use 'user passwd root'") }
+            if let tag = store.options.rootResetTag, !auth.hasResetRoot(tag: Bytes(utf8: tag)) {
+                return RootReset(hash: hash, tag: tag, store: store, log: log).attempt()
+            }
+            guard hash != known else { return }
+            log.warning(
+                """
+                root has another password than --root-password-file, and keeps it: use 'user passwd root'. If that password is lost, give \
+                --reset-root-password a value that it has never had (with Helm, auth.rbac.resetRootPassword)
+                """)
             return
         }
         store.requests.submitAsMember(.change(change)) { answer in

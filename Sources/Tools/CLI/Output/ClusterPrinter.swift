@@ -41,20 +41,37 @@ package struct ClusterPrinter: Sendable {
                     ] + (hasLevels ? [Self.quotaUse(status)] : []),
                     note: Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning))
             case .failure(let failure):
-                table.add([name, "\(report.endpoint)"], note: "unreachable: \(failure.brief)")
+                table.add(
+                    [name, "\(report.endpoint)"],
+                    note: (failure.brief.hasPrefix("this member is held") ? "" : "unreachable: ") + failure.brief)
             }
         }
-        return Printed(lines: table.lines + upgrade.lines + Self.archiveLines(reports.compactMap(\.status)), code: code)
+        let statuses = reports.compactMap(\.status)
+        return Printed(lines: table.lines + Self.alarmLines(statuses) + upgrade.lines + Self.archiveLines(statuses), code: code)
     }
+
+    /// What needs an operator. Members that say the same share a line.
+    private static func alarmLines(_ statuses: [Wire.Status]) -> [String] {
+        let texts = (statuses.map(\.obstacle) + statuses.map(\.rivals)).filter { !$0.isEmpty }
+        return texts.enumerated().filter { texts.firstIndex(of: $1) == $0 }.flatMap { _, text in
+            ["", "\(statuses.filter { [$0.obstacle, $0.rivals].contains(text) }.map(\.name).joined(separator: ", ")): \(shown(text))"]
+        }
+    }
+
+    private static func shown(_ text: String) -> String { Quoting.oneLine(Bytes(utf8: text)) }
 
     /// The leader knows best.
     private static func archiveLines(_ statuses: [Wire.Status]) -> [String] {
         let leader = statuses.filter { $0.role == .leader }.max { $0.term < $1.term }
         guard let archive = leader?.archive ?? statuses.compactMap(\.archive).max(by: { $0.revision < $1.revision }) else { return [] }
-        func shown(_ text: String) -> String { Quoting.oneLine(Bytes(utf8: text)) }
         let lag = archive.lagMs == 0 ? "up to date" : "lag \(Durations.fixed(Double(archive.lagMs) / 1_000, places: 2)) s"
         var lines = ["", "archive \(shown(archive.url)): revision \(archive.revision), \(lag)"]
         if !archive.problem.isEmpty { lines.append("  failing: \(shown(archive.problem))") }
+        if !archive.restoreObstacle.isEmpty {
+            lines += "an automatic restore would be blocked: \(archive.restoreObstacle)".split(separator: "\n").map {
+                "  " + shown(String($0))
+            }
+        }
         for status in statuses {
             guard let own = status.archive else { continue }
             if !own.problem.isEmpty, own.problem != archive.problem { lines.append("  failing on \(status.name): \(shown(own.problem))") }
@@ -111,6 +128,8 @@ package struct ClusterPrinter: Sendable {
             }
             if let left = status.certificateSecondsLeft { members.append(("certificate_seconds_left", left)) }
             if let archive = status.archive { members.append(("archive", json(archive))) }
+            if !status.obstacle.isEmpty { members.append(("obstacle", status.obstacle)) }
+            if !status.rivals.isEmpty { members.append(("rivals", status.rivals)) }
             if !status.lostEntries.isEmpty { members.append(("lost_entries", status.lostEntries.map(json))) }
             if !status.objections.isEmpty {
                 members.append(("objections", status.objections.map { JSONText.of([("name", $0.name), ("reason", $0.reason)]) }))
@@ -123,6 +142,7 @@ package struct ClusterPrinter: Sendable {
         .of([
             ("url", archive.url), ("timeline", archive.timeline), ("revision", archive.revision), ("lag_ms", archive.lagMs),
             ("problem", archive.problem), ("gaps", archive.gaps), ("forks", archive.forks), ("interval_ms", archive.intervalMs),
+            ("restore_obstacle", archive.restoreObstacle),
         ])
     }
 

@@ -37,12 +37,19 @@ extension ArchiveArguments: Tool {
     }
 
     func run(in program: Program, _ connection: Grammar.Connection) throws(UsageError) -> Printed {
-        let findings: [Finding]
-        do { findings = try examine(try access.open(url, in: program)) } catch { return Failure(error, at: url).printed }
-        var printed =
-            connection.output == .json
-            ? Printed(line: JSONText.of([("url", url), ("timelines", findings.map(json))]).text)
-            : Printed(lines: Array(findings.map(lines).joined(separator: [""])))
+        let (findings, obstacles): ([Finding], [String])
+        do {
+            let archive = try access.open(url, in: program)
+            findings = try examine(archive)
+            obstacles = action == .verify ? try archive.obstaclesToRestoring().map(\.description) : []
+        } catch {
+            return Failure(error, at: url).printed
+        }
+        let sections = findings.map(lines) + obstacles.map { ["an automatic restore would be blocked: \($0)"] }
+        let report = JSONText.of([
+            ("url", url), ("timelines", findings.map(json)), ("restore_obstacles", action == .verify ? obstacles : nil),
+        ])
+        var printed = connection.output == .json ? Printed(line: report.text) : Printed(lines: Array(sections.joined(separator: [""])))
         let problems = findings.flatMap(\.problems)
         if !problems.isEmpty {
             printed.errors = problems.prefix(20).map { "swiftwater: \($0)\n" }.joined()

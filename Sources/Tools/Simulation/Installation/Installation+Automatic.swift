@@ -1,28 +1,12 @@
-@_spi(Sabotage) import Base
+import Base
 import Consensus
 import LogFormat
-@_spi(Sabotage) import Node
+import Node
 import Replica
 
 // A cluster with `--bootstrap auto`. Disks are lost and return, links work one way, and the number of machines changes. The installer only
 // ever removes a member, as the Helm chart does before it scales down.
 extension Installation {
-    func automaticSearch(of machine: Machine, _ identity: Identity) -> any ClusterSearch {
-        register.catchUps[identity.member] =
-            register.catchUps[identity.member] ?? (members[identity.member] == nil ? register.commitIndex : 0)
-        let own = Advertisement(peerURLs: [machine.url], clientURLs: machine.clientURLs, token: machine.token)
-        var search = AutoBootstrap(identity, as: machine.listing, founders: machine.others + [machine.listing], own, now: now)
-        search.sabotage = plan.nodeLimits.sabotage
-        return search
-    }
-
-    func setAside(_ id: MemberID, on machine: Machine) {
-        note(machine, "sets its data aside")
-        guard members.removed.contains(id) else { return report("membership", "\(machine.name) gives up its data, but was not removed") }
-        machine.wipe()
-        enable(machine)
-    }
-
     /// For each configuration of a leader.
     func checkNewcomers(in configuration: Configuration) {
         for member in configuration.members {
@@ -67,7 +51,7 @@ extension Installation {
         note(machine, "loses its disk")
         installer.dismissed += [machine.hello(to: 0)?.from].compactMap(\.self)
         machine.disk.crash(.someSectors, &dice)
-        machine.lostDisk = (machine.disk, machine.durableIndex)
+        machine.lostDisk = machine.volume
         machine.wipe()
         enable(machine)
     }
@@ -76,7 +60,7 @@ extension Installation {
         guard let lost = machine.lostDisk.take() else { return }
         note(machine, "gets its old disk back")
         machine.wipe()
-        (machine.disk, machine.durableIndex) = lost
+        machine.volume = lost
         enable(machine)
     }
 

@@ -1,115 +1,14 @@
-@_spi(Sabotage) import Base
+import Base
+import Archive
 import Consensus
 import LogFormat
-@_spi(Sabotage) import Node
+import Node
 import Replica
+import Start
 import Storage
 
-// What `Startup`, `Member` and `Peers` do for a machine.
+// What `Member` and `Peers` do for a machine.
 extension Installation {
-    func enable(_ machine: Machine) {
-        machine.isEnabled = true
-        start(machine)
-    }
-
-    func start(_ machine: Machine) {
-        guard machine.isEnabled, !machine.isUp else { return }
-        do throws(RecoveryFailure) {
-            var disk: Recovered
-            switch try Storage.recover(from: machine.disk, limits: plan.storageLimits) {
-            case .member(let recovered): disk = recovered
-            case .blank:
-                disk = try Storage.make(
-                    Identity(member: MemberID(dice.next() | 1), name: machine.name), in: machine.disk, limits: plan.storageLimits)
-            }
-            if machine.forcesNewCluster,
-                let forced = try ForcedCluster.force(disk, in: machine.disk, as: ClusterID(dice.next() | 1), limits: plan.storageLimits)
-            {
-                disk = forced
-                register.fork(to: forced.identity.cluster, through: min(machine.appliedIndex, forced.lastIndex.previous))
-            }
-            note(machine, "starts with its log through \(disk.lastIndex)")
-            if let first = disk.bootstrap { return try run(machine, from: disk, first) }
-            var rendezvous = Rendezvous(
-                disk.identity, as: machine.listing, among: machine.others, clientURLs: machine.clientURLs, token: machine.token)
-            rendezvous.sabotage = plan.nodeLimits.sabotage
-            machine.search = (isAutomatic ? automaticSearch(of: machine, disk.identity) : rendezvous, disk)
-            search(machine)
-        } catch {
-            report("recovery", "\(machine.name) cannot start: \(error)")
-        }
-    }
-
-    private func search(_ machine: Machine) {
-        guard let rendezvous = machine.search?.rendezvous else { return }
-        later(.milliseconds(25), on: machine) { self.search(machine) }
-        if let pledged = rendezvous.unsaved {
-            note(machine, "pledges itself")
-            if save(pledged, on: machine) { machine.search?.rendezvous.didSave() }
-            return
-        }
-        if rendezvous.needsInspection(now: now) {
-            _ = machine.search?.rendezvous.inspected(installer.hasArchive ? .blocking("the archive holds data") : .nothing, now: now)
-        }
-        switch rendezvous.result {
-        case nil:
-            for place in machine.search?.rendezvous.questions(now: now) ?? [] {
-                greet(rendezvous.contact(place).endpoint, rendezvous.hello(to: 0), from: machine) {
-                    _ = machine.search?.rendezvous.heard($0, from: place, now: self.now)
-                }
-            }
-        case .failure(let refusal):
-            note(machine, "is refused: \(refusal)")
-            machine.end()
-            installer.refused.append(machine.number)
-            later(.milliseconds(500), on: machine) { self.start(machine) }
-        case .success(let found):
-            guard save(found.identity, on: machine) else { return }
-            // The worst moment: the others do not know yet that the cluster exists.
-            if register.cluster == nil, isStormy, oneIn(2) { isolate(machine) }
-            machine.search = nil
-            start(machine)
-        }
-    }
-
-    /// False when the machine crashes just before or after the write.
-    private func save(_ identity: Identity, on machine: Machine) -> Bool {
-        guard let disk = machine.search?.disk else { return false }
-        let fate = isStormy ? dice.next(below: 10) : 2
-        do throws(RecoveryFailure) {
-            if fate > 0 {
-                let saved = try Storage.rewrite(disk, in: machine.disk, limits: plan.storageLimits) {
-                    $0.write(token: 1, identity: identity)
-                }
-                machine.search?.disk = saved
-            }
-        } catch {
-            report("recovery", "\(machine.name) cannot save its identity: \(error)")
-        }
-        if fate < 2 { crash(machine) }
-        return fate >= 2
-    }
-
-    private func run(_ machine: Machine, from disk: Recovered, _ first: Configuration) throws(RecoveryFailure) {
-        let log = WriteAheadLog(disk, limits: plan.storageLimits, now: now)
-        var replica = try Replica(
-            disk, on: log, from: machine.disk, first: first, seed: dice.next(), parameters: plan.parameters,
-            storageLimits: plan.storageLimits,
-            limits: plan.replicaLimits, now: now)
-        replica.startRecord(plan.history)
-        let address = replica.configuration[disk.identity.member]?.address ?? machine.listing.address
-        var limits = plan.nodeLimits
-        limits.transferPatience = .seconds(1)
-        (limits.replacementGrace, limits.dialPatience, limits.rejoinPause) = (.milliseconds(50), .milliseconds(400), .seconds(3))
-        var node = Node(replica, on: log, identity: disk.identity, address: address, limits: limits, now: now)
-        node.advertisement = Advertisement(peerURLs: [machine.url], clientURLs: machine.clientURLs, token: machine.token)
-        node.look(forPeersAt: machine.others.map(\.named))
-        let contacts = machine.others.map(\.endpoint)
-        if isAutomatic { node.keepPlaceAutomatically(through: contacts) } else { node.claimReservation(through: contacts) }
-        machine.process = SimulatedMember.Process(node)
-        takeTurn(machine)
-    }
-
     // MARK: Turns
 
     func wake(_ machine: Machine, at wanted: Instant = .zero) {
@@ -124,12 +23,15 @@ extension Installation {
         guard let process = machine.process else { return }
         var effects = NodeEffects()
         machine.input.turn.now = now
-        machine.input.turn.wallMs = 1_700_000_000_000 + now.nanoseconds / 1_000_000
+        machine.input.turn.wallMs = wallMs(of: machine)
         process.node.step(&machine.input, into: &effects)
         if case .mustReload = effects.failure { return restart(machine) }
-        if case .mustRejoin = effects.failure { return setAside(process.node.identity.member, on: machine) }
+        if effects.failure != nil, pedigree.isRolledBack(machine) { return crash(machine) }
         if let failure = effects.failure { return report("failure", "\(machine.name) stops: \(failure)") }
         check(machine, process)
+        machine.archiving?.times.note(process.node.replica, wallMs: wallMs(of: machine))
+        for answer in effects.group.answers { machine.waiters.take(answer.id.rawValue)?(answer) }
+        for (call, answer) in effects.group.fetched { machine.surveyors.take(call)?(answer) }
         for message in effects.group.send { send(message, from: machine, process) }
         for order in effects.orders { obey(order, of: machine) }
         for operation in effects.operations { give(to: machine, after: .milliseconds(2)) { self.perform(operation, on: machine) } }
@@ -176,9 +78,12 @@ extension Installation {
 
     private static let unreachable = CallFailure("no answer", isUndone: true)
 
-    private func listener(at endpoint: String, from caller: Machine) -> Machine? {
+    func listener(at endpoint: String, from caller: Machine) -> Machine? {
         if let path = ReturnPath(address: endpoint) { return callers(of: caller).first { $0.process?.node.identity.member == path.peer } }
-        let other = machines.first { $0.isUp && $0.side == caller.side && ($0.url == endpoint || $0.listing.address == endpoint) }
+        let other = machines.first { other in
+            other.isUp && other.side == caller.side && other.peerSecret == caller.peerSecret && now >= other.resolvesAt
+                && (other.url == endpoint || !endpoint.hasPrefix("http") && other.listing.address == endpoint)
+        }
         return caller.oneWay == .dialsNobody || other?.oneWay == .acceptsNobody ? nil : other
     }
 
@@ -215,12 +120,13 @@ extension Installation {
     }
 
     /// The answer may be out of date when it arrives.
-    private func greet(_ endpoint: String, _ hello: Hello, from caller: Machine, then: @escaping (Result<Hello, CallFailure>) -> Void) {
+    func greet(_ endpoint: String, _ hello: Hello, from caller: Machine, then: @escaping (Result<Hello, CallFailure>) -> Void) {
         let other = listener(at: endpoint, from: caller)
         if let other { hear(.greetedBy(hello), other) }
-        other?.search?.rendezvous.greeted(by: hello)
+        if let other { later(.zero, on: other) { self.advanceStart(of: other, .greeted(hello)) } }
         let answer = other?.hello(to: hello.from)
-        later(.milliseconds(1 + dice.next(below: isStormy && oneIn(10) ? 400 : 10)), on: caller) {
+        let delay = other == nil && release.callsHang ? 2_000 : 1 + dice.next(below: isStormy && oneIn(10) ? 400 : 10)
+        later(.milliseconds(delay), on: caller) {
             then(answer.map { .success($0) } ?? .failure(Self.unreachable))
         }
     }
@@ -231,7 +137,9 @@ extension Installation {
         case .appendEntries, .requestVote, .timeoutNow, .readIndex:
             receiver = process.node.reaches(message.to) ? farEnd(of: machine.links.first { $0.peer == message.to }, from: machine) : nil
         case .appendEntriesReply, .requestVoteReply, .readIndexReply:
-            receiver = machines.first { $0.side == machine.side && $0.process?.node.identity.member == message.to }
+            receiver = machines.first {
+                $0.side == machine.side && $0.site == machine.site && $0.process?.node.identity.member == message.to
+            }
         }
         if let receiver { give(to: receiver) { receiver.input.turn.messages.append(message) } }
     }
@@ -256,9 +164,17 @@ extension Installation {
             else { return hear(.pieceAnswered(chunk.call, .failure(Self.unreachable)), machine) }
             chunk.call = other.pieces.add((machine.number, machine.incarnation, chunk.call))
             give(to: other) { other.input.turn.snapshotChunks.append(chunk) }
+        case .survey(let id, let endpoint, let configuration):
+            guard let other = listener(at: endpoint, from: machine), other.process?.node.identity.member == id,
+                other.volume.cluster == machine.volume.cluster
+            else { return }
+            let call = other.surveyors.add { [self, incarnation = machine.incarnation] in
+                if case .holdings(let holdings) = $0, machine.incarnation == incarnation { hear(.surveyed(id, holdings), machine) }
+            }
+            give(to: other) { other.input.turn.fetches.append((call, .holdings(configuration))) }
         // Clients ask only leaders here, and `World` covers the other calls.
         case .forward(let call, _, _): hear(.forwarded(call, .failure(Self.unreachable)), machine)
-        case .cancel, .answer, .endTransfer, .enrol, .survey: break
+        case .cancel, .answer, .endTransfer, .enrol: break
         }
     }
 }

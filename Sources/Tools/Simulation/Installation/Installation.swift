@@ -10,9 +10,17 @@ import Replica
 /// `World` knows every member id and the first configuration beforehand, and routes by id. Here those are the outcome, so this has
 /// machines of its own, which find each other by address.
 final class Installation {
+    enum Kind: UInt64, CaseIterable {
+        case installed
+        /// The members run with `--bootstrap auto`: see `Installation+Automatic`.
+        case automatic
+        /// The same with an archive, under an operator who makes mistakes: see `Installation+Episodes`.
+        case mishandled
+    }
+
     let plan: Plan
-    /// The members run with `--bootstrap auto`: see `Installation+Automatic`.
-    let isAutomatic: Bool
+    let kind: Kind
+    var isAutomatic: Bool { kind != .installed }
     private let sink: ((TraceLine) -> Void)?
     /// Added to the times that are reported.
     private let offset: Interval
@@ -27,25 +35,22 @@ final class Installation {
     private(set) var machines: [Machine] = []
     var register = Register()
     var installer = Installer()
-    private var healsAt = Instant.never
+    var release = Release()
+    var pedigree = Pedigree()
+    private(set) var healsAt = Instant.never
 
-    private static let storm = Interval.seconds(20)
-    var isStormy: Bool { now < .zero + Self.storm }
+    var stormEnd: Instant
+    var isStormy: Bool { now < stormEnd }
 
-    init(_ plan: Plan, isAutomatic: Bool, after offset: Interval, sink: ((TraceLine) -> Void)?) {
-        (self.plan, self.isAutomatic, self.offset, self.sink) = (plan, isAutomatic, offset, sink)
-        dice = SplitMix64(seed: Stream.installation.seed(of: isAutomatic ? ~plan.seed : plan.seed))
+    init(_ plan: Plan, _ kind: Kind, after offset: Interval, sink: ((TraceLine) -> Void)?) {
+        (self.plan, self.kind, self.offset, self.sink) = (plan, kind, offset, sink)
+        stormEnd = .zero + .seconds(kind == .mishandled ? 0 : 20)
+        dice = SplitMix64(seed: Stream.installation.seed(of: plan.seed ^ kind.rawValue << 62))
         hash = TraceHash(seed: plan.seed)
     }
 
     func run() {
-        let founders = (0..<[1, 3, 3, 3, 4, 5][Int(dice.next(below: 6))]).map { _ in addMachine() }
-        note(nil, "an installer sets up a new cluster of \(founders.count)\(isAutomatic ? " that looks after itself" : "")")
-        for founder in founders {
-            (founder.others, founder.token) = (founders.filter { $0 !== founder }.map(\.listing), "token")
-            later(.milliseconds(dice.next(below: oneIn(2) ? 50 : 5_000))) { self.enable(founder) }
-        }
-        if oneIn(2) { partition() }
+        if kind == .mishandled { installer.steps = firstEpisode() } else { startFounders() }
         tick()
         while violation == nil, !installer.isFinished, let event = queue.next() {
             now = Instant(nanoseconds: event.at)
@@ -53,10 +58,21 @@ final class Installation {
         }
         // They hold on to `self`.
         actions = Slab()
+        for machine in machines { machine.end() }
     }
 
-    func addMachine() -> Machine {
-        machines.append(Machine(machines.count + 1))
+    private func startFounders() {
+        let founders = (0..<[1, 3, 3, 3, 4, 5][Int(dice.next(below: 6))]).map { _ in addMachine() }
+        note(nil, "an installer sets up a new cluster of \(founders.count)\(isAutomatic ? " that looks after itself" : "")")
+        for founder in founders {
+            (founder.others, founder.token) = (founders.filter { $0 !== founder }.map(\.listing), "token")
+            later(.milliseconds(dice.next(below: oneIn(2) ? 50 : 5_000))) { self.enable(founder) }
+        }
+        if oneIn(2) { partition() }
+    }
+
+    func addMachine(named name: String? = nil) -> Machine {
+        machines.append(Machine(machines.count + 1, name: name ?? "n\(machines.count + 1)"))
         return machines[machines.count - 1]
     }
 
@@ -68,7 +84,9 @@ final class Installation {
             if oneIn(10) { crash(victim) } else if oneIn(10) { victim.process?.node.replica.demandSnapshot() }
         }
         for machine in machines { maintainLinks(of: machine) }
-        if oneIn(3) {
+        if kind == .mishandled {
+            tendRelease()
+        } else if oneIn(3) {
             let write = Command.single(.set(key: Bytes(utf8: "k\(dice.next(below: 50))"), value: .data("v")))
             askLeader(.write(write.encode(), version: Command.version))
         }
@@ -92,11 +110,14 @@ final class Installation {
     func crash(_ machine: Machine) {
         note(machine, "loses its power")
         machine.end()
+        machine.disk.syncsUntilFailure = nil
         machine.disk.crash(.someSectors, &dice)
         later(.milliseconds(dice.next(below: 1_000)), on: machine) { self.start(machine) }
     }
 
     // MARK: Time, chance and reports
+
+    func wallMs(of machine: Machine) -> UInt64 { 1_700_000_000_000 + now.nanoseconds / 1_000_000 + machine.skewMs }
 
     func oneIn(_ count: UInt64) -> Bool { dice.next(below: count) == 0 }
 

@@ -3,6 +3,7 @@ import Consensus
 import LogFormat
 import Node
 import Replica
+import Start
 
 /// The operator of an `Installation`. It repeats each step until the committed configuration shows the result.
 struct Installer {
@@ -24,7 +25,6 @@ struct Installer {
     var steps: [Step] = []
     /// Once the storm is over, the first step must be done by then.
     var deadline = Instant.never
-    var lastRequest: UInt64 = 0
     /// Machines whose start was refused, and disks whose removal was asked for.
     var refused: [Int] = []
     var dismissed: [MemberID] = []
@@ -41,6 +41,7 @@ extension Installation {
 
     func operate() {
         removeLateApplicants()
+        if installer.steps.isEmpty, kind == .mishandled { installer.steps = nextEpisode() }
         if installer.steps.isEmpty, isAutomatic { installer.steps = isStormy ? nextMishap() : automaticFinale() }
         if installer.steps.isEmpty { installer.steps = isStormy ? nextErrand() : finale() }
         guard let step = installer.steps.first else { return }
@@ -62,9 +63,13 @@ extension Installation {
         {
             return
         }
-        installer.lastRequest += 1
-        leader.input.turn.requests.append(Request(id: RequestID(installer.lastRequest), deadline: now + .milliseconds(300), body: body))
-        wake(leader)
+        submit(body, to: leader)
+    }
+
+    func submit(_ body: Request.Body, to machine: Machine, then: @escaping (Answer) -> Void = { _ in }) {
+        machine.input.turn.requests.append(
+            Request(id: RequestID(machine.waiters.add(then)), deadline: now + .milliseconds(300), body: body))
+        wake(machine)
     }
 
     private func ask(_ change: ListedChange, unless isDone: Bool) -> Bool {
@@ -186,11 +191,11 @@ extension Installation {
         steps.append(Step("see the wiped members refused") { [unowned self] in lost.map(\.number).allSatisfy(installer.refused.contains) })
         let force = Step.once("start \(survivor.name) with --force-new-cluster") { [unowned self] in
             for machine in lost { machine.stop() }
-            survivor.forcesNewCluster = true
+            survivor.force = .always
             crash(survivor)
         }
         let alone = Step("see \(survivor.name) lead alone") { [unowned self] in survivor.isUp && members.members.count == 1 }
-        steps += [force, alone, force, agreement(), .once("drop the flag") { survivor.forcesNewCluster = false }]
+        steps += [force, alone, force, agreement(), .once("drop the flag") { survivor.force = nil }]
         steps += addition(of: lost.first ?? addMachine())
         installer.steps += steps + [agreement(), .once("finish") { [unowned self] in installer.isFinished = true }]
     }

@@ -39,8 +39,9 @@ extension Installation {
         let applied = process.node.replica.record?.applied ?? []
         process.node.replica.record?.removeAll()
         hash.fold(now.nanoseconds, machine.number, glance.lastIndex.rawValue)
-        machine.durableIndex = max(machine.durableIndex, glance.durableIndex)
+        machine.volume.durableIndex = max(machine.durableIndex, glance.durableIndex)
         machine.appliedIndex = glance.appliedIndex
+        guard kind != .mishandled else { return checkHistory(of: machine, process, applied.map { ($0.index, $0.digest) }) }
         if let law = glance.brokenLaw { return report("invariant", "\(machine.name): \(law)") }
         guard identity.cluster != register.abandoned else { return }
         register.cluster = register.cluster ?? identity.cluster

@@ -47,7 +47,7 @@ public struct Plan: Sendable {
     /// Whether one client overloads all members during the storm: see `Flood`.
     var hasFlood = false
     /// Whether an `Installation` follows the run.
-    var hasInstallation = false
+    var installations: [Installation.Kind] = []
     /// Whether the members write an archive, which is restored from during the run.
     var hasArchive = false
 

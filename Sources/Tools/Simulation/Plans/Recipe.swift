@@ -62,7 +62,7 @@ public struct Recipe: Sendable, Equatable {
         plan.drawDisks()
         plan.drawDamage()
         plan.drawOldCopies()
-        plan.hasInstallation = plan.groups.contains(.membership)
+        if plan.groups.contains(.membership) { plan.installations = Installation.Kind.allCases }
         if seed.isMultiple(of: 2), !isOfAppends { plan.addQuotas() }
         if seed % 4 == 2, !isOfAppends { plan.limitMemory() }
         return plan

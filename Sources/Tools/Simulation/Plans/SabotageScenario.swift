@@ -84,7 +84,7 @@ extension Plan {
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
         if sabotage.isOfInstallation {
-            hasInstallation = true
+            installations = sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
             workload.rate = 8
         }
         if sabotage == .ownSilence {
@@ -146,7 +146,17 @@ extension Sabotage {
 
     fileprivate var isOfInstallation: Bool {
         [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)
-            || [.newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive].contains(self)
+            || [.newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive].contains(self) || isOfStart
+    }
+
+    fileprivate var isOfStart: Bool {
+        switch self {
+        case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns, .setAsideWithoutQuorum, .soleVoterAsksNobody,
+            .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes, .restoresForeignTimeline, .rivalNotReported,
+            .movesNotPublished:
+            true
+        default: false
+        }
     }
 
     private var isOfMembership: Bool {

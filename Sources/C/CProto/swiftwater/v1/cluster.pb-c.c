@@ -2121,7 +2121,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[29] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[31] =
 {
   {
     "role",
@@ -2471,6 +2471,30 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "obstacle",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, obstacle),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rivals",
+    32,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, rivals),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -2491,11 +2515,13 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   6,   /* field[6] = members */
   9,   /* field[9] = name */
   21,   /* field[21] = objections */
+  29,   /* field[29] = obstacle */
   27,   /* field[27] = peer_address */
   25,   /* field[25] = quota_bytes */
   16,   /* field[16] = removed */
   26,   /* field[26] = reservations */
   14,   /* field[14] = revision */
+  30,   /* field[30] = rivals */
   0,   /* field[0] = role */
   24,   /* field[24] = store_bytes */
   23,   /* field[23] = supported_feature_level */
@@ -2507,7 +2533,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 29 }
+  { 0, 31 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -2517,14 +2543,14 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  29,
+  31,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__archive_status__field_descriptors[8] =
+static const ProtobufCFieldDescriptor swiftwater__v1__archive_status__field_descriptors[9] =
 {
   {
     "url",
@@ -2622,6 +2648,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__archive_status__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "restore_obstacle",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__ArchiveStatus, restore_obstacle),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__archive_status__field_indices_by_name[] = {
   6,   /* field[6] = forks */
@@ -2629,6 +2667,7 @@ static const unsigned swiftwater__v1__archive_status__field_indices_by_name[] = 
   7,   /* field[7] = interval_ms */
   3,   /* field[3] = lag_ms */
   4,   /* field[4] = problem */
+  8,   /* field[8] = restore_obstacle */
   2,   /* field[2] = revision */
   1,   /* field[1] = timeline */
   0,   /* field[0] = url */
@@ -2636,7 +2675,7 @@ static const unsigned swiftwater__v1__archive_status__field_indices_by_name[] = 
 static const ProtobufCIntRange swiftwater__v1__archive_status__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__archive_status__descriptor =
 {
@@ -2646,7 +2685,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__archive_status__descriptor =
   "Swiftwater__V1__ArchiveStatus",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__ArchiveStatus),
-  8,
+  9,
   swiftwater__v1__archive_status__field_descriptors,
   swiftwater__v1__archive_status__field_indices_by_name,
   1,  swiftwater__v1__archive_status__number_ranges,
@@ -3450,7 +3489,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__add_server_response__descriptor
   (ProtobufCMessageInit) swiftwater__v1__add_server_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__remove_server_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor swiftwater__v1__remove_server_request__field_descriptors[4] =
 {
   {
     "name",
@@ -3488,16 +3527,29 @@ static const ProtobufCFieldDescriptor swiftwater__v1__remove_server_request__fie
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pass_on",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__RemoveServerRequest, pass_on),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__remove_server_request__field_indices_by_name[] = {
   1,   /* field[1] = address */
   2,   /* field[2] = force */
   0,   /* field[0] = name */
+  3,   /* field[3] = pass_on */
 };
 static const ProtobufCIntRange swiftwater__v1__remove_server_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__remove_server_request__descriptor =
 {
@@ -3507,7 +3559,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__remove_server_request__descript
   "Swiftwater__V1__RemoveServerRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__RemoveServerRequest),
-  3,
+  4,
   swiftwater__v1__remove_server_request__field_descriptors,
   swiftwater__v1__remove_server_request__field_indices_by_name,
   1,  swiftwater__v1__remove_server_request__number_ranges,

@@ -387,10 +387,18 @@ struct  Swiftwater__V1__StatusResponse
    * Absent unless the member that answers runs with --archive.
    */
   Swiftwater__V1__ArchiveStatus *archive;
+  /*
+   * Why the member that answers cannot serve until an operator acts, and the way out. Empty otherwise.
+   */
+  ProtobufCBinaryData obstacle;
+  /*
+   * Names the other clusters that answer at its members' addresses. Empty if there is none.
+   */
+  ProtobufCBinaryData rivals;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL} }
 
 
 /*
@@ -428,10 +436,14 @@ struct  Swiftwater__V1__ArchiveStatus
    * The time between uploads.
    */
   uint64_t interval_ms;
+  /*
+   * Why an automatic restore would wait if all disks were lost now. Only a leader with --bootstrap auto reports it.
+   */
+  ProtobufCBinaryData restore_obstacle;
 };
 #define SWIFTWATER__V1__ARCHIVE_STATUS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__archive_status__descriptor) \
-    , {0,NULL}, {0,NULL}, 0, 0, {0,NULL}, 0, 0, 0 }
+    , {0,NULL}, {0,NULL}, 0, 0, {0,NULL}, 0, 0, 0, {0,NULL} }
 
 
 struct  Swiftwater__V1__RevisionAtRequest
@@ -700,10 +712,14 @@ struct  Swiftwater__V1__RemoveServerRequest
    * lost. Without it such a change is refused with FAILED_PRECONDITION.
    */
   protobuf_c_boolean force;
+  /*
+   * A follower passes the request on to its leader, instead of naming it. Versions before 0.3.0 ignore this.
+   */
+  protobuf_c_boolean pass_on;
 };
 #define SWIFTWATER__V1__REMOVE_SERVER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__remove_server_request__descriptor) \
-    , {0,NULL}, {0,NULL}, 0 }
+    , {0,NULL}, {0,NULL}, 0, 0 }
 
 
 struct  Swiftwater__V1__RemoveServerResponse

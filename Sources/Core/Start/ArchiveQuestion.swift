@@ -1,0 +1,46 @@
+public import Archive
+import Base
+
+/// What a member with data wants to know of the archive.
+public struct ArchiveQuestion: Sendable {
+    let cluster: ClusterID
+    let owner: String?
+    let ancestors: [ClusterID]
+    /// Also find out whether an automatic restore would work.
+    let wantsForecast: Bool
+
+    /// Blocking.
+    public func run(on archive: Archive) -> ArchiveAnswer {
+        var answer = ArchiveAnswer(cluster: cluster, relatives: try? archive.relatives(of: cluster, owner: owner, ancestors: ancestors))
+        guard wantsForecast, answer.relatives != nil else { return answer }
+        do { _ = try archive.automaticRestore(for: owner) } catch {
+            // The archiver reports an outage.
+            if error.kind != .unavailable { answer.restoreObstacle = "\(error)" }
+        }
+        return answer
+    }
+}
+
+public struct ArchiveAnswer: Sendable {
+    let cluster: ClusterID
+    /// Nil if the archive could not be listed.
+    let relatives: Relatives?
+    var restoreObstacle: String?
+}
+
+/// What an empty member finds in the archive.
+public enum ArchiveContents: Sendable {
+    case nothing
+    /// With the reason, if it cannot be restored automatically.
+    case data(obstacle: ArchiveError?)
+    case unreadable(ArchiveError)
+    /// Its directory does not exist, and may have failed to mount.
+    case missing
+
+    /// Blocking.
+    public init(of archive: Archive, for owner: String?) {
+        do { self = try archive.holdsData() ? .data(obstacle: nil) : .nothing } catch { self = .unreadable(error) }
+        guard case .data = self else { return }
+        do { _ = try archive.automaticRestore(for: owner) } catch { self = .data(obstacle: error) }
+    }
+}

@@ -1,0 +1,99 @@
+@_spi(Sabotage) import Base
+import Consensus
+import LogFormat
+import Node
+
+// From the directory as it was found to a log that suits the flags. A step that returns true has planned work, or refused the start.
+extension Start {
+    /// The listeners open before the store is loaded, so that probes are answered.
+    mutating func opened(_ facts: DirectoryFacts) {
+        directory = facts
+        if facts.needsConversion {
+            agenda = [.listen(Identity(member: 0, name: settings.name ?? "n1")), .convert(isForced: force != nil)]
+            agenda += [.markForce(isSpent: force.take() != nil), .recover(loadsStore: true)]
+            return
+        }
+        reviewForceFlag()
+        guard let identity = facts.identity else {
+            if let new = createMember() { agenda.append(.listen(new)) }
+            return
+        }
+        if let objection = settings.objection(to: identity) { return verdict = .refuse(.usage(objection)) }
+        // Forcing loads the snapshot by itself, and two stores may not fit.
+        agenda += [.listen(identity), .recover(loadsStore: force != .always && facts.record?.isForcing != true)]
+    }
+
+    /// A mistyped path, or another program's directory, must not become a member's.
+    mutating func createMember() -> Identity? {
+        if let name = directory.foreignName, !settings.isInPlaceOfEtcd {
+            verdict = .refuse(
+                .identity(
+                    """
+                    \(settings.directory) has no member data but contains other files, such as '\(name)'. A member needs its own \
+                    directory: choose an empty or new one with --data-dir
+                    """))
+            return nil
+        }
+        let identity = Identity(member: MemberID(max(dice.next(), 1)), name: settings.name ?? "n1")
+        // The check comes first, because the name may be the mistake.
+        agenda += [.checkFirstFlags(identity.name), .create(identity)]
+        return identity
+    }
+
+    /// Takes over a changed `--name`. The leader then publishes it, unless another member has it.
+    mutating func adoptName(_ log: LogSummary) -> Bool {
+        var identity = log.identity
+        guard let name = settings.name, name != identity.name else { return false }
+        if let objection = settings.objection(to: identity) {
+            verdict = .refuse(.usage(objection))
+            return true
+        }
+        report(.warning("renaming the member in \(settings.directory) from '\(identity.name)' to '\(name)'"))
+        identity.name = name
+        // A pledge was made under the old name.
+        if log.first == nil { identity.cluster = 0 }
+        agenda = [.rewrite(identity)]
+        return true
+    }
+
+    /// The flags change nothing once a member belongs to a cluster, except for an empty cluster that began by mistake.
+    mutating func leaveEmptyCluster(_ log: LogSummary) -> Bool {
+        guard settings.mode == .all, !hasChosenCluster, let mistake = mistake(in: log) else { return false }
+        report(.notice("\(mistake). This member holds no data, so it is joining the cluster that the flag names"))
+        // Term and vote stay. After a crash between the two steps the cluster is still empty, and the next start leaves it.
+        agenda = [.emptyLog, .rewrite(Identity(member: log.identity.member, name: log.identity.name))]
+        return true
+    }
+
+    private func mistake(in log: LogSummary) -> String? {
+        guard let first = log.first, !first.members.isEmpty else { return nil }
+        let listed = settings.nativeList
+        let isEmpty = log.unreadThrough == 0 && (log.dataKinds.isEmpty || sabotage == .usersAreNoData && log.dataKinds == [.auth])
+        if listed.count > 1 || settings.join != nil, log.hasBeenAlone, isEmpty {
+            return "this member was first started without --initial-cluster or --join, and formed a cluster of one"
+        }
+        guard listed.count > 1, log.hasSeenNoElection,
+            let difference = Founders(listed).difference(from: Founders(first), there: "the earlier start")
+        else { return nil }
+        return "--initial-cluster has changed (\(difference)), and this member never saw an election"
+    }
+
+    /// etcd's operators restore on every member and keep their flags. With `swiftwater restore`, each would become a cluster of its own.
+    mutating func refuseSeparateRestores(_ log: LogSummary) -> Bool {
+        guard RestoredCluster.isRestored(log.lastIndex), log.hardState == HardState(term: RestoredCluster.term), settings.force == nil
+        else { return false }
+        let others = settings.peers(of: log.identity.name)
+        // Members that have the same list agree on its first name.
+        let shared = isAutomatic ? settings.founders.map(\.name) : settings.nativeList.map(\.name)
+        guard !others.isEmpty, shared.min() != log.identity.name else { return false }
+        verdict = .refuse(
+            .identity(
+                """
+                \(settings.directory) was restored as a new cluster of one, but the flags name other members \
+                (\(others.joined(separator: ", "))), and restoring each would give separate clusters. Start one restored member with \
+                --force-new-cluster, and add the others with empty directories. Under etcd's flags, you can instead run \
+                'swiftwater etcd-snapshot', and restore its file on every member with etcdutl
+                """))
+        return true
+    }
+}

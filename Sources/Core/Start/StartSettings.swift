@@ -1,0 +1,95 @@
+@_spi(Sabotage) public import Base
+import Consensus
+public import LogFormat
+public import Node
+
+/// What a member with an empty directory does with its list of members.
+public enum BootstrapMode: String, CaseIterable, Sendable {
+    /// Founds the cluster once all of them have met.
+    case all
+    /// Founds the cluster with a majority of them, or joins the one that they have founded.
+    case majority
+    /// Claims the place that their cluster has reserved for it.
+    case existing
+    /// Founds the cluster with all of them, joins it, or takes its own place again: see `AutoBootstrap`.
+    case auto
+}
+
+/// The flags that decide how a member starts.
+public struct StartSettings: Sendable {
+    public enum Force: String, Sendable {
+        case always = "--force-new-cluster"
+        case ifQuorumIsLost = "--force-new-cluster-on"
+    }
+
+    public var name: String?
+    public var mode = BootstrapMode.all
+    /// The list of members, which usually includes this one.
+    public var founders: [Founder] = []
+    public var join: HostPort?
+    public var isLearner = false
+    public var force: Force?
+    public var hasPeerListener = false
+    /// `--convert-etcd-data`. As in etcd, a new member's directory may then hold other files.
+    public var isInPlaceOfEtcd = false
+    /// The archive's URL.
+    public var archive: String?
+    public var restoresArchive = false
+    /// For messages.
+    public var directory = "the data directory"
+    public var version = ""
+    public var limits = StartLimits()
+
+    public init() {}
+
+    /// Not on a shared port, where certificates identify members by name, nor where an empty member finds its place by name.
+    private var mayRename: Bool { [.majority, .existing].contains(mode) && hasPeerListener }
+    var mayMeetEtcd: Bool { isInPlaceOfEtcd || hasPeerListener }
+
+    /// Why these flags cannot be meant for that member's directory.
+    public func objection(to identity: Identity) -> String? {
+        guard let name, name != identity.name, !mayRename else { return nil }
+        return "the data directory \(directory) belongs to '\(identity.name)', not to '\(name)': a member cannot be renamed"
+    }
+
+    /// The endpoints of the other members that the flags name.
+    public func peers(of name: String) -> [String] {
+        founders.filter { $0.name != name }.map(\.endpoint) + (join.map { [$0.description] } ?? [])
+    }
+
+    /// `--initial-cluster`, which is the same on every member. etcd's list, which has URLs, need not be.
+    var nativeList: [NamedAddress] { founders.filter(\.peerURLs.isEmpty).map(\.named) }
+}
+
+public struct StartLimits: Sendable {
+    /// The longest that a start waits for the first answers of the other members and the archive.
+    public var firstAnswers = Interval.seconds(2)
+    /// `--force-new-cluster-on` waits this long for silent voters, or `unlistedSilence` if the listed ones are too few for a quorum.
+    public var silence = Interval.seconds(60)
+    public var unlistedSilence = Interval.seconds(10)
+    /// After this long without a leader, a member is waking again, and says what is missing.
+    public var leaderless = Interval.seconds(3)
+    /// From the removal of a serving member until it joins again. It is usually about to be stopped.
+    public var rejoinPause = Interval.seconds(300)
+    /// Between two saves of the time of the last write.
+    public var savePause = Interval.seconds(10)
+    /// The longest pause between two listings of the archive. The first pauses are shorter.
+    public var listingPause = Interval.seconds(30)
+    @_spi(Sabotage) public var sabotage: Sabotage?
+
+    public init() {}
+}
+
+/// Where a member is, once it listens.
+public struct StartPlace: Sendable {
+    let listen: HostPort
+    /// As the flags have it.
+    public let address: HostPort
+    /// `--advertise` is set.
+    let isAdvertised: Bool
+    let advertisement: Advertisement
+
+    public init(listen: HostPort, address: HostPort, isAdvertised: Bool, _ advertisement: Advertisement) {
+        (self.listen, self.address, self.isAdvertised, self.advertisement) = (listen, address, isAdvertised, advertisement)
+    }
+}

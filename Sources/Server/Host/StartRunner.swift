@@ -1,0 +1,116 @@
+import Archive
+import Base
+import Consensus
+import Disk
+import EventLoop
+import GRPC
+import Logging
+import MemberFiles
+import Node
+import Platform
+import Replica
+import Start
+import Storage
+import Wire
+
+/// Carries the calls and reports of `Start`, before the node runs and afterwards. `Startup` does its disk work. Confined to the loop.
+package final class StartRunner: @unchecked Sendable {
+    package private(set) var start: Start
+    /// `Startup` completes these.
+    package var options: MemberOptions
+    package var faults: Faults?
+    package var directory: DataDirectory?
+    /// What `Start` waits for.
+    package var work: StartWork?
+
+    private let loop: Loop
+    private let log: Logger
+    private let onFailure: (ReplicaFailure) -> Void
+    private var engine: Engine?
+    private var isStopped = false
+
+    /// `onFailure` must end the process.
+    package init(_ options: MemberOptions, on loop: Loop, log: Logger, onFailure: @escaping (ReplicaFailure) -> Void) {
+        start = Start(options.startSettings, seed: .random(in: .min ... .max))
+        (self.options, self.loop, self.log, self.onFailure) = (options, loop, log, onFailure)
+    }
+
+    func follow(_ engine: Engine) {
+        self.engine = engine
+        step()
+    }
+
+    func stop() { (isStopped, engine) = (true, nil) }
+
+    package func step(_ event: StartEvent? = nil) {
+        guard !isStopped else { return }
+        let input = StartInput(now: loop.now, wallMs: wallMilliseconds(), event)
+        let orders = if let engine { start.step(input, beside: &engine.node) } else { start.step(input) }
+        for order in orders { obey(order) }
+        if case .startOver(let parting) = start.verdict { return startOver(parting) }
+        guard engine != nil, case .save(let record)? = work.take(), let directory else { return }
+        inBackground { [log] in
+            directory.save(record, log: log)
+            return .finished(.done)
+        }
+    }
+
+    private func obey(_ order: StartOrder) {
+        switch order {
+        case .work(let next): work = next
+        case .greet(let call, let hello): greet(call, with: hello)
+        case .list(let question): if let archive = options.archive?.archive { inBackground { .listed(question.run(on: archive)) } }
+        case .report(.info(let text, let cluster)): log.info("\(text)", metadata: cluster.map { ["cluster": "\($0)"] })
+        case .report(.notice(let text)): log.notice("\(text)")
+        case .report(.warning(let text)): log.warning("\(text)")
+        case .report(.forced(let cluster)): log.noteForced(cluster)
+        case .report(.replaced(let cluster)): log.noteReplacement(by: cluster)
+        }
+    }
+
+    /// On a thread that nobody waits for, because the disk or the archive may hang.
+    private func inBackground(_ job: @escaping @Sendable () -> StartEvent) {
+        _ = ThreadTask(name: "start") { [self] in
+            let event = job()
+            loop.perform { [self] in step(event) }
+        }
+    }
+
+    private func greet(_ call: StartCall, with hello: Hello) {
+        let silence = StartEvent.answered(call, .failure(CallFailure("no answer", isUndone: true)))
+        guard faults?.admits(.hello, to: call.name ?? "") ?? true else { return OneShot(loop).start(after: .zero) { self.step(silence) } }
+        OneCall.make(on: loop, to: call.endpoint, by: options, .hello, Wire.Codec().encode(hello), timeout: PeerConnection.helloTimeout) {
+            [self] result in
+            step(faults?.hears(call.name ?? "") ?? true ? .answered(call, result.hello) : silence)
+        }
+    }
+
+    /// Blocks the loop, so that the node takes no further turn.
+    private func startOver(_ parting: Parting) {
+        guard let directory else { preconditionFailure("only a member with data starts over") }
+        isStopped = true
+        switch parting {
+        case .hold(let record): directory.save(record, log: log)
+        case .setAside(let member, _):
+            do { try RemovedData(in: directory.survey.root).mark(member) } catch {
+                log.error("cannot mark \(directory.path) as a removed member's: \(error)")
+                if case .disk(_, let cause) = error { return onFailure(.storage(.disk(cause))) }
+            }
+        }
+        onFailure(.mustStartOver(parting.reason))
+    }
+}
+
+extension DataDirectory {
+    package func save(_ record: StartRecord, log: Logger) {
+        do { try record.save(in: path) } catch { log.warning("cannot record the cluster's lineage: \(error)") }
+    }
+}
+
+extension Logger {
+    package func noteForced(_ cluster: ClusterID) {
+        warning(
+            "forced a new cluster with only this member. Writes that only the others held are lost; add them again with empty directories",
+            metadata: ["cluster": "\(cluster)"])
+    }
+}

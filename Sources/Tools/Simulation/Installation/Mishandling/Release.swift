@@ -1,0 +1,83 @@
+import Archive
+import Base
+import Consensus
+import Keyspace
+import Node
+import Replica
+import Start
+
+/// What a Helm release is in a mishandled `Installation`: numbered pods with the same settings, their volumes, and an archive.
+struct Release {
+    /// Those beyond `count` are stopped, and keep their volumes.
+    var slots: [Machine] = []
+    var count = 0
+    var pods: [Machine] { Array(slots.prefix(count)) }
+    /// Copies of the pods' volumes from before each episode.
+    var snapshots: [[Volume]] = []
+
+    var hasArchive = false
+    let store = MemoryStore()
+    var archive: Archive { Archive(store, cipher: nil) }
+    var isArchiveAway: Bool { store.callsUntilOutage != nil }
+    /// Calls that reach nobody hang until their timeout.
+    var callsHang = false
+    var hasWriters = true
+
+    var episodesLeft = 4
+    /// The manual promises that the present episode needs no operator.
+    var isHarmless = true
+    var remedies = 0
+}
+
+extension Installation {
+    /// Ten times a second. Clients write to every cluster that has a leader, as they would through a Service.
+    func tendRelease() {
+        if !isStormy || oneIn(20) { release.store.callsUntilOutage = isStormy && !release.isArchiveAway ? 0 : nil }
+        for machine in machines {
+            advanceArchiver(of: machine)
+            if machine.isLeader, machine.mode == nil, release.hasWriters, oneIn(5) { write(to: machine, isUser: oneIn(5)) }
+        }
+    }
+
+    func write(to machine: Machine, isUser: Bool) {
+        let (name, value) = (Bytes(utf8: "k\(dice.next(below: 50))"), Bytes(utf8: "\(now.nanoseconds)"))
+        pedigree[machine]?.wasAskedToWrite = true
+        let put = Command.single(.set(key: name, value: .data(value)))
+        submit(isUser ? .change(.user(value, .add(hash: name))) : .write(put.encode(), version: Command.version), to: machine) { [self] in
+            if case .success = $0.result.applied() { pedigree.noteWrite(on: machine, at: now) }
+        }
+    }
+
+    // MARK: The archive
+
+    func beginArchiving(on machine: Machine, for cluster: ClusterID) {
+        var limits = ArchiveLimits()
+        (limits.shipPause, limits.longestBackoff) = (.milliseconds(100), .milliseconds(300))
+        machine.archiving = (Archiver(cluster: cluster, limits: limits), AppliedTimes(capacity: 1_024))
+    }
+
+    private func advanceArchiver(
+        of machine: Machine, after change: (inout Archiver, AppliedTimes, Archiver.Moment) -> Void = { _, _, _ in }
+    ) {
+        guard let process = machine.process, var own = machine.archiving.take() else { return }
+        defer { machine.archiving = own }
+        let moment = Archiver.Moment(now: now, wallMs: wallMs(of: machine))
+        change(&own.archiver, own.times, moment)
+        machine.start?.instruct(&own.archiver)
+        own.archiver.advance(process.node.replica, at: moment)
+        (process.node.replica.neededByArchive, own.archiver.events) = (own.archiver.neededEntry, [])
+        for order in exchange(&own.archiver.orders, with: []) {
+            switch order {
+            case .ask(let lane, let body):
+                submit(body, to: machine) { [self] answer in
+                    process.node.replica.releaseVersion(answer.id)
+                    advanceArchiver(of: machine) { $0.answer(lane, with: answer.result, process.node.replica, $1, at: $2) }
+                }
+            case .run(let lane, let job):
+                let done = job.run(on: release.archive)
+                if case .stored(let object) = done { checkStored(object, by: machine) }
+                later(.milliseconds(5), on: machine) { self.advanceArchiver(of: machine) { $0.finish(lane, with: done, at: $2) } }
+            }
+        }
+    }
+}

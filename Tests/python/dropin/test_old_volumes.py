@@ -1,0 +1,138 @@
+"""The wiring of the rules for old volumes, left-over flags and copies. The simulator's mishandled installations test the rules."""
+
+import json
+import shutil
+
+import pytest
+import yaml
+from automatic_steps import AUTO, archive_to, put_and_archive, refuses_writes, wait_for_votes, wipe
+from etcd_rig import http_get, initial_cluster
+from expect import eventually
+from prometheus import ALERTS, promtool
+from switch_steps import ERASING, kill, logs, put, value
+
+pytestmark = pytest.mark.suite(seconds=50)
+
+
+def status(member):
+    return member.rig.swiftwater("--endpoints", member.endpoint, "status").stdout
+
+
+def assert_tells(member, phrase):
+    """The log, `status` and /readyz have the same words."""
+    def is_told():
+        member.assert_running()
+        said = [json.loads(line)["msg"] for line in member.log().splitlines() if phrase in line]
+        return said and said[-1] in http_get(f"{member.client_url}/readyz")[1] and said[-1] in status(member)
+    eventually(is_told, f"{member.name} tells '{phrase}'", pause=0.2)
+    assert not [line for line in ERASING if line in member.log()]
+
+
+def assert_alert(member, metric, alert):
+    eventually(lambda: f"\nswiftwater_{metric} 1\n" in http_get(f"{member.client_url}/metrics")[1], f"{metric} is 1", pause=0.2)
+    firing = {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "9m",
+              "exp_samples": [{"labels": f'{{alertname="Swiftwater{alert}"}}', "value": 1}]}
+    test = {"interval": "1m", "input_series": [{"series": f"swiftwater_{metric}", "values": "1x10"}], "promql_expr_test": [firing]}
+    (member.rig.directory / "test.yml").write_text(yaml.dump({"rule_files": [str(ALERTS)], "tests": [test]}))
+    promtool(member.rig, "test", "rules", "test.yml")
+
+
+def restart(member, forces=False):
+    member.stop()
+    member.env = member.env | {"SWIFTWATER_FORCE_NEW_CLUSTER_ON": member.name if forces else "nobody"}
+    return member.start(wait=False)
+
+
+def mount(member, volume):
+    member.kill()
+    shutil.rmtree(member.data)
+    volume.rename(member.data)
+    member.start(wait=False)
+
+
+@pytest.mark.main_path
+def test_old_volumes_are_held_after_a_force_and_a_rollback_forces_nothing(etcd):
+    survivor, *lost = members = etcd.cluster(3, AUTO)
+    put(survivor, "before")
+    wait_for_votes(members)
+    kill(lost)
+    assert_tells(survivor, "a quorum takes 2 of 3 voters")
+    survivor.flags["force-new-cluster"] = "true"
+    put(restart(survivor), "after")
+    del survivor.flags["force-new-cluster"]
+    restart(survivor).wait_until_ready()
+    for member in lost:
+        member.start(wait=False)
+    for member in lost:
+        assert_tells(member, "this member is held")
+    assert refuses_writes(lost[0]) and http_get(f"{lost[0].client_url}/livez")[0] == 200
+    assert_alert(lost[0], "held", "MemberHeld")
+    assert_alert(survivor, "rival_cluster", "RivalCluster")
+    assert "a rival cluster answers" in status(survivor)
+
+    wipe(*lost)
+    before = wait_for_votes(members)
+    logs(restart(survivor, forces=True), "ignoring --force-new-cluster-on: a quorum")
+    assert wait_for_votes(members) == before and [value(member) for member in members] == ["after"] * 3
+
+
+def test_the_archive_holds_a_superseded_volume_until_it_is_forced(etcd):
+    member, archive = etcd.member(flags=AUTO), etcd.directory / "archive"
+    archive.mkdir()
+    archive_to(etcd, [member], True)
+    put_and_archive(member.start(), "k", "old")
+    member.kill()
+    unmounted = member.data.rename(etcd.directory / "unmounted")
+    put_and_archive(member.start(), "k", "new")
+    assert "blocked" not in status(member) + etcd.swiftwater("archive", "verify", archive.as_uri(), status=0).stdout
+    mount(member, unmounted)
+    assert_tells(member, "has replaced its cluster")
+    away = archive.rename(etcd.directory / "away")
+    assert_tells(restart(member), "has replaced its cluster")
+    away.rename(archive)
+
+    assert value(restart(member, forces=True)) == "old"
+    assert_alert(member, "archive_restore_blocked", "RestoreBlocked")
+    for text in (status(member), etcd.swiftwater("archive", "verify", archive.as_uri(), status=0).stdout):
+        assert "an automatic restore would be blocked: the archive has forked" in text
+
+
+def test_a_serving_member_is_held_on_late_evidence(etcd):
+    forced, *others = members = etcd.cluster(3, AUTO)
+    wait_for_votes(members)
+    kill(members)
+    forced.flags["force-new-cluster"] = "true"
+    forced.start()
+    etcd.start(others)
+    assert_tells(forced, "the larger cluster")
+    put(others[0], "v")
+
+
+def test_a_moved_cluster_records_its_new_addresses(etcd):
+    members = etcd.cluster(2, AUTO)
+    put(members[0], "v")
+    kill(members)
+    for member in members:
+        member.peer_url = f"http://127.0.0.1:{etcd.port()}"
+    for member in members:
+        member.flags |= {"listen-peer-urls": member.peer_url, "initial-advertise-peer-urls": member.peer_url,
+                         "initial-cluster": initial_cluster(members), "initial-cluster-token": "moved"}
+    etcd.start(members)
+    urls = sorted([member.peer_url] for member in members)
+    eventually(lambda: sorted(each["peerURLs"] for each in members[0].json("member", "list")["members"]) == urls, "the list is updated")
+
+
+def test_retire_says_removed_only_of_what_is_gone(etcd):
+    members = etcd.cluster(3, AUTO)
+    wait_for_votes(members)
+    asked, leaving, _ = members = sorted(members, key=lambda each: each.status()["leader"] == each.status()["header"]["member_id"])
+
+    def retire(member, *flags, status):
+        done = etcd.swiftwater("--endpoints", asked.endpoint, "retire", *flags, f"{member.name}={member.endpoint}", status=status)
+        return done.stdout + done.stderr
+    leaving.stop()
+    assert retire(leaving, "--only-these-addresses", "--timeout=30s", status=0) == f"removed {leaving.name}\n"
+    members[2].kill()
+    assert_tells(asked, "a quorum takes 2 of 2 voters")
+    assert retire(members[2], "--timeout=2s", status=2).startswith("could not remove")
+    assert retire(members[2], "--timeout=2s", "--only-with-leader", status=0).startswith("removed nobody")
