@@ -16,6 +16,7 @@ private struct Scene {
 
     var settings = StartSettings()
     var voters = [1, 2, 3]
+    var removed: [MemberID] = []
     var entries: [Entry.Kind] = []
     var facts = DirectoryFacts()
     /// By the number of the address.
@@ -50,7 +51,8 @@ private struct Scene {
         let disk = VirtualDisk()
         var limits = StorageLimits()
         (limits.segmentBytes, limits.maxFrameBytes) = (64 << 10, 8 << 10)
-        let identity = Identity(member: 1, name: "n1", cluster: 1, configuration: Self.members(voters).encode())
+        let first = Configuration(members: Self.members(voters).members, removed: removed)
+        let identity = Identity(member: 1, name: "n1", cluster: 1, configuration: first.encode())
         let log = entries.enumerated().map { Entry(term: 1, index: Index(UInt64($0 + 1)), kind: $1, timeMs: 1, data: Bytes()) }
         let found = try Storage.rewrite(Storage.make(identity, in: disk, limits: limits), in: disk, limits: limits) {
             $0.write(token: 1, hardState: HardState(term: 1), truncateFrom: nil, entries: log)
@@ -67,7 +69,7 @@ private struct Scene {
                 case .work(.load):
                     let log = WriteAheadLog(found, limits: limits, now: now)
                     let replica = try Replica(
-                        found, on: log, from: disk, first: Self.members(voters), seed: 1, storageLimits: limits, now: now)
+                        found, on: log, from: disk, first: first, seed: 1, storageLimits: limits, now: now)
                     events.append(.finished(.loaded(NodeReport(start.makeNode(replica, on: log, now: now)))))
                 case .work(let work): events.append(.finished(result(of: work, found)))
                 case .greet(let call, _): events.append(.answered(call, answer(at: Int(HostPort(call.endpoint)?.port ?? 0))))
@@ -199,6 +201,16 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
             $0.facts.record?.activeMs = 501
         }
         #expect(outlived == "run")
+    }
+
+    @Test("A claim that was scaled away joins its cluster's descendant, but no cluster that began empty")
+    func retiredClaim() throws {
+        var scene = Scene()
+        (scene.voters, scene.removed) = ([2], [1])
+        scene.add([2], in: 2, of: [2], telling: rival())
+        #expect(try scene.outcome() == "set aside")
+        scene.add([2], in: 2, of: [2], telling: rival(of: nil))
+        #expect(try scene.outcome() == "superseded")
     }
 
     @Test("A rival holds a smaller cluster only if it is awake, and has a place for each of its voters")

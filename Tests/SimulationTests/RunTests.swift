@@ -50,11 +50,13 @@ struct RunTests {
     @Test("A machine that is admitted after it was scaled away gets no vote, and can be removed again")
     func lateApplicant() {
         var wasAdmitted = false
-        var simulation = Simulation(Recipe(seed: 910_121, storm: .seconds(1)).plan) { line in
-            if line.text.hasPrefix("was admitted after it had stopped") { wasAdmitted = true }
+        for seed: UInt64 in 1...60 where !wasAdmitted {
+            var plan = Recipe(seed: seed, storm: .seconds(1)).plan
+            plan.installations = [.automatic]
+            var simulation = Simulation(plan) { if $0.text.hasPrefix("was admitted after it had stopped") { wasAdmitted = true } }
+            #expect(simulation.run().violation == nil)
         }
-        #expect(simulation.run().violation == nil)
-        #expect(wasAdmitted, "the seed no longer reaches this case: find another one")
+        #expect(wasAdmitted, "no seed reaches this case")
     }
 
     @Test("A snapshot that is asked for during a long entry does not take a member over its memory budget")

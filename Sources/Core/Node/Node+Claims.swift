@@ -43,6 +43,9 @@ extension Node {
         return [enrolment?.complaint, claim?.complaint].compactMap(\.self).first { !$0.isEmpty }
     }
 
+    /// With `--bootstrap auto`: it has followed a leader as a committed member, however briefly.
+    public var hasHadPlace: Bool { isAutomatic && claim == nil }
+
     private var isClaimOver: Bool {
         guard isAutomatic else { return replica.isRemoved || isCommittedMember }
         return isCommittedMember && !replica.isRemoved && replica.leader != nil && !replica.isWarmingUp

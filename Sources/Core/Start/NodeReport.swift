@@ -13,6 +13,7 @@ public struct NodeReport: Sendable {
     let isLeader: Bool
     /// It follows a leader as a committed member.
     let isSettled: Bool
+    let hasHadPlace: Bool
     let isRemoved: Bool
     /// The present leader has taken a client's write.
     let hasFreshWrite: Bool
@@ -27,11 +28,14 @@ public struct NodeReport: Sendable {
         let isLed = node.replica.leader != nil && !node.replica.isRemoved
         (self.isLed, isLeader) = (isLed, node.replica.role == .leader)
         isSettled = isLed && !node.replica.isWarmingUp && node.replica.configuration[node.replica.id] != nil
+        hasHadPlace = node.hasHadPlace
         hasFreshWrite = isLed && node.replica.lastWrite.term == node.replica.term
         reached = node.replica.configuration.members.filter { node.reaches($0.id) }.map(\.name)
         (refused, whyNotEnrolled) = (node.objections.map(\.name), node.whyNotEnrolled)
     }
 
     var voters: [Configuration.Member] { configuration.members.filter(\.isVoter) }
+    /// Its log has its removal, which it may have stopped too early to see committed.
+    var wasRetired: Bool { isRemoved || configuration.removed.contains(hello.from) }
     var isSoleVoter: Bool { configuration.voters == [hello.from] }
 }

@@ -25,13 +25,17 @@ extension Vigil {
                 "\(name) is loading data that may be newer than this member's: waiting up to \(limits.silence.milliseconds / 1_000) s for it"
         }
         guard isRunning, now >= lastLedAt + limits.leaderless else { return nil }
-        if node.isRemoved {
+        if node.wasRetired {
             return "this member was removed, and keeps its data until cluster \(cluster) has a leader again. If that cluster is gone for "
                 + "good, \(Self.emptying)"
         }
         if let rival = kin.first(where: \.hello.isLed), !fellows.contains(where: \.hello.isLed) {
             return "no leader is known: this member has data of cluster \(cluster), but \(rival.name) serves cluster \(rival.cluster). To "
                 + "join that cluster, \(Self.emptying)"
+        }
+        guard node.configuration[node.hello.from] != nil || fellows.contains(where: \.hello.isLed) else {
+            return "no leader is known, and this member has yet to receive the data of cluster \(cluster). Start its other members with "
+                + "their data. If that cluster is gone for good, \(Self.emptying)"
         }
         return missingQuorum
     }

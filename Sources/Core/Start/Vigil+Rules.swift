@@ -55,7 +55,13 @@ extension Vigil {
         let fellows = fellows
         let led = fellows.filter(\.hello.isLed)
         let remover = led.first(where: \.hello.isReceiverRemoved)
-        if hasServed, rejoinAt == nil, remover != nil || node.isRemoved { rejoinAt = now + limits.rejoinPause }
+        if node.hasHadPlace, rejoinAt == nil, remover != nil || node.isRemoved { rejoinAt = now + limits.rejoinPause }
+        // A claim that was scaled away before a restore. Its own cluster has let it go, and can no longer say so.
+        if node.wasRetired, now >= rejoinAt ?? .zero,
+            kin.contains(where: { $0.hello.isLed && $0.record?.lineage.forkMs(from: cluster) != nil })
+        {
+            return .startOver(.setAside(node.hello.from, reason: "this member was removed from a cluster that another has continued"))
+        }
         let overtaker = led.first { (isAhead($0) || dispute(with: $0) != nil) && led.voters(beside: $0) >= $0.configuration.quorum }
         guard let witness = remover ?? overtaker ?? fellows.first(where: isAhead) else { return nil }
         let lastWrite = max(node.lastWrite, log.lastWrite?.index ?? log.unreadThrough)

@@ -44,7 +44,6 @@ struct Vigil: Sendable {
     private(set) var lastLedAt: Instant
     /// Since when it has had a leader, apart from short gaps.
     private var ledSinceMs = UInt64.max
-    private(set) var hasServed = false
     private var notedWrite: Index = 0
     private var saved: StartRecord
     private var saveAt = Instant.zero
@@ -183,7 +182,7 @@ struct Vigil: Sendable {
         record.lineage.note(writeAt: node.lastWrite)
         let hasWritten = exchange(&notedWrite, with: node.lastWrite) != node.lastWrite && node.hasFreshWrite
         guard node.isLed else { return }
-        (lastLedAt, ledSinceMs, hasServed) = (now, min(ledSinceMs, wallMs), hasServed || node.isSettled)
+        (lastLedAt, ledSinceMs) = (now, min(ledSinceMs, wallMs))
         if hasWritten { record.activeMs = max(record.activeMs, wallMs) }
         let forks = forks
         let isAlone = canvass.haveAllAnswered && (relatives != nil || settings.archive == nil) && successor(among: forks) == nil

@@ -46,7 +46,7 @@ def test_members_get_a_new_peer_secret_one_by_one_and_the_old_one_expires(etcd):
     logs(early, "loaded new certificates")
     early.kill()
     put(early.start(), "v")
-    assert value(late) == "v" and "x509" not in early.log() + late.log()
+    assert value(late) == "v" and "rejected" not in early.log() + late.log()
 
     late.kill()
     give(late, "b" * 32)
@@ -59,8 +59,8 @@ def test_members_get_a_new_peer_secret_one_by_one_and_the_old_one_expires(etcd):
     def is_refused():
         late.kill()
         late.start(wait=False)
-        eventually(lambda: "certificate" in late.log() or http_get(f"{late.client_url}/readyz")[0] == 200, "it joins or is refused")
-        return "certificate" in late.log()
+        eventually(lambda: "unknown ca" in late.log() or http_get(f"{late.client_url}/readyz")[0] == 200, "it joins or is refused")
+        return "unknown ca" in late.log()
     eventually(is_refused, "the old secret is refused")
 
 

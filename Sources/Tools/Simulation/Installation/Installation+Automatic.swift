@@ -93,11 +93,15 @@ extension Installation {
             for other in running { other.others.removeAll { $0.name == machine.name } }
         }
         let finish = Step("do without \(machine.name)") { [unowned self] in
-            guard remove.attempt(), isWhole else { return false }
-            installer.retired.append(machine.number)
-            return true
+            if !installer.retired.contains(machine.number) { installer.retired.append(machine.number) }
+            return remove.attempt() && isWhole
         }
-        return [remove, stop, finish]
+        let reapply = Step("see \(machine.name) apply again") {
+            machine.stopsAsApplicant = machine.isEnabled
+            return !machine.isEnabled
+        }
+        machine.stopsAsApplicant = oneIn(4)
+        return [remove] + (machine.stopsAsApplicant ? [reapply] : []) + [stop, finish]
     }
 
     /// A stopped machine's last answer may reach the leader late, and get it admitted. It never catches up, so it never votes, and the

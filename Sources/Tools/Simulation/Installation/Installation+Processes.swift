@@ -158,6 +158,7 @@ extension Installation {
             }
         case .introduce(let call, _, let endpoint, let hello):
             greet(endpoint, hello, from: machine) { self.hear(.introduced(call, $0), machine) }
+            if let other = listener(at: endpoint, from: machine), other.stopsAsApplicant, other.hello(to: 0)?.cluster == 0 { other.stop() }
         case .sendPiece(var chunk, let id, let endpoint):
             guard let other = listener(at: endpoint, from: machine), other.process?.node.identity.member == id,
                 other.process?.node.identity.cluster == machine.process?.node.identity.cluster

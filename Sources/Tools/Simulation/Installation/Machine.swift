@@ -30,6 +30,8 @@ final class Machine {
     var force: StartSettings.Force?
     /// Replaces the mode that the installation gives its machines.
     var mode: BootstrapMode?
+    /// It is stopped just after it has answered a leader that is about to admit it.
+    var stopsAsApplicant = false
     /// Its service manager restarts it after a crash.
     var isEnabled = false
 

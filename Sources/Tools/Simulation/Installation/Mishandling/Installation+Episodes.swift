@@ -34,7 +34,9 @@ extension Installation {
     private func episode() -> [Step] {
         let (pods, one) = (release.pods, release.pods[Int(dice.next(below: UInt64(release.count)))])
         let some = oneIn(3) ? pods : oneIn(2) ? [one] : pods.filter { $0 === one || oneIn(2) }
-        switch release.count == 1 && oneIn(4) ? 5 : dice.next(below: 13) {
+        // Growing matters most to a lone member, and forcing where only peers can tell of a successor.
+        let likeliest: UInt64? = release.count == 1 ? 5 : release.hasArchive ? nil : 8
+        switch (oneIn(3) ? likeliest : nil) ?? dice.next(below: 13) {
         case 0: return [.once("restart \(some.map(\.name))") { [unowned self] in restart(some) }]
         case 1, 2: return mountFailure(of: oneIn(2) ? pods : some)
         case 3, 4: return rollback(of: some)

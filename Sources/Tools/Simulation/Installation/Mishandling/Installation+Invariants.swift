@@ -23,6 +23,7 @@ extension Installation {
     func checkHistory(of machine: Machine, _ process: SimulatedMember.Process, _ applied: [(index: Index, digest: UInt64)]) {
         let history = pedigree.history(of: process.node.identity.cluster, on: machine, at: now)
         if process.node.replica.leader != nil { history.ledAt = now }
+        if machine.isLeader { history.removed.formUnion(process.node.replica.configuration.removed) }
         guard !history.isRolledBack else { return }
         if let law = process.node.replica.glance().brokenLaw { return report("invariant", "\(machine.name): \(law)") }
         for entry in applied where history.digests.updateValue(entry.digest, forKey: entry.index) ?? entry.digest != entry.digest {
@@ -42,7 +43,7 @@ extension Installation {
         case .run: if let process = machine.loaded { checkRun(of: process, on: machine, history) }
         case .wait where machine.loaded != nil && machine.forceAtStart == nil && now > machine.loadedAt + .milliseconds(2_100):
             report("liveness", "\(machine.name) waits over two seconds for the others or the archive")
-        case .startOver(.setAside):
+        case .startOver(.setAside(let id, _)) where !history.removed.contains(id):
             let others = machines.filter { $0 !== machine && pedigree[$0] === history }
             let hasQuorum = others.contains { $0.process?.node.replica.configuration.quorum ?? 0 <= others.count }
             // An answer may be three seconds old, but not older than the start.

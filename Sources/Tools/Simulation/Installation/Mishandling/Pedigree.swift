@@ -13,6 +13,8 @@ struct Pedigree {
         var ledAt = Instant.zero
         var firstWrite: (at: Instant, through: Index)?
         var writtenAt = Instant.zero
+        /// The members that its leaders have removed.
+        var removed: Set<MemberID> = []
         var wasAskedToWrite = false
         /// Of the keyspace after each entry.
         var digests: [Index: UInt64] = [:]
