@@ -1,5 +1,5 @@
 import Base
-import Simulation
+@testable import Simulation
 import Testing
 
 @Suite("Simulated runs")
