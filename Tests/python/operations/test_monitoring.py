@@ -266,4 +266,6 @@ def test_members_that_die():
 
 def test_every_alert_has_a_test_that_makes_it_fire():
     tested = re.findall(r'^ +world\.fires\("(\w+)"', pathlib.Path(__file__).read_text(), re.M)
+    # These need `--bootstrap auto`.
+    tested += re.findall(r'^ +assert_alert\(.*"(\w+)"\)$', (ROOT / "Tests/python/dropin/test_old_volumes.py").read_text(), re.M)
     equal(set(re.findall(r"alert: Swiftwater(\w+)", ALERTS.read_text())), set(tested))
