@@ -108,6 +108,15 @@ def test_a_serving_member_is_held_on_late_evidence(etcd):
     put(others[0], "v")
 
 
+def test_status_shows_the_obstacle_although_nobody_can_sign_in(etcd):
+    first, second = etcd.cluster(2, AUTO)
+    for words in ("user add root:secret", "user grant-role root root", "auth enable"):
+        first.ctl(*words.split())
+    second.kill()
+    assert_tells(first, "m2 cannot be reached")
+    assert "m2 cannot be reached" in etcd.swiftwater("--endpoints", first.endpoint, "--user=root:secret", "--timeout=3s", "status").stderr
+
+
 def test_a_moved_cluster_records_its_new_addresses(etcd):
     members = etcd.cluster(2, AUTO)
     put(members[0], "v")

@@ -31,8 +31,7 @@ public final class Accounts {
     }
 
     public func signIn(_ call: Call, _ attempt: (user: Bytes, password: Bytes), then: @escaping (_ token: String) -> Void) {
-        // Signing in comes before `status`, which could not show the obstacle otherwise.
-        if let obstacle = engine.obstacle { return call.fail(Failure(.unavailable, obstacle, reason: .unjudged)) }
+        if let failure = engine.obstacleToJudging { return call.fail(failure) }
         // A member that is cut off says so at once, and the client asks another.
         if engine.node.replica.leader == nil, let silence = engine.node.replica.leaderHeard,
             silence > call.store.options.electionTimeout + .seconds(2)

@@ -51,6 +51,7 @@ public final class Gate {
         let refusal = refusal(of: visit)
         if refusal == nil, catchUp.isSettled || !showsKeys { return decide(enter(visit)) }
         if let refusal, visit.caller == Caller.anonymous.asStranger { return decide(Dismissal(failure: refusal.failure)) }
+        if refusal != nil, let failure = engine.obstacleToJudging { return decide(Dismissal(failure: failure)) }
         // The token or the role may be newer than what this member has applied.
         catchUp.wait { [self] isCurrent in
             guard catchUp.isSettled else { return decide(Dismissal(failure: .unjudged)) }
@@ -180,4 +181,9 @@ extension Failure {
     static let unjudged = Failure(.unavailable, "this member cannot find out who you are without a leader: ask another", reason: .unjudged)
     static let noRootPassword = Failure(.unavailable, "the root password is not in force yet", reason: .unjudged)
     public static let tooManyAttempts = Failure(.resourceExhausted, "too many attempts to sign in: wait a second", reason: .tooManySignIns)
+}
+
+extension Engine {
+    /// Nobody can sign in without a leader, so `status` could not show the obstacle otherwise. `/readyz` tells it to everybody anyway.
+    var obstacleToJudging: Failure? { obstacle.map { Failure(.unavailable, $0, reason: .unjudged) } }
 }
