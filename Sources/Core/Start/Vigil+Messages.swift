@@ -58,6 +58,7 @@ extension Vigil {
     private var missingQuorum: String? {
         let missing = node.voters.filter { $0.id != node.hello.from }.compactMap { voter -> String? in
             if let fellow = fellows.first(where: { $0.hello.from == voter.id }) {
+                if dispute(with: fellow) != nil { return "\(voter.name) has committed different entries" }
                 return fellow.isHeld ? "\(voter.name) is held" : fellow.isRemoved ? "\(voter.name) was removed" : nil
             }
             if canvass.testimonies.contains(where: { $0.name == voter.name }) { return "\(voter.name) has another data directory" }

@@ -32,7 +32,7 @@ extension Vigil {
 
     // MARK: Its own cluster has gone on without it
 
-    private func dispute(with fellow: Testimony) -> ClosedRange<Index>? {
+    func dispute(with fellow: Testimony) -> ClosedRange<Index>? {
         node.hello.succession.entries(contradictedBy: fellow.hello.succession)
     }
 
@@ -141,7 +141,10 @@ extension Vigil {
     }
 
     var quorum: Quorum {
-        let all = fellows.filter { !$0.isRemoved } + [Testimony(hello(to: 0), at: node.hello.name)]
+        let all =
+            fellows.filter { !$0.isRemoved && (dispute(with: $0) == nil || $0.hello.isLed) } + [
+                Testimony(hello(to: 0), at: node.hello.name)
+            ]
         let newest = all.max { $0.configurationIndex < $1.configurationIndex } ?? all[0]
         let (present, needed) = (all.voters(beside: newest), newest.configuration.quorum)
         if present >= needed { return .present(cluster) }
