@@ -46,7 +46,8 @@ extension Vigil {
         case .superseded: return "cluster \(hold.rival) has replaced its cluster \(cluster), and has newer data. \(choice)"
         case .outnumbered:
             return "the larger cluster \(hold.rival) serves, and has a place for each voter of its cluster \(cluster). \(choice)"
-        case .diverged: return "its cluster has gone on without writes that this copy has acknowledged. \(choice)"
+        case .diverged:
+            return "its cluster has gone on without entries that this copy has committed, which may be acknowledged writes. \(choice)"
         case .behind where kin.contains(where: \.hello.isLed):
             return "its data is a copy from before the cluster grew, and another cluster serves now. \(choice)"
         case .behind:

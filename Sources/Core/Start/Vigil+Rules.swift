@@ -63,7 +63,11 @@ extension Vigil {
             return .startOver(.setAside(node.hello.from, reason: "this member was removed from a cluster that another has continued"))
         }
         let overtaker = led.first { (isAhead($0) || dispute(with: $0) != nil) && led.voters(beside: $0) >= $0.configuration.quorum }
-        guard let witness = remover ?? overtaker ?? fellows.first(where: isAhead) else { return nil }
+        guard let witness = remover ?? overtaker ?? fellows.first(where: isAhead) else {
+            // The node would stop, and again after each restart.
+            let opponents = fellows.count { !$0.isHeld && node.configuration[$0.hello.from]?.isVoter == true && dispute(with: $0) != nil }
+            return opponents >= node.configuration.quorum ? impose(Hold(cause: .diverged, rival: cluster)) : nil
+        }
         let lastWrite = max(node.lastWrite, log.lastWrite?.index ?? log.unreadThrough)
         if record.hold?.cause == .diverged || dispute(with: witness).map({ $0.lowerBound <= lastWrite }) == true {
             return impose(Hold(cause: .diverged, rival: cluster))
