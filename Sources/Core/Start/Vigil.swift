@@ -44,6 +44,8 @@ struct Vigil: Sendable {
     private(set) var lastLedAt: Instant
     /// Since when it has had a leader, apart from short gaps.
     private var ledSinceMs = UInt64.max
+    /// Until then it asks every member, because one has restarted. Rolled-back ones may elect a second leader for the present term.
+    private var asksAllUntil = Instant.zero
     private var notedWrite: Index = 0
     private var saved: StartRecord
     private var saveAt = Instant.zero
@@ -110,7 +112,7 @@ struct Vigil: Sendable {
         let listed = isAutomatic || isForcing ? settings.founders.map { (name: $0.name, endpoint: $0.endpoint) } : []
         let recorded = node.configuration.members.filter { member in !isAutomatic || !listed.contains { $0.name == member.name } }
         canvass.expect((listed + recorded.map { ($0.name, $0.endpoint) }).filter { $0.name != node.hello.name })
-        let asksAll = isForcing || isAutomatic && !(isAwake && node.isSettled)
+        let asksAll = isForcing || isAutomatic && (!isAwake || !node.isSettled || now < asksAllUntil)
         let calls = canvass.calls(now: now) { [node, isAutomatic] in
             asksAll || !$0.isExpected || (isAutomatic ? !node.reached.contains($0.name) : node.refused.contains($0.name))
         }
@@ -129,6 +131,7 @@ struct Vigil: Sendable {
 
     /// Calls back a caller that counts this member as its own, but that this member does not know.
     mutating func greeted(by caller: Hello) {
+        if caller.cluster == cluster, caller.features.contains(Testimony.wakingFeature) { asksAllUntil = now + .seconds(10) }
         guard caller.cluster != 0, owner == nil || caller.owner == owner, let members = caller.configuration?.configuration.members,
             caller.cluster != cluster || isAutomatic && node.configuration[caller.from] == nil && caller.from != node.hello.from,
             members.contains(where: node.hello.sharesAddress), Configuration.isName(caller.name), HostPort(caller.address) != nil,
