@@ -41,7 +41,8 @@ public struct Rendezvous: ClusterSearch {
     private var patientUntil = Instant.never
     public private(set) var unsaved: Identity?
     public private(set) var result: Result<Bootstrap.Found, Bootstrap.Refusal>?
-    @_spi(Sabotage) public var sabotage: Sabotage?
+    public var limits = NodeLimits()
+    private var sabotage: Sabotage? { limits.sabotage }
 
     /// Only founders with the same `token` count each other. Without one, the member joins an existing cluster.
     public init(_ identity: Identity, as own: Founder, among others: [Founder], clientURLs: [String], token: String?, version: String = "")

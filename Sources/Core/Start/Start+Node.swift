@@ -95,7 +95,8 @@ extension Start {
 
     /// Call it once before the node's first step.
     public mutating func step(_ input: StartInput, beside node: inout Node) -> [StartOrder] {
-        vigil?.node = NodeReport(node)
+        let report = NodeReport(node)
+        vigil.update { $0.node = report }
         let orders = step(input)
         node.announcements = vigil?.announcing(node.announcements) ?? node.announcements
         return orders

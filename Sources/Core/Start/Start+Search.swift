@@ -2,7 +2,7 @@ import Archive
 @_spi(Sabotage) import Base
 import Consensus
 import LogFormat
-@_spi(Sabotage) import Node
+import Node
 
 /// A member's search for its first cluster.
 struct Search: Sendable {
@@ -21,7 +21,7 @@ extension Start {
             return agenda = [.checkFirstFlags(identity.name)]
         }
         if now >= current.probeAt {
-            search?.probeAt = now + .seconds(3)
+            search.update { [now] in $0.probeAt = now + .seconds(3) }
             return agenda = [.refuseEtcd(settings.peers(of: identity.name))]
         }
         if let pledged = current.method.unsaved { return agenda = [.rewrite(pledged)] }
@@ -69,11 +69,11 @@ extension Start {
         case .all: return Bootstrap(identity, at: place.address, with: settings.nativeList, version: version)
         case .auto:
             var search = AutoBootstrap(identity, as: founder, founders: settings.founders, own, version: version, now: now)
-            search.sabotage = sabotage
+            search.limits = settings.limits.search
             return search
         case .majority, .existing:
             var search = Rendezvous(identity, as: founder, among: others, clientURLs: own.clientURLs, token: own.token, version: version)
-            search.sabotage = sabotage
+            search.limits = settings.limits.search
             return search
         }
     }

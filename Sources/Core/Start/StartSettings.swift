@@ -1,7 +1,7 @@
 @_spi(Sabotage) public import Base
 import Consensus
 public import LogFormat
-public import Node
+@_spi(Sabotage) public import Node
 
 /// What a member with an empty directory does with its list of members.
 public enum BootstrapMode: String, CaseIterable, Sendable {
@@ -75,7 +75,9 @@ public struct StartLimits: Sendable {
     public var savePause = Interval.seconds(10)
     /// The longest pause between two listings of the archive. The first pauses are shorter.
     public var listingPause = Interval.seconds(30)
-    @_spi(Sabotage) public var sabotage: Sabotage?
+    /// For the search for a cluster.
+    private(set) var search = NodeLimits()
+    @_spi(Sabotage) public var sabotage: Sabotage? { didSet { search.sabotage = sabotage } }
 
     public init() {}
 }

@@ -48,7 +48,8 @@ public struct AutoBootstrap: ClusterSearch {
     public private(set) var result: Result<Bootstrap.Found, Bootstrap.Refusal>?
     /// The cluster in `result` must begin with the archive's data.
     public private(set) var mustRestore = false
-    @_spi(Sabotage) public var sabotage: Sabotage?
+    public var limits = NodeLimits()
+    private var sabotage: Sabotage? { limits.sabotage }
 
     /// A member that is not among `founders` can only join.
     public init(

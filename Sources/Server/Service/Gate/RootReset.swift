@@ -12,8 +12,8 @@ struct RootReset {
     let store: Store
     let log: Logger
 
-    /// `complaint` is the failure that was logged last.
-    func attempt(after complaint: String = "") {
+    /// `logged` is the code of the failure that was logged last.
+    func attempt(after logged: Failure.Code? = nil) {
         guard !store.isStopping else { return }
         // An operator without root's password cannot finalize the upgrade.
         let isFinalizing = store.engine.node.replica.featureLevel < .rootResets
@@ -25,8 +25,8 @@ struct RootReset {
                 log.warning("finalized the upgrade, which --reset-root-password needs")
                 store.gate.catchUp.wait { _ in attempt() }
             case .failure(let failure):
-                if failure.message != complaint { log.warning("--reset-root-password has to wait: \(failure.message)") }
-                OneShot(store.loop).start(after: .seconds(1)) { attempt(after: failure.message) }
+                if failure.code != logged { log.warning("--reset-root-password has to wait: \(failure.message)") }
+                OneShot(store.loop).start(after: .seconds(1)) { attempt(after: failure.code) }
             }
         }
     }

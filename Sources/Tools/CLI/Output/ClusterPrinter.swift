@@ -41,9 +41,7 @@ package struct ClusterPrinter: Sendable {
                     ] + (hasLevels ? [Self.quotaUse(status)] : []),
                     note: Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning))
             case .failure(let failure):
-                table.add(
-                    [name, "\(report.endpoint)"],
-                    note: (failure.brief.hasPrefix("this member is held") ? "" : "unreachable: ") + failure.brief)
+                table.add([name, "\(report.endpoint)"], note: "unreachable: \(failure.brief)")
             }
         }
         let statuses = reports.compactMap(\.status)

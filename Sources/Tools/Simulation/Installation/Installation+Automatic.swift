@@ -90,17 +90,17 @@ extension Installation {
         }
         let stop = Step.once("stop \(machine.name)") { [unowned self] in
             machine.stop()
+            installer.retired.append(machine.number)
             for other in running { other.others.removeAll { $0.name == machine.name } }
         }
         let finish = Step("do without \(machine.name)") { [unowned self] in
-            if !installer.retired.contains(machine.number) { installer.retired.append(machine.number) }
-            return remove.attempt() && isWhole
+            remove.attempt() && isWhole
         }
         let reapply = Step("see \(machine.name) apply again") {
             machine.stopsAsApplicant = machine.isEnabled
             return !machine.isEnabled
         }
-        machine.stopsAsApplicant = oneIn(4)
+        machine.stopsAsApplicant = oneIn(2)
         return [remove] + (machine.stopsAsApplicant ? [reapply] : []) + [stop, finish]
     }
 
