@@ -62,7 +62,9 @@ extension Vigil {
         {
             return .startOver(.setAside(node.hello.from, reason: "this member was removed from a cluster that another has continued"))
         }
-        let overtaker = led.first { (isAhead($0) || dispute(with: $0) != nil) && led.voters(beside: $0) >= $0.configuration.quorum }
+        // Only those count that differ from this member: after a rollback, one term can have two leaders.
+        let others = led.filter { isAhead($0) || dispute(with: $0) != nil }
+        let overtaker = others.first { others.voters(beside: $0) >= $0.configuration.quorum }
         guard let witness = remover ?? overtaker ?? fellows.first(where: isAhead) else {
             // The node would stop, and again after each restart.
             let opponents = fellows.count { !$0.isHeld && node.configuration[$0.hello.from]?.isVoter == true && dispute(with: $0) != nil }
