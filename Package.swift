@@ -128,7 +128,7 @@ let package = Package(
         room("Core/Keyspace", ["Base"]),
         room("Core/LogFormat", ["Base"]),
         busyRoom("Core/Admission", ["Base", deque]),
-        room("Core/Watch", ["Base", "Keyspace", "Admission", deque, heap]),
+        busyRoom("Core/Watch", ["Base", "Keyspace", "Admission", deque, heap]),
         room("Core/Storage", ["Base", "Consensus", "LogFormat", deque]),
         room("Core/Replica", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Watch", "Storage", deque, heap]),
         room("Core/Node", ["Base", "Consensus", "Keyspace", "LogFormat", "Admission", "Storage", "Replica"]),

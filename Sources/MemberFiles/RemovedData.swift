@@ -7,7 +7,9 @@ import Storage
 /// Moves a removed member's files into `removed-ID` in its data directory, so that it can join again. Nothing is deleted.
 package struct RemovedData {
     private static let prefix = "removed-"
-    private static let otherNames = ["member", "guarded", "forced-new-cluster", "converted-from-etcd", ".copy-floor", StartRecord.fileName]
+    private static let otherNames = [
+        "member", "guarded", "forced-new-cluster", "converted-from-etcd", ".copy-floor", ".short-log", StartRecord.fileName,
+    ]
 
     private let root: DiskPath
     /// Holds the folder's name until all files have moved.

@@ -102,6 +102,8 @@ extension Startup {
         server.ledger = Ledger(memory: options.memory.bytes, descriptors: descriptors, maxMessageBytes: options.maxMessageBytes)
         server.refusalTrailers = .notApplied
         server.security = options.security
+        server.handshakeTimeout = max(server.handshakeTimeout, options.peerTimeouts.connect)
+        server.keepaliveTimeout = max(server.keepaliveTimeout, options.peerTimeouts.connect)
         server.policy = { Clearance.policy(of: $0.description) }
         server.onEvent = { [log] in log.note($0) }
         return server

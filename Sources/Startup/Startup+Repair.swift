@@ -17,7 +17,8 @@ extension Startup {
     /// Throws `damage`, or a graver failure, when no other member can help.
     func repair(_ damage: RecoveryFailure, in directory: RealDirectory, on server: GRPCServer) async throws(StartFailure) {
         let files = MeteredDirectory(directory) { [progress] in progress.enter("repairing the data directory", bytes: $0) }
-        let repair = try await offLoop { try Repair(damage, in: files, now: Loop.now) }
+        let limits = NodeLimits(electionTimeout: options.electionTimeout)
+        let repair = try await offLoop { try Repair(damage, in: files, limits: limits, now: Loop.now) }
         self.repair = RepairRunner(repair, on: loop)
         wasDamaged = true
         http?.note(isRepairing: true)

@@ -158,7 +158,8 @@ public actor Startup {
         try await reviewGuard(of: directory, at: replica.featureLevel)
         let features = try directory.record.claims() + (directory.layout == .nested ? [DirectoryLayout.finalFeature] : [])
         let built = start.makeNode(
-            replica, on: writeAheadLog, features: features, httpAddress: { httpAddress(advertised: address, $0) }, now: loop.now)
+            replica, on: writeAheadLog, limits: NodeLimits(electionTimeout: options.electionTimeout), features: features,
+            httpAddress: { httpAddress(advertised: address, $0) }, now: loop.now)
         let report = NodeReport(built)
         node = consume built
         return .loaded(report)

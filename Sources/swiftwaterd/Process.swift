@@ -129,7 +129,7 @@ actor Life {
         guard !isStopping else { return }
         isStopping = true
         let timer = EventLoop.Timer(loop) { [unowned self] in
-            log.error("shutdown timed out; all acknowledged writes are on disk")
+            log.error("shutdown timed out; all acknowledged writes are on the disks of a quorum")
             end(0)
         }
         timer.start(after: Self.patience)

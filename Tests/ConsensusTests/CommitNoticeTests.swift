@@ -36,14 +36,14 @@ struct CommitNoticeTests {
     @Test("with the entries that it is still owed; no heartbeat goes ahead of them")
     func behind() {
         cluster.disksHold = [3]
-        for text in ["b", "c"] {
-            cluster.propose(leader, [text])
-            cluster.run(patience)
-        }
-        cluster.propose(leader, ["d"])
+        cluster.propose(leader, ["b"])
+        cluster.run(patience)
+        cluster.propose(leader, ["c"])
         cluster.settle()
         cluster.pass(patience)
         cluster.turn(leader)
         #expect(cluster.network.map(\.to) == [2])
+        cluster.run(Parameters.quick.syncPatience)
+        #expect(cluster.members[2].raft.commitIndex == leader.raft.lastIndex, "they no longer wait for its disk")
     }
 }

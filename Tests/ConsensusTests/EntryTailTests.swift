@@ -74,13 +74,23 @@ import Testing
     @Test("what is on its way is counted until it arrives, or all is given up")
     func inflight() {
         var inflight = Inflight()
-        for last in 1...9 { inflight.append(last: Index(UInt64(last * 10)), bytes: last) }
+        for last in 1...9 { inflight.append(last: Index(UInt64(last * 10)), bytes: last, at: .zero, most: 64) }
         inflight.acknowledge(through: 39)
         #expect(inflight.count == 6 && inflight.bytes == 4 + 5 + 6 + 7 + 8 + 9)
-        for last in 10...14 { inflight.append(last: Index(UInt64(last * 10)), bytes: last) }
+        for last in 10...14 { inflight.append(last: Index(UInt64(last * 10)), bytes: last, at: .zero, most: 64) }
         inflight.acknowledge(through: 100)
         #expect(inflight.count == 4 && inflight.bytes == 11 + 12 + 13 + 14)
         inflight.removeAll()
+        #expect(inflight.count == 0 && inflight.bytes == 0)
+    }
+
+    @Test("batches beyond the limit count as one, until the last of them arrives")
+    func mergedInflight() {
+        var inflight = Inflight()
+        for last: UInt64 in 1...9 { inflight.append(last: Index(last), bytes: 1, at: .zero + .seconds(last), most: 3) }
+        inflight.acknowledge(through: 8)
+        #expect(inflight.count == 1 && inflight.bytes == 7 && inflight.oldestSentAt == .zero + .seconds(3))
+        inflight.acknowledge(through: 9)
         #expect(inflight.count == 0 && inflight.bytes == 0)
     }
 

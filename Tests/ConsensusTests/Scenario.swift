@@ -110,7 +110,7 @@ struct Scenario {
 
     // MARK: Commands
 
-    /// `cluster 3 learners=1 others=1 tail=0 batch=100 inflight=2 partial=2`
+    /// `cluster 3 learners=1 others=1 tail=0 batch=100 inflight=2 window=900 partial=2`
     private mutating func start(_ arguments: [String]) throws(Failure) {
         var numbers = ["voters": Int(arguments.first ?? "") ?? 0]
         for argument in arguments.dropFirst() {
@@ -123,6 +123,7 @@ struct Scenario {
         parameters.maxBatchBytes = numbers["batch"] ?? parameters.maxBatchBytes
         parameters.maxProbeBytes = numbers["batch"] ?? parameters.maxProbeBytes
         parameters.maxInflightMessages = numbers["inflight"] ?? parameters.maxInflightMessages
+        parameters.maxInflightBytes = numbers["window"] ?? parameters.maxInflightBytes
         parameters.maxPartialBatches = numbers["partial"] ?? parameters.maxPartialBatches
         cluster = TestCluster(
             voters: voters, learners: numbers["learners"] ?? 0, others: numbers["others"] ?? 0,

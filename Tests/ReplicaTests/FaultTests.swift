@@ -10,6 +10,14 @@ import Watch
 
 @Suite("Limits and faults of a whole member")
 struct FaultTests {
+    /// Writes as much as a member may hold without a sync.
+    private func fillWindows(of cluster: VirtualCluster) {
+        for _ in 0...Parameters().maxInflightBytes / 30_000 {
+            cluster.write(.set(key: "fill", value: .data(Bytes([UInt8](repeating: 1, count: 30_000)))), at: cluster.electLeader().number)
+            cluster.run(for: .milliseconds(2))
+        }
+    }
+
     @Test("writers go on when the leader's disk hangs, and the old leader follows when it is done")
     func hungDiskOfTheLeader() {
         let cluster = VirtualCluster(3)
@@ -20,10 +28,9 @@ struct FaultTests {
         let lost = cluster.write(.set(key: "a", value: .data("1")), at: old.number)
         let away = old.number % 3 + 1
         cluster.run(for: .milliseconds(20))
-        // It gathers at the leader while its disk writes the first.
         let write = cluster.write(.set(key: "b", value: .data("2")), at: away)
-        cluster.run { cluster[away].answers[write] != nil }
-        #expect(cluster.leader?.number != old.number)
+        #expect(cluster.answer(to: write, at: away, within: .milliseconds(20))?.outcome != nil)
+        #expect(cluster.run { cluster.leader != nil && cluster.leader !== old })
         let again = cluster.write(.set(key: "b", value: .data("3")), at: away)
         #expect(cluster.answer(to: again, at: away)?.outcome != nil)
         #expect(cluster.now - before < .seconds(3), "\(cluster.now - before)")
@@ -41,6 +48,7 @@ struct FaultTests {
         cluster.run(for: .milliseconds(200))
         let followers = cluster.members.filter { $0.number != leader.number }.prefix(hung)
         for follower in followers { follower.isDiskHung = true }
+        fillWindows(of: cluster)
         for _ in 0..<3 {
             cluster.write(.set(key: "a", value: .data("1")), at: leader.number)
             cluster.run(for: .seconds(1))
@@ -58,6 +66,7 @@ struct FaultTests {
         cluster.run(for: .milliseconds(200))
         let follower = cluster[leader.number % 3 + 1]
         follower.isDiskHung = true
+        fillWindows(of: cluster)
         for _ in 0..<3 {
             cluster.write(.set(key: "a", value: .data("1")), at: leader.number)
             cluster.run(for: .seconds(1))
@@ -73,6 +82,7 @@ struct FaultTests {
         cluster.run(for: .milliseconds(200))
         let follower = cluster[leader.number % 3 + 1]
         follower.isDiskHung = true
+        fillWindows(of: cluster)
         for _ in 0..<2 {
             cluster.write(.set(key: "a", value: .data("1")), at: leader.number)
             cluster.run(for: .milliseconds(20))

@@ -5,48 +5,12 @@ import Testing
 
 @testable import Replica
 
-extension VirtualCluster {
-    /// With a leader, and all members at the newest feature level.
-    fileprivate func ready() -> VirtualMember {
-        _ = electLeader()
-        let isReady = run { self.members.allSatisfy { $0.replica!.replica.featureLevel == .newest } }
-        precondition(isReady, "the feature level has not risen")
-        return leader!
-    }
-
-    /// A key with a lease of its own; when it was asked for.
-    fileprivate func set(_ key: Bytes, ttl: UInt64, at number: Int) -> Instant {
-        let asked = now
-        let command = Command.single(.setLeased(key: key, value: .data("v"), lease: .own(ttlMs: ttl))).encode()
-        let id = ask(number, .write(command, session: 0, sequence: 0))
-        #expect(answer(to: id, at: number)?.outcome?.result == .single(.set))
-        return asked
-    }
-
-    fileprivate func lease(of key: Bytes, at number: Int) -> UInt64 {
-        let answer = answer(to: read(.get(key: key), at: number), at: number)
-        if case .single(.value(_, _, _, _, let lease)) = answer?.outcome?.result { return lease }
-        return 0
-    }
-
-    /// The time to live that it has now; nil without an answer.
-    fileprivate func keepAlive(_ lease: UInt64, at number: Int, within limit: Interval = .seconds(10)) -> UInt64? {
-        let id = ask(number, .lease(.keepAlive(lease)))
-        guard case .lease(let lease) = answer(to: id, at: number, within: limit)?.outcome?.result else { return nil }
-        return lease.ttlMs
-    }
-
-    fileprivate func has(_ key: Bytes, _ number: Int) -> Bool {
-        self[number].replica!.replica.found(.single(.get(key: key))).result != .single(.value(nil, revision: 0))
-    }
-}
-
 @Suite("Leases of clients")
 struct LeaseTests {
     @Test("a key with a time to live goes from every member when it is over: not before, and within a second", arguments: 1...3)
     func timeToLive(asked: Int) throws {
         let cluster = VirtualCluster(3)
-        let leader = cluster.ready()
+        let leader = cluster.readyLeader()
         let began = cluster.set("k", ttl: 3_000, at: asked)
         #expect(cluster.has("k", leader.number))
         #expect(cluster.run(for: .seconds(20)) { !(1...3).contains { cluster.has("k", $0) } })
@@ -58,7 +22,7 @@ struct LeaseTests {
     @Test("to keep a lease alive, at any member, writes nothing to the log", arguments: 1...3)
     func keepAlive(asked: Int) throws {
         let cluster = VirtualCluster(3)
-        let leader = cluster.ready()
+        let leader = cluster.readyLeader()
         _ = cluster.set("k", ttl: 2_000, at: leader.number)
         let lease = cluster.lease(of: "k", at: leader.number)
         let last = leader.replica!.replica.view.lastIndex
@@ -73,7 +37,7 @@ struct LeaseTests {
     @Test("a lease with very many keys ends in no time, and nobody waits for it")
     func manyKeys() throws {
         let cluster = VirtualCluster(1)
-        let leader = cluster.ready().number
+        let leader = cluster.readyLeader().number
         let grant = cluster.ask(leader, .grantLease(ttlMs: 60_000))
         guard case .lease(let lease)? = cluster.answer(to: grant, at: leader)?.outcome?.result else {
             Issue.record("no lease")
@@ -98,7 +62,7 @@ struct LeaseTests {
     @Test("a new leader gives every lease its time to live again, and no more")
     func newLeader() throws {
         let cluster = VirtualCluster(3)
-        let old = cluster.ready()
+        let old = cluster.readyLeader()
         let began = cluster.set("k", ttl: 4_000, at: old.number)
         let lease = cluster.lease(of: "k", at: old.number)
         cluster.run(for: .seconds(3))
@@ -114,7 +78,7 @@ struct LeaseTests {
     @Test("a member that has just started, and applied nothing yet, does not say that a lease is over")
     func restarted() throws {
         let cluster = VirtualCluster(3)
-        let leader = cluster.ready()
+        let leader = cluster.readyLeader()
         _ = cluster.set("k", ttl: 10_000, at: leader.number)
         let lease = cluster.lease(of: "k", at: leader.number)
         let other = leader.number % 3 + 1
@@ -126,7 +90,7 @@ struct LeaseTests {
     @Test("a leader that was deposed promises no time")
     func deposedLeader() throws {
         let cluster = VirtualCluster(3)
-        let old = cluster.ready()
+        let old = cluster.readyLeader()
         _ = cluster.set("k", ttl: 1_000, at: old.number)
         let lease = cluster.lease(of: "k", at: old.number)
         cluster.isolate(old.number)
@@ -148,7 +112,7 @@ struct LeaseTests {
         arguments: 1...5 as ClosedRange<UInt64>)
     func oldEnd(seed: UInt64) throws {
         let cluster = VirtualCluster(3, seed: seed)
-        let old = cluster.ready()
+        let old = cluster.readyLeader()
         _ = cluster.set("k", ttl: 1_000, at: old.number)
         let lease = cluster.lease(of: "k", at: old.number)
         // Its followers get the entry, and their answers are lost.
@@ -171,7 +135,7 @@ struct LeaseTests {
     @Test("ten thousand leases that end together end in batches, none of them early")
     func together() throws {
         let cluster = VirtualCluster(1)
-        let leader = cluster.ready()
+        let leader = cluster.readyLeader()
         let began = cluster.now
         for batch in 0..<10 {
             let sets = (0..<1_000).map {

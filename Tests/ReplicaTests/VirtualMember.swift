@@ -26,7 +26,7 @@ final class VirtualMember {
     var replica: Process?
     var input = NodeInput()
     var turn: Turn {
-        get { input.turn }
+        _read { yield input.turn }
         _modify { yield &input.turn }
     }
     var limits = ReplicaLimits()

@@ -32,7 +32,7 @@ import VirtualDisk
     static let log = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
 
     let store: Store
-    var onEffects: (NodeEffects) -> Void = { _ in }
+    var onEffects: (borrowing NodeEffects) -> Void = { _ in }
     private let disk = VirtualDisk()
     private var now = Loop.now
     private var connections: UInt64 = 0

@@ -27,6 +27,17 @@ struct RunTests {
         }
     }
 
+    @Test("Storms cut the power of members whose store is ahead of their log, and corrupt messages")
+    func sickness() {
+        var total = Statistics()
+        for seed: UInt64 in 1...20 where total.powerCutsAheadOfLog == 0 || total.corruptMessages == 0 {
+            let result = run(Recipe(seed: seed).plan)
+            #expect(result.violation == nil, "seed \(seed)")
+            total.add(result.statistics)
+        }
+        #expect(total.powerCutsAheadOfLog > 0 && total.corruptMessages > 0)
+    }
+
     @Test("Clusters of 1, 3 and 7 members live through storms", arguments: [1, 3, 7])
     func sizes(members: Int) {
         for seed: UInt64 in 1...2 {

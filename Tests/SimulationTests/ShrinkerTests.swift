@@ -75,7 +75,8 @@ struct ShrinkerTests {
         let (faults, drawn) = (Recipe(seed: 4).plan.faults, Plan(seed: 4).faults)
         #expect(faults.filter { drawn.contains($0) } == drawn)
         let kinds = faults.filter { !drawn.contains($0) }.map(\.fault.kind)
-        #expect(kinds.filter { $0 != .putBack } == [.decay, .decay, .damage, .damage] && kinds.contains(.putBack))
+        let others: [Fault.Kind] = [.putBack, .flipBit, .slow, .snapshot, .powerLoss]
+        #expect(kinds.filter { !others.contains($0) } == [.decay, .decay, .damage, .damage] && others.allSatisfy(kinds.contains))
         #expect(Recipe(seed: 4, groups: FaultGroups.none).faultNumbers == [])
         let some = Recipe(seed: 4, storm: .seconds(3), onlyFaults: [1, 999])
         #expect(some.faultNumbers == [1] && some.plan.faults == [Plan(seed: 4).faults[0]])

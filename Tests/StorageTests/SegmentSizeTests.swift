@@ -44,6 +44,21 @@ import VirtualDisk
         #expect(again.readAll() == rig.readAll() && again.recovered.lastIndex == Index(token))
     }
 
+    @Test("Segments grow while a slow disk cannot prepare them in time, and shrink afterwards")
+    func slowDisk() throws {
+        let rig = try Rig(limits: limits())
+        rig.commit(Turn(token: 1, hardState: HardState(term: 1), entries: entries(1...1)))
+        for token: UInt64 in 2...200 {
+            rig.write(Turn(token: token, entries: entries(token...token, size: 400)))
+            rig.settle(only: .log)
+            rig.advance(.milliseconds(30))
+            if token.isMultiple(of: 50) { rig.settle() }
+        }
+        #expect(sizes(rig).contains { $0 > 32 << 10 })
+        for token: UInt64 in 201...600 { rig.commit(Turn(token: token, entries: entries(token...token, size: 400))) }
+        #expect(sizes(rig).last == 16 << 10)
+    }
+
     @Test(
         "A spare that is too small for an entry is made anew, whatever a power failure leaves of it",
         arguments: [VirtualDisk.Loss.everything, .nothing, .someSectors])

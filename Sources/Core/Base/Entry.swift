@@ -34,6 +34,8 @@ public struct Entry: Sendable, Equatable {
         public static let settings = Kind(rawValue: 12)
         /// The quota of a prefix is set or removed.
         public static let prefixQuota = Kind(rawValue: 13)
+        /// What is left of leases that nobody renews.
+        public static let leaseCheckpoint = Kind(rawValue: 14)
     }
 
     public let term: Term

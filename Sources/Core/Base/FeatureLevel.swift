@@ -54,6 +54,10 @@ public struct FeatureLevel: Number {
     public static let prefixQuotas = guardedDirectories
     /// A member's settings can reset root's password.
     public static let rootResets: FeatureLevel = 21
+    /// The log records what is left of leases that nobody renews.
+    public static let leaseCheckpoints = rootResets
+    /// A follower that cannot store a new term still tells the leader where to send entries from.
+    public static let provisionalReplies = rootResets
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
@@ -81,6 +85,7 @@ extension Entry {
         case (.auth, 2): .reservations
         case (.prefixQuota, ...1): .prefixQuotas
         case (.auth, 3): .rootResets
+        case (.leaseCheckpoint, ...1): .leaseCheckpoints
         default: nil
         }
     }

@@ -87,6 +87,8 @@ public struct Interval: Hashable, Comparable, Sendable {
     @inlinable public static func microseconds(_ n: UInt64) -> Interval { Interval(n, times: 1_000) }
     @inlinable public static func milliseconds(_ n: UInt64) -> Interval { Interval(n, times: 1_000_000) }
     @inlinable public static func seconds(_ n: UInt64) -> Interval { Interval(n, times: 1_000_000_000) }
+    @inlinable public static func * (a: Interval, factor: UInt64) -> Interval { Interval(a.nanoseconds, times: factor) }
+    @inlinable public static func / (a: Interval, divisor: UInt64) -> Interval { Interval(nanoseconds: a.nanoseconds / divisor) }
     @inlinable public static func + (a: Interval, b: Interval) -> Interval {
         Interval(nanoseconds: saturatingSum(a.nanoseconds, b.nanoseconds))
     }

@@ -28,6 +28,11 @@ extension Sabotage {
         case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns: 23
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes: 23
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: 23
+        case .receivedCopyCounts: 36
+        case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken: 25
+        case .refusedWriteSkipped: 24
+        case .checksumIgnored: 38
+        case .renewalKeepsCheckpoint, .checkpointIgnored: 49
         case .pledgeIgnored: 33
         case .minorityFounds: 35
         case .learnerPromotesItself, .promotedBehind: 43
@@ -131,6 +136,15 @@ extension Sabotage {
         case .restoresForeignTimeline: "an automatic restore prefers another owner's descendant"
         case .rivalNotReported: "two clusters serve at the listed addresses, and neither says so"
         case .movesNotPublished: "a moved cluster keeps using its old addresses"
+        case .receivedCopyCounts: "a leader counts entries that a slow follower has received but not synced"
+        case .leaderAwaitsOwnDisk: "a leader proposes nothing while its own slow disk writes"
+        case .slowFollowerStarved: "a follower gets no committed entries while its slow disk writes"
+        case .slowLeaderStays: "a leader that is much slower than its followers does not hand over"
+        case .refusedWriteSkipped: "a write that found no space counts as done"
+        case .checksumIgnored: "a member accepts bytes that changed on their way"
+        case .upkeepNotWoken: "news from the disk does not wake the parts that rest"
+        case .renewalKeepsCheckpoint: "a renewal is acknowledged while the log has an earlier end for the lease"
+        case .checkpointIgnored: "each new leader restarts the time of a lease that nobody renews"
         case .wipedDiskRejoins: "a member that lost its disk comes back under its old identity"
         case .commitEarlierTerms: "entries of earlier terms are committed by counting their copies"
         case .commitMinusOne: "entries are committed by one copy fewer than a quorum"
@@ -258,6 +272,11 @@ extension Sabotage {
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes:
             "dissertation 3.8"
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: "dissertation 3.8"
+        case .receivedCopyCounts, .refusedWriteSkipped: "dissertation 3.8"
+        case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays: "etcd, issues 14501 and 15247"
+        case .checksumIgnored: "etcd, issue 12850"
+        case .upkeepNotWoken: "docs/internals/decisions/runtime.md"
+        case .renewalKeepsCheckpoint, .checkpointIgnored: "Kubernetes, issue 65497"
         case .commitEarlierTerms: "dissertation 3.6.2, figure 3.7"
         case .termNotDurable, .voteNotDurable, .campaignNotDurable: "PySyncObj, issues 84 and 202; dissertation 3.8"
         case .stateNotSynced, .olderStateSlot: "PySyncObj, issue 84; dissertation 3.8"

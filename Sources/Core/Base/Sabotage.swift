@@ -170,6 +170,19 @@
     case quotasNotInSnapshot = "quotas-not-in-snapshot"
     case quotaOnlyBeforeLog = "quota-only-before-log"
 
+    // Members that are slow, and links that corrupt
+    case receivedCopyCounts = "received-copy-counts"
+    case leaderAwaitsOwnDisk = "leader-awaits-own-disk"
+    case slowFollowerStarved = "slow-follower-starved"
+    case slowLeaderStays = "slow-leader-stays"
+    case refusedWriteSkipped = "refused-write-skipped"
+    case checksumIgnored = "checksum-ignored"
+    case upkeepNotWoken = "upkeep-not-woken"
+
+    // Lease checkpoints
+    case renewalKeepsCheckpoint = "renewal-keeps-checkpoint"
+    case checkpointIgnored = "checkpoint-ignored"
+
     // The scheduler
     case noReservedShare = "no-reserved-share"
     case firstComeFirstServed = "first-come-first-served"

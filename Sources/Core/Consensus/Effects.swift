@@ -49,6 +49,8 @@ public struct Effects: Sendable {
 
     /// A leader's entries were ignored, as they would replace committed ones.
     public var isContradicted = false
+    /// A follower has said that its disk is full.
+    public var heardOfFullDisk = false
     /// A leadership transfer that this member was asked for has ended.
     public var transfer: TransferOutcome?
 
@@ -60,7 +62,7 @@ public struct Effects: Sendable {
     /// Empties it for the next step; the buffers keep their capacity.
     public mutating func removeAll() {
         sendNow.clear()
-        write = nil
+        if case .some = write { write = nil }
         sendAfterWrite.clear()
         proposals = nil
         membership = nil
@@ -72,6 +74,7 @@ public struct Effects: Sendable {
         roleChanged = nil
         leaderChanged = false
         isContradicted = false
+        heardOfFullDisk = false
         transfer = nil
         events.clear()
     }

@@ -22,6 +22,8 @@ extension Event {
         case .appended(let first, let last): first == last ? "appends \(first)" : "appends \(first)-\(last)"
         case .truncated(let from): "cuts its log from \(from) on"
         case .durable(let through): "has \(through) on disk"
+        case .slow(let member, let slowness): "finds that \(name(member)) \(slowness.text)"
+        case .quickAgain(let member): "finds that \(name(member)) is no longer slow"
         case .diskHangs: "has a disk that does not finish"
         case .damageFound(let place): "finds damage: \(place)"
         case .damageMended: "has replaced what was damaged"

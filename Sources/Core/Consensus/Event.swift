@@ -22,6 +22,9 @@ public enum Event: Sendable, Equatable {
     case durable(through: Index)
     /// This leader's disk has finished nothing for too long, and another's has.
     case diskHangs
+    /// This leader finds a member, perhaps itself, much slower than another.
+    case slow(MemberID, Slowness)
+    case quickAgain(MemberID)
     /// This member's disk has no room for more of the log.
     case diskFull
     case spaceReturned

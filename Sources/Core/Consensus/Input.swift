@@ -52,6 +52,10 @@ public struct Input: Sendable {
     public var isReplaying = false
     /// This member is close to its memory budget, and dropping history would help.
     public var isShortOfMemory = false
+    /// See `Speed.delay`. It keeps its value between turns, as does the next.
+    public var processorDelay = Interval.zero
+    /// Every member understands `AppendEntriesReply.Result.provisional`.
+    public var repliesProvisionally = false
     /// The leader, when this member has long been unable to connect to it.
     public var uncallable: MemberID?
     /// The election timer runs out now, whatever was heard from a leader: a fault on purpose.
@@ -69,8 +73,8 @@ public struct Input: Sendable {
         durable = nil
         loaded.clear()
         applied = nil
-        tookSnapshot = nil
-        installed = nil
+        if case .some = tookSnapshot { tookSnapshot = nil }
+        if case .some = installed { installed = nil }
         compactThrough = nil
         snapshotsSent.clear()
         messages.clear()
@@ -78,7 +82,7 @@ public struct Input: Sendable {
         unreachable.clear()
         hungUp.clear()
         proposals.clear()
-        configuration = nil
+        if case .some = configuration { configuration = nil }
         quorumCheck = QuorumCheck()
         removedAt = nil
         reads.clear()

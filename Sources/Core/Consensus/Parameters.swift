@@ -9,7 +9,8 @@ public struct Parameters: Sendable, Equatable {
     public var commitPatience: Interval = .milliseconds(1)
 
     /// Saves wake-ups when writes come one at a time. A leader that has committed nothing for four times `commitPatience` announces a commit
-    /// at once, without a timer. A follower that has just replied does not answer that announcement.
+    /// at once, without a timer. A follower that has just replied does not answer that announcement. One that has just acknowledged
+    /// entries is spared the next heartbeat.
     public var savesWakeups = false
 
     /// A follower that hears from no leader for a time drawn from this range campaigns (dissertation 3.4, 9.3). The
@@ -48,6 +49,13 @@ public struct Parameters: Sendable, Equatable {
     /// batch or until one of them is answered: small pieces cost more than they win. At `maxInflightMessages`
     /// every piece goes at once.
     public var maxPartialBatches = 1
+    /// How long one member's write may take before the entries that others commit no longer wait for it. Until then batches gather
+    /// behind that write. `maxInflightBytes` bounds how far any member runs ahead of its disk.
+    public var syncPatience: Interval = .milliseconds(3)
+    /// How often a leader compares the members' speeds.
+    public var speedReviewInterval: Interval = .seconds(1)
+    /// How long a member that was too slow to lead is passed over, so that leadership cannot go round.
+    public var yieldPause: Interval = .seconds(300)
 
     /// What the tail in memory keeps of entries that are durable and applied, for followers a little behind.
     /// What is not yet durable or not yet applied is kept beyond it.

@@ -36,6 +36,13 @@ public struct Progress: Sendable {
     var owesHeartbeat = true
     /// When it gets a heartbeat for a new commit index, unless another AppendEntries carries that index first.
     var tellCommitAt = Instant.never
+    /// When it gets the committed entries that it lacks, unless it acknowledges the earlier ones first.
+    var sendAheadAt = Instant.never
+    var entriesSentAt = Instant.zero
+    /// Nil from a member of an older version.
+    var speed: Speed?
+    var speedHeardAt = Instant.zero
+    var suspicion: Suspicion?
     /// Its disk has no room for commands.
     var isDiskFull = false
     /// A full disk that has refused a batch gets no other one before this instant.
@@ -146,16 +153,23 @@ public struct Progress: Sendable {
 /// The AppendEntries with entries that are on their way to one follower, oldest first: a ring that grows to
 /// `Parameters.maxInflightMessages` at most, and only as far as it is used.
 struct Inflight: Sendable {
-    private var sent: [(last: Index, bytes: Int)] = []
+    private var sent: [(last: Index, bytes: Int, at: Instant)] = []
     private var head = 0
     private(set) var count = 0
     private(set) var bytes = 0
 
-    mutating func append(last: Index, bytes size: Int) {
-        if count == sent.count { grow() }
-        sent[(head + count) % sent.count] = (last, size)
-        count += 1
+    var oldestSentAt: Instant { count > 0 ? sent[head].at : .zero }
+
+    /// Beyond `most` batches, the newest one grows instead.
+    mutating func append(last: Index, bytes size: Int, at now: Instant, most: Int) {
         bytes += size
+        guard count < most else {
+            let newest = (head + count - 1) % sent.count
+            return sent[newest] = (last, sent[newest].bytes + size, sent[newest].at)
+        }
+        if count == sent.count { grow() }
+        sent[(head + count) % sent.count] = (last, size, now)
+        count += 1
     }
 
     /// Everything up to `index` has arrived.
@@ -173,10 +187,10 @@ struct Inflight: Sendable {
     }
 
     private mutating func grow() {
-        var larger: [(last: Index, bytes: Int)] = []
+        var larger: [(last: Index, bytes: Int, at: Instant)] = []
         larger.reserveCapacity(max(4, 2 * count))
         for offset in 0..<count { larger.append(sent[(head + offset) % sent.count]) }
-        while larger.count < max(4, 2 * count) { larger.append((0, 0)) }
+        while larger.count < max(4, 2 * count) { larger.append((0, 0, .zero)) }
         sent = larger
         head = 0
     }

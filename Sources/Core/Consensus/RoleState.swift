@@ -19,6 +19,8 @@ struct Following: Sendable {
     /// What was acknowledged to the term's leader.
     var acknowledged: Index = 0
     var repliedAt = Instant.zero
+    /// When the leader last said that nothing can be written.
+    var stallHeardAt = Instant.zero
     /// The newest round of heartbeats, and whether it was answered.
     var round: UInt64 = 0
 
@@ -64,6 +66,9 @@ struct Leading: Sendable {
     var quorumDeadline = Instant.never
     var transfer: Transfer?
     var diskTrial: DiskTrial?
+    var speedReviewAt = Instant.zero
+    /// Of this leader itself.
+    var suspicion: Suspicion?
     /// When to look for a voter with a higher priority, and how long to wait when that comes to nothing.
     var priorityDeadline = Instant.never
     var priorityPause = Interval.zero

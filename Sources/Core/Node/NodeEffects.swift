@@ -52,7 +52,7 @@ public struct Newcomer: Sendable {
 }
 
 /// What a process wants done after a turn.
-public struct NodeEffects: Sendable {
+public struct NodeEffects: ~Copyable, Sendable {
     /// The replica's effects. Its answers are those for this process's own callers.
     public var group = ReplicaEffects()
     public var operations: [DiskOperation] = []

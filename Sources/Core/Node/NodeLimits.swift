@@ -41,4 +41,11 @@ public struct NodeLimits: Sendable {
     @_spi(Sabotage) public var sabotage: Sabotage?
 
     public init() {}
+
+    /// Members that are far apart have a long election timeout, and need as much patience for everything else.
+    public init(electionTimeout timeout: Interval) {
+        (callPatience, dialPatience) = (max(callPatience, timeout * 3), max(dialPatience, timeout * 2))
+        (repairPatience, searchPause) = (max(repairPatience, timeout), max(searchPause, timeout))
+        (replacementGrace, transferPatience) = (max(replacementGrace, timeout * 2), max(transferPatience, timeout * 2))
+    }
 }

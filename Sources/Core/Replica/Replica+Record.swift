@@ -30,6 +30,8 @@ package struct StepRecord: Sendable {
     }
 
     package var changes: [DigestedChange] = []
+    /// A part that the step let rest had work to do.
+    package var hasSkippedWork = false
 
     package init() {}
 
@@ -47,6 +49,7 @@ package struct StepRecord: Sendable {
         if write != nil { write = nil }
         applied.clear()
         changes.clear()
+        hasSkippedWork = false
     }
 }
 
@@ -91,7 +94,10 @@ extension Replica {
     }
 
     /// The next turn begins a snapshot, however little there is to put in it.
-    package mutating func demandSnapshot() { snapshotter.demand() }
+    package mutating func demandSnapshot() {
+        snapshotter.demand()
+        upkeep.isDirty = true
+    }
     /// What a command that reads finds in what is applied here.
     package borrowing func found(_ command: Command) -> Outcome { core.keyspace.read(command) }
 

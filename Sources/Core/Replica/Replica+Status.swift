@@ -39,6 +39,10 @@ extension Replica {
     /// How many sessions are open.
     public var sessionCount: Int { core.keyspace.sessionCount }
     public var isStalled: Bool { core.raft.isStalled }
+    public var cannotStore: Bool { core.raft.cannotStore }
+    public var slowMembers: [(member: MemberID, slowness: Slowness)] { core.raft.slowMembers }
+    public var unsyncedBytes: Int { core.raft.unsyncedBytes }
+    public var durableIndex: Index { core.raft.durableIndex }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { core.raft.leaderHeard(before: core.now) }
     public func leaderHeard(before now: Instant) -> Interval? { core.raft.leaderHeard(before: now) }

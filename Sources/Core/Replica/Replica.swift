@@ -41,6 +41,7 @@ public struct Replica: ~Copyable {
     var sender = SnapshotSender()
     var catchUp = CatchUpPace()
     var memory: MemoryGuard
+    var upkeep = Upkeep()
 
     var storageEvents: [StorageEvent] = []
     /// What the last step did, for those who check every step: the simulator. Nil for everyone else.
@@ -64,6 +65,7 @@ public struct Replica: ~Copyable {
         memory = MemoryGuard(budget: limits.memoryBytes)
         compactor = AutoCompactor(limits.compaction, now: now)
         core = ReplicaCore(raft: raft, firstIndex: firstIndex, storage: storage, limits: limits, now: now)
+        planUpkeep()
         deadline = findDeadline()
     }
 
@@ -79,6 +81,7 @@ public struct Replica: ~Copyable {
         core.input.now = core.now
         core.input.wallMs = turn.wallMs
         core.input.uncallable = turn.uncallable
+        core.input.processorDelay = turn.processorDelay
         applier.beginTurn(core)
         hear(log, into: &effects)
         if exchange(&turn.hasLongEntryRun, with: false) { finishLongEntry(into: &effects) }
@@ -87,18 +90,9 @@ public struct Replica: ~Copyable {
             guard core.now < installer.reloadAt else { return effects.failure = .mustReload }
             turn.messages.clear()
         }
-        features.note(&turn.greetings)
         core.hearPeers(&turn)
-        if case .some = turn.snapshotWork, let work = turn.snapshotWork.take() { snapshotter.finish(work, &core) }
+        if upkeep.isDirty || turn.concernsUpkeep { hearUpkeep(&turn, into: &effects) }
         memory.step(measured: turn.memoryInUse.take(), &snapshotter, &core, into: &effects)
-        if exchange(&turn.wantsSnapshot, with: false) { snapshotter.request(core) }
-        sender.settle(&turn.snapshotsSent, &scrubber, &core)
-        for read in turn.snapshotReads {
-            core.storage.readSnapshot(request: read.id, index: read.index, offset: read.offset, count: read.count)
-            catchUp.noteDelivery(of: read.count, to: read.recipient, core)
-        }
-        turn.snapshotReads.clear()
-        installer.take(&turn.snapshotChunks, room, &snapshotter, &core, into: &effects)
         forwarder.settle(&turn.forwardResults, &core, into: &effects)
         redispatchHeld(into: &effects)
         if core.limits.sabotage == .comparesOnArrival {
@@ -106,7 +100,7 @@ public struct Replica: ~Copyable {
         }
         for request in turn.requests { take(request, into: &effects) }
         turn.requests.clear()
-        scrubber.dropDamagedLog(&snapshotter, &core, into: &effects)
+        upkeep.begin(core)
         let issuedBefore = logWriter.issued
         advanceRaft(into: &effects)
         if core.raft.brokenLaw != nil { return }
@@ -122,17 +116,8 @@ public struct Replica: ~Copyable {
         turn.watches.clear()
         writes.settleRefusals(&forwarder, &core, into: &effects)
         answerConfirmedReads(into: &effects)
-        installer.dropIfOvertaken(&core, into: &effects)
-        room.forgetUnfitSnapshot(core, into: &effects)
-        if installer.incomingIndex == nil, applier.longEntry == nil || memory.hasRoomBesideLongEntry(core) {
-            snapshotter.beginIfDue(room, scrubber, &core, into: &effects)
-        }
-        memory.follow(snapshotter, &core)
-        snapshotter.step(scrubber, core, into: &effects)
-        installer.step(core, into: &effects)
-        for (call, fetch) in turn.fetches { lend(fetch, to: call, into: &effects) }
-        turn.fetches.clear()
-        scrubber.step(&diskReads, &snapshotter, &core)
+        upkeep.resume(core)
+        if upkeep.isAwake { stepUpkeep(&turn, into: &effects) } else if case .some = record { auditUpkeep(&turn, into: &effects) }
     }
 
     /// Adds what is to be written to the log's next write.
@@ -145,11 +130,12 @@ public struct Replica: ~Copyable {
     /// What else the disk is to do. Ends the turn.
     public mutating func nextOperations(_ log: inout WriteAheadLog, into operations: inout [DiskOperation]) {
         core.storage.nextOperations(&log, into: &operations)
+        if upkeep.isAwake { planUpkeep() }
         deadline = findDeadline()
     }
 
     private func findDeadline() -> Instant {
-        if watchers.hasMore || installer.hasUndecodedPiece || leases.isFilling || memory.mayRepack(applier) { return core.now }
+        if watchers.hasMore || leases.isFilling || memory.mayRepack(applier) { return core.now }
         var next = min(core.raft.deadline, watchers.deadline)
         next = min(next, writes.deadline(proposingAt: proposesAt, core))
         next = min(next, reads.deadline(awaitsLongEntry: applier.longEntry != nil, core))
@@ -158,11 +144,7 @@ public struct Replica: ~Copyable {
         next = min(next, leases.deadline(core))
         next = min(next, membership.deadline)
         next = min(next, transfer.deadline)
-        next = min(next, features.deadline(core))
         next = min(next, ticker.due(core) ?? .never)
-        next = min(next, compactor.deadline)
-        next = min(next, installer.reloadAt)
-        next = min(next, snapshotter.deadline(core))
-        return min(next, scrubber.deadline)
+        return min(next, upkeep.deadline)
     }
 }

@@ -54,6 +54,8 @@ public struct ReplicaLimits: Sendable {
     /// that is on the disk, both snapshots included, below this part of the state.
     public var snapshotLogBytes = 8 << 20
     public var diskPercent = 270
+    /// See `Upkeep`.
+    var upkeepStride: Int { min(256 << 10, snapshotLogBytes / 32) }
     /// But so many bytes, less two and a half times the state: a store of few keys has a log that is worth to be read.
     public var leastDiskBytes = 128 << 20
     /// A snapshot of a growing store frees no space. It is taken to bound replay: the log may be this many times the last snapshot.

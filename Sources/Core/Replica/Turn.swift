@@ -7,12 +7,15 @@ import Watch
 
 /// Everything that reached a member in one turn of its loop: the one input of `Replica.step`. The buffers are
 /// reused: `step` empties them.
-public struct Turn: Sendable {
+public struct Turn: ~Copyable, Sendable {
+    private let inPlace = InPlace()
     public var now: Instant
     /// Wall time in milliseconds since 1970: where the log's time begins, and nothing else.
     public var wallMs: UInt64
     /// Bytes of memory that the process uses, if they were measured for this turn.
     public var memoryInUse: Int?
+    /// See `Speed.delay`.
+    public var processorDelay = Interval.zero
     /// From peers, in order of arrival.
     public var messages: [Message] = []
     /// See `Input.partFrom`.
@@ -54,17 +57,22 @@ public struct Turn: Sendable {
     }
 
     /// Whether nothing has happened but time.
-    @inlinable public var isEmpty: Bool {
-        requests.isEmpty && messages.isEmpty && partFrom == nil && forwardResults.isEmpty && unreachable.isEmpty
-            && greetings.isEmpty && watches.isEmpty && hungUp.isEmpty && removedAt == nil && !electionTimerExpires && snapshotWork == nil
-            && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty && fetches.isEmpty && !hasLongEntryRun
-            && !wantsSnapshot
+    public var isEmpty: Bool {
+        requests.isEmpty && messages.isEmpty && partFrom == nil && forwardResults.isEmpty && unreachable.isEmpty && watches.isEmpty
+            && hungUp.isEmpty && removedAt == nil && !electionTimerExpires && !hasLongEntryRun && !concernsUpkeep
+    }
+
+    var concernsUpkeep: Bool {
+        if case .some = snapshotWork { return true }
+        return wantsSnapshot
+            || !(greetings.isEmpty && snapshotsSent.isEmpty && snapshotReads.isEmpty && snapshotChunks.isEmpty && fetches.isEmpty)
     }
 }
 
 /// What a member wants done after a turn, in the order in which it stands here. The buffers are reused: `step`
 /// appends, `removeAll` empties.
-public struct ReplicaEffects: Sendable {
+public struct ReplicaEffects: ~Copyable, Sendable {
+    private let inPlace = InPlace()
     /// May leave at once: what waits for the disk is held back inside until it may.
     public var send: [Message] = []
     /// Writes to pass on to the leader. What becomes of each comes back as a `ForwardResult`.
@@ -107,15 +115,15 @@ public struct ReplicaEffects: Sendable {
         news.clear()
         events.clear()
         if case .some = snapshotWork { snapshotWork = nil }
-        longEntry = nil
+        if case .some = longEntry { longEntry = nil }
         snapshotsToSend.clear()
         snapshotPieces.clear()
         snapshotReplies.clear()
         fetched.clear()
         isContradicted = false
         if case .some = released { released = nil }
-        abandonedStore = nil
-        failure = nil
+        if case .some = abandonedStore { abandonedStore = nil }
+        if case .some = failure { failure = nil }
     }
 }
 

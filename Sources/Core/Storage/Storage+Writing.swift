@@ -186,6 +186,6 @@ extension Storage {
 
     /// Whether a full disk still takes commands for a while: they leave a quarter of the last segment alone, and the reserve in it.
     public var hasRoomInHand: Bool {
-        disk.segment.room - backlog.bytes >= disk.segment.size / 4 + limits.reserve(ofSegment: disk.segment.size)
+        !disk.refusesWrites && disk.segment.room - backlog.bytes >= disk.segment.size / 4 + limits.reserve(ofSegment: disk.segment.size)
     }
 }

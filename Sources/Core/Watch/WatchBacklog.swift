@@ -17,11 +17,14 @@ public struct WatchBacklog<Head, Message> {
 
     public init(_ limits: WatchLimits) { self.limits = limits }
 
-    public var isEmpty: Bool { responses.isEmpty }
+    /// Each response counts some bytes.
+    @inlinable public var isEmpty: Bool { bytes == 0 }
 
     /// Returns false, and keeps nothing, if the message can be sent at once.
-    public mutating func holdsBack(_ message: Message, bytes size: Int) -> Bool {
-        guard !isEmpty, limits.sabotage != .progressPassesLarge || size > 0 else { return false }
+    @inlinable public mutating func holdsBack(_ message: Message, bytes size: Int) -> Bool { !isEmpty && hold(message, bytes: size) }
+
+    @usableFromInline mutating func hold(_ message: Message, bytes size: Int) -> Bool {
+        guard limits.sabotage != .progressPassesLarge || size > 0 else { return false }
         append(.message(message), bytes: 64 + size)
         return true
     }

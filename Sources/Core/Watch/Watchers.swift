@@ -38,8 +38,8 @@ struct Watchers: Sendable {
     private var byRequest: [WatchRequest: UInt64] = [:]
     /// The forms in which single keys are watched: a change is looked up by each of them.
     private var forms = Tally<WatchRequest.Form>()
-    /// The audiences of prefixes and other ranges, by the one kind of change that they want; nil: both.
-    private var spans: [KeyChange.Kind?: SpanTree] = [:]
+    /// The audiences of prefixes and other ranges that want both kinds of change, only sets, and only deletes.
+    private var spans: [SpanTree?] = [nil, nil, nil]
     /// The audience of each watcher who is up to date, and its seat there.
     private var places: [WatchID: (audience: UInt64, seat: Int, client: Flow)] = [:]
     /// In the order of their turns.
@@ -147,12 +147,13 @@ extension Watchers {
 
     private mutating func list(_ request: WatchRequest, _ place: UInt64) {
         guard case .span(let start, let end) = request.keys else { return forms.add(request.form) }
-        spans[request.form.only, default: SpanTree()].insert(SpanTree.Span(start: start, end: end, number: place))
+        if spans[request.spanGroup] == nil { spans[request.spanGroup] = SpanTree() }
+        spans[request.spanGroup]?.insert(SpanTree.Span(start: start, end: end, number: place))
     }
 
     private mutating func unlist(_ request: WatchRequest, _ place: UInt64) {
         guard case .span(let start, let end) = request.keys else { return forms.remove(request.form) }
-        spans[request.form.only]?.remove(SpanTree.Span(start: start, end: end, number: place))
+        spans[request.spanGroup]?.remove(SpanTree.Span(start: start, end: end, number: place))
     }
 }
 
@@ -179,7 +180,7 @@ extension Watchers {
 
     private mutating func find(_ keyspace: borrowing Keyspace, _ now: Instant, _ isFollowing: Bool, _ news: inout [WatchNews]) {
         if deadline == .never { nextProgress = now + limits.progressInterval }
-        if !places.isEmpty { tellAudiences(keyspace, now, &news) }
+        if !places.isEmpty, cursor.revision < keyspace.revision { tellAudiences(keyspace, now, &news) }
         while let wake = wakes.min, wake.revision <= keyspace.revision {
             wakes.removeMin()
             if let one = early.remove(wake.id) { laggards.append(one) }
@@ -204,7 +205,6 @@ extension Watchers {
     }
 
     private mutating func tellAudiences(_ keyspace: borrowing Keyspace, _ now: Instant, _ news: inout [WatchNews]) {
-        guard cursor.revision < keyspace.revision else { return }
         guard cursor.revision + 1 >= keyspace.earliestChange else {
             // This member has taken a snapshot of another, or was far behind.
             return endAudiences(.compacted(earliest: keyspace.compactedRevision), &news)
@@ -214,7 +214,7 @@ extension Watchers {
         var passed: [UInt64] = []
         var cursor = cursor
         var last: UInt64 = 0
-        let (both, sets, deletes) = (spans[nil], spans[.set], spans[.delete])
+        let (both, sets, deletes) = (spans[0], spans[1], spans[2])
         keyspace.forEachChange(after: &cursor) { key, position in
             last = position
             func tell(_ place: UInt64) {
@@ -369,7 +369,11 @@ extension Watchers {
         for audience in audiences.takeAll() {
             news.append(WatchNews(watchers: audience.watchers, revision: cursor.revision, ending: ending))
         }
-        (byRequest, forms, spans, places) = ([:], Tally(), [:], [:])
+        (byRequest, forms, spans, places) = ([:], Tally(), [nil, nil, nil], [:])
         isBehind = false
     }
+}
+
+extension WatchRequest {
+    fileprivate var spanGroup: Int { form.only.map { $0 == .set ? 1 : 2 } ?? 0 }
 }

@@ -9,6 +9,8 @@ public struct TurnWork {
     public private(set) var durations = Durations()
     private var counted = Instant.zero
     private var sampled = Instant.zero
+    /// Since `DelayGauge` last looked. Short turns may be missing.
+    var longest = Interval.zero
 
     mutating func note(turnOf time: Interval) {
         guard time > Self.shortTurn || counted - sampled > Self.mostUnsampled else {
@@ -16,7 +18,9 @@ public struct TurnWork {
             return durations.note(time)
         }
         let now = threadTime()
-        durations.note(time > Self.shortTurn ? min(time, max(now, counted) - counted) : time)
+        let work = time > Self.shortTurn ? min(time, max(now, counted) - counted) : time
+        durations.note(work)
+        longest = max(longest, work)
         (counted, sampled) = (now, now)
     }
 }

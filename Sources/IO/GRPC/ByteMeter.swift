@@ -9,7 +9,8 @@ public final class ByteMeter {
 extension ServerCall {
     /// Counts all further traffic of this call's connection.
     public func meterConnection(with meter: ByteMeter?) {
-        session?.meter = meter
-        session?.relay?.send(.meter)
+        guard let session, session.meter !== meter else { return }
+        session.meter = meter
+        session.relay?.send(.meter)
     }
 }

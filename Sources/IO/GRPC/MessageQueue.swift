@@ -95,6 +95,12 @@ struct MessageQueue {
     }
 
     private mutating func writePrefix(_ target: UnsafeMutableRawBufferPointer) -> Int {
+        if prefixWritten == 0, target.count >= Self.prefixBytes {
+            target[0] = 0
+            target.storeBytes(of: UInt32(truncatingIfNeeded: length).bigEndian, toByteOffset: 1, as: UInt32.self)
+            prefixWritten = Self.prefixBytes
+            return prefixWritten
+        }
         let first = prefixWritten
         while prefixWritten < prefixBytes, prefixWritten - first < target.count {
             let shift = UInt64(8 * (prefixBytes - 1 - prefixWritten))

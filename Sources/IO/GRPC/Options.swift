@@ -94,6 +94,8 @@ public struct ChannelOptions: Sendable {
     public var server = TLSFilter.Server.any
     /// A server that does not speak TLS is tried without: for the time in which a cluster changes over.
     public var allowsPlain = false
+    /// Connections without TLS carry checksums, if the server can.
+    public var offersChecksums = false
     /// Sent with every call, as `authorization: Bearer TOKEN`.
     public var token: String?
     /// The `user-agent` header.
@@ -131,6 +133,9 @@ public struct ConnectionEvent: Sendable, CustomStringConvertible {
         self.peer = peer
         self.kind = kind
     }
+
+    /// Bytes changed on their way.
+    public var isCorruption: Bool { kind == .dropped(LinkChecks.corruption) }
 
     public var description: String {
         switch kind {

@@ -52,6 +52,8 @@ final class HTTP1Connection {
         (self.tcp, self.seat, self.server, since) = (tcp, seat, server, server.loop.turnTime)
         seat.occupant = self
         tcp.limitSendBuffer(to: HTTPLimits.sendBufferBytes)
+        // A watcher is never evicted, so one whose host has vanished must be found. Firewalls often forget a connection after 60 s.
+        tcp.probe(afterSilence: .seconds(30))
         tcp.onRead = { self.receive($0) }
         tcp.onEnd = inputEnded
         tcp.onDrain = drained
@@ -283,11 +285,7 @@ extension HTTP1Connection: HTTPTransport {
     func countAsIdle() { request.isListening = true }
     func vouch() { seat.isStranger = false }
 
-    /// A watcher is never evicted, so one whose host has vanished must be found.
-    func countAsLongLived() {
-        request.isLongLived = true
-        tcp.probe(afterSilence: .seconds(60))
-    }
+    func countAsLongLived() { request.isLongLived = true }
 
     func hold(inbound: Int, outbound: Int) {
         if inbound != 0 { seat.hold(inbound: inbound, at: now) }

@@ -32,6 +32,18 @@ final class DirectoryKeeper {
 
     func raiseCopyFloor() { floor?.raise(to: engine.node.durableSequence, on: loop) }
 
+    /// The member stops before its disk has all committed entries.
+    func noteShortLog() {
+        let committed = engine.node.replica.logEnds.committed
+        log.error(
+            "stopping before the slow disk has all committed entries. The other members have them: do not restore a cluster from this directory",
+            metadata: ["durable": "\(engine.node.replica.durableIndex)", "committed": "\(committed)"])
+        _ = loop.work { [path = directory.files.executor.path] in
+            ShortLog.record(committed, in: path)
+        } then: {
+        }
+    }
+
     /// Guards a flat directory once the upgrade is finalized.
     func guardIfDue() {
         guard guardsAt != .never, engine.node.replica.featureLevel >= .guardedDirectories, !isGuarding, loop.now >= guardsAt else { return }

@@ -35,6 +35,7 @@ public actor Member {
     private let hold: StartHold
 
     private var gauge: MemoryGauge
+    private let delayGauge: DelayGauge
     private var effects = NodeEffects()
     private var turns: TurnEnd?
     private var timer: EventLoop.Timer!
@@ -54,6 +55,7 @@ public actor Member {
         engine = Engine(started.node, startedBy: starter)
         store = Store(engine, on: loop, options: options, ledger: server.ledger, audit: audit, log: log)
         gauge = MemoryGauge(options)
+        delayGauge = DelayGauge(loop)
         threads = Threads(loop, engine, directory.files)
         self.directory = DirectoryKeeper(directory, engine, on: loop, log: log)
         let tracer = Tracer(store, log: log)
@@ -85,7 +87,7 @@ public actor Member {
         timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
         turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
         every(.milliseconds(250)) { [grpc, store] in
-            store.engine.starter.step()
+            store.engine.starter.tick(isReady: store.cluster.isReady)
             grpc.updateHealth()
             store.gate.renewTokensIfDue()
         }
@@ -94,6 +96,7 @@ public actor Member {
             threads.disk.reviewHeldFiles()
             peers.measureRoundTrips()
             peers.offerTunnels()
+            peers.reviewSchemes()
             telemetry.logChanges()
             telemetry.tracer?.exporter.flush()
         }
@@ -138,6 +141,7 @@ public actor Member {
         guard !engine.input.isEmpty || now >= engine.node.deadline else { return }
         if http?.takeAbandoned() == true || grpc.server.hasAbandonedCalls { store.requests.dropAbandonedWrites() }
         engine.input.turn.now = now
+        engine.input.turn.processorDelay = delayGauge.delay
         let wallMs = wallMilliseconds()
         engine.input.turn.wallMs = wallMs
         if let bytes = gauge.measure(at: now, written: engine.node.replica.bytesWritten) {
@@ -191,6 +195,7 @@ public actor Member {
         telemetry.tap.close()
         engine.starter.stop()
         for chore in chores { chore.close() }
+        delayGauge.close()
         for watch in credentialWatches { watch.close() }
         archive?.beginFinishing()
         grpc.updateHealth()
@@ -208,6 +213,7 @@ public actor Member {
         await wait(until: min(loop.now + .seconds(2), deadline + .seconds(2))) { archive?.hasMoreToShip == true }
         archive?.stop()
         peers.close()
+        await drainLog(until: deadline + .milliseconds(2_400))
         // The threads deliver their last outcomes as they stop. A turn on those would hand them new work.
         turns?.cancel()
         timer.close()
@@ -219,6 +225,13 @@ public actor Member {
             return telemetry.tracer?.exporter.isIdle == false || directory.isBusy
         }
         log.info("stopped")
+    }
+
+    /// A slow disk may still lack entries that clients were told of.
+    private func drainLog(until deadline: Instant) async {
+        var isBehind: Bool { engine.node.replica.durableIndex < engine.node.replica.logEnds.committed }
+        await wait(until: deadline) { isBehind }
+        if isBehind { directory.noteShortLog() }
     }
 
     /// Gives leadership to whoever is best, so that writers wait milliseconds and not an election timeout.

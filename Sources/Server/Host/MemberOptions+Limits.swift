@@ -35,6 +35,9 @@ extension MemberOptions {
     package var fittedReplicaLimits: ReplicaLimits {
         var limits = replicaLimits
         limits.memoryBytes = memory.bytes
+        limits.leaderWait = max(limits.leaderWait, electionTimeout)
+        limits.transferTimeout = max(limits.transferTimeout, peerTimeouts.answer)
+        limits.changePatience = max(limits.changePatience, electionTimeout)
         limits.retainedBytes = memory.share(6, atMost: limits.retainedBytes)
         limits.quota = quota == nil || isQuotaDefault ? min(ownQuota, memory.quotaBeforeFinalizing) : ownQuota
         limits.largerQuota = ownQuota

@@ -86,6 +86,8 @@ public struct MemberOptions: Sendable {
         parameters.electionTimeout =
             electionTimeout...Interval(nanoseconds: 2 * electionTimeout.nanoseconds)
         parameters.savesWakeups = true
+        parameters.readPatience = max(parameters.readPatience, electionTimeout)
+        parameters.stallPatience = max(parameters.stallPatience, electionTimeout / 2)
         // Entries in memory may not crowd out the store of a small member.
         parameters.tailBytes = memory.share(64, atMost: parameters.tailBytes)
         parameters.maxInflightBytes = memory.share(64, atMost: parameters.maxInflightBytes)

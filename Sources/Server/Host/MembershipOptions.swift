@@ -50,6 +50,7 @@ extension MemberOptions {
 
     package var startSettings: StartSettings {
         var settings = StartSettings()
+        settings.limits.firstAnswers = peerTimeouts.answer
         (settings.name, settings.mode, settings.founders) = (name, membership.start, founders)
         (settings.join, settings.isLearner, settings.force) = (join, isLearner, recovery.force)
         (settings.hasPeerListener, settings.isInPlaceOfEtcd) = (listeners.hasPeerListener, recovery.convertsEtcdData)

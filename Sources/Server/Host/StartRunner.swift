@@ -28,6 +28,7 @@ package final class StartRunner: @unchecked Sendable {
     private let onFailure: (ReplicaFailure) -> Void
     private var engine: Engine?
     private var isStopped = false
+    private var readyTicks = 0
 
     /// `onFailure` must end the process.
     package init(_ options: MemberOptions, on loop: Loop, log: Logger, onFailure: @escaping (ReplicaFailure) -> Void) {
@@ -41,6 +42,12 @@ package final class StartRunner: @unchecked Sendable {
     }
 
     func stop() { (isStopped, engine) = (true, nil) }
+
+    /// Call it four times a second. For a member that stays ready, once is enough: a step costs as much as a write.
+    func tick(isReady: Bool) {
+        readyTicks = isReady ? readyTicks + 1 : 0
+        if readyTicks < 8 || readyTicks.isMultiple(of: 4) { step() }
+    }
 
     package func step(_ event: StartEvent? = nil) {
         guard !isStopped else { return }
@@ -79,7 +86,7 @@ package final class StartRunner: @unchecked Sendable {
     private func greet(_ call: StartCall, with hello: Hello) {
         let silence = StartEvent.answered(call, .failure(CallFailure("no answer", isUndone: true)))
         guard faults?.admits(.hello, to: call.name ?? "") ?? true else { return OneShot(loop).start(after: .zero) { self.step(silence) } }
-        OneCall.make(on: loop, to: call.endpoint, by: options, .hello, Wire.Codec().encode(hello), timeout: PeerConnection.helloTimeout) {
+        OneCall.make(on: loop, to: call.endpoint, by: options, .hello, Wire.Codec().encode(hello), timeout: options.peerTimeouts.answer) {
             [self] result in
             step(faults?.hears(call.name ?? "") ?? true ? .answered(call, result.hello) : silence)
         }

@@ -12,7 +12,7 @@ package enum OneCall {
         _ message: Bytes, metadata: Metadata = Metadata(), timeout: Interval, completion: @escaping (UnaryResult) -> Void
     ) {
         var route = member.route(toPeerAt: address, named: name, on: loop)
-        route.options.connectTimeout = min(.seconds(1), timeout)
+        route.options.connectTimeout = min(route.options.connectTimeout, timeout)
         route.options.maxMessageBytes = Peers.maxMessageBytes
         route.options.token = token
         // Else a member that speaks no TLS yet fails the call before it is tried without.
@@ -30,7 +30,7 @@ package enum OneCall {
         completion: @escaping (Fetched?) -> Void
     ) {
         let codec = Wire.Codec()
-        let timeout = Interval.seconds(fetch.isForData ? 30 : 2)
+        let timeout = fetch.isForData ? member.peerTimeouts.fetch : member.peerTimeouts.answer
         make(on: loop, to: address, named: name, by: member, .fetch, codec.encode(fetch, header), timeout: timeout) { result in
             completion(try? result.decoded { (span) throws(Wire.DecodeFailure) in try codec.decodeAnswer(to: fetch, span) }.get())
         }

@@ -12,18 +12,13 @@ import Wire
 /// Raft sends again.
 ///
 /// Confined to the member's loop.
-package final class PeerConnection {
+final class PeerConnection {
     private let id: MemberID
     private let address: String
     private unowned let peers: Peers
     private var channel: Channel
     private var stream: ClientStream?
     private var tunnels: TunnelOffers?
-
-    /// How long the answer to a RequestVote may take.
-    private static let voteTimeout = Interval.seconds(10)
-    /// How long the answer to a Hello may take.
-    package static let helloTimeout = Interval.seconds(2)
 
     init(to id: MemberID, at address: String, of peers: Peers) {
         self.id = id
@@ -73,7 +68,7 @@ package final class PeerConnection {
     // MARK: Messages
 
     func greet(_ hello: Bytes, completion: @escaping (UnaryResult) -> Void) {
-        channel.unary(.hello, message: hello, timeout: Self.helloTimeout, completion: completion)
+        channel.unary(.hello, message: hello, timeout: peers.options.peerTimeouts.answer, completion: completion)
     }
 
     /// By a health check: Raft's replies do not name their requests, and many of them wait for a disk.
@@ -119,7 +114,7 @@ package final class PeerConnection {
     /// Sends a message that has one answer, and hands the answer to the next turn.
     private func ask(_ message: Message) {
         // A vote is answered when it is on disk, and counts also when it comes late.
-        let patience = message.kind == .requestVote ? Self.voteTimeout : peers.options.parameters.electionTimeout.upperBound
+        let patience = message.kind == .requestVote ? peers.options.peerTimeouts.vote : peers.options.parameters.electionTimeout.upperBound
         channel.unary(.path(of: message.body), message: peers.codec.encode(message), timeout: patience) { [weak self] result in
             guard let self, result.status.isOK else { return }
             receive { () throws(Wire.DecodeFailure) in try self.peers.codec.decodeAnswer(to: message.body, result.message) }
@@ -191,10 +186,10 @@ extension Channel {
         options.staysConnected = staysConnected
         options.isReadFirst = staysConnected
         options.maxBackoff = .milliseconds(500)
-        options.connectTimeout = .seconds(1)
+        options.onEvent = { [log = peers.log] in if $0.isCorruption { log.note($0) } }
         options.keepaliveWithoutCalls = true
         options.keepaliveInterval = .seconds(2)
-        options.keepaliveTimeout = .seconds(2)
+        options.keepaliveTimeout = peers.options.peerTimeouts.answer
         // Sixteen values of 4 MiB may come back together, or what one transaction has read.
         options.maxMessageBytes = 80 << 20
         options.maxInboundBytes = 512 << 20

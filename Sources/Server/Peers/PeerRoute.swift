@@ -54,6 +54,7 @@ extension MemberOptions {
         let url = address.contains("/") ? ListenURL(address) : nil
         var route = PeerRoute(target: url?.address ?? HostPort(address) ?? HostPort(host: address, port: 0))
         route.options.userAgent = "swiftwaterd"
+        (route.options.connectTimeout, route.options.offersChecksums) = (peerTimeouts.connect, true)
         let needsTLS = url?.isSecure ?? isListedWithTLS(route.target)
         if needsTLS { route.options.credentials = { PeerRoute.systemTrust } }
         if let own = listeners.peers.first {

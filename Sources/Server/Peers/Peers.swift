@@ -26,6 +26,7 @@ final class Peers {
     let tunnels: OfferedTunnels
     private let flusher: ChannelFlusher
     private var service: RaftService!
+    private var advice = SchemeAdvice()
     /// To the members that the node speaks to.
     private(set) var connections: [MemberID: PeerConnection] = [:]
     /// Outlives a change of address, unlike a connection.
@@ -63,6 +64,8 @@ final class Peers {
             traffic.isNew = false
         }
     }
+
+    func reviewSchemes() { advice.review(self) }
 
     func offerTunnels() { for (id, connection) in connections where engine.node.reaches(id) { connection.offerTunnels() } }
 
@@ -124,7 +127,7 @@ final class Peers {
     }
 
     private func introduce(_ call: CallID, named name: String?, at address: String, _ hello: Hello) {
-        OneCall.make(on: loop, to: address, named: name, by: options, .hello, codec.encode(hello), timeout: PeerConnection.helloTimeout) {
+        OneCall.make(on: loop, to: address, named: name, by: options, .hello, codec.encode(hello), timeout: options.peerTimeouts.answer) {
             [self] result in
             engine.input.heard.append(.introduced(call, result.hello))
         }

@@ -67,7 +67,7 @@ public final class Store {
         return (max(1, space.usedBytes, min(space.storeBytes, quota > 0 ? quota / 2 : .max)), quota)
     }
     public var logBounds: (first: Index, durable: Index, committed: Index) {
-        (engine.node.replica.firstIndex, engine.node.replica.view.durableIndex, engine.node.replica.logEnds.committed)
+        (engine.node.replica.firstIndex, engine.node.replica.durableIndex, engine.node.replica.logEnds.committed)
     }
 
     /// At the leader, starts a snapshot on all members if it would trim the log.

@@ -99,6 +99,8 @@ final class EventLog {
             log.warning(
                 "the disk has no space for a snapshot, so the log keeps growing. Free some space; the member will retry",
                 metadata: ["index": "\(index)"])
+        case .slow(let member, let slowness): log.warning("\(name(of: member)) \(slowness.text)")
+        case .quickAgain(let member): log.notice("\(name(of: member)) is no longer slow")
         case .diskHangs:
             log.error(
                 """

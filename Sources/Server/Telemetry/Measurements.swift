@@ -32,6 +32,7 @@ public struct Measurements: Sendable {
     public var syncs: Durations
     /// For how long the present write of the log has been running.
     public var pendingSync: Interval
+    public var unsyncedBytes: Int
     public var commits: Durations
     public var applies: Durations
     public var peers: [Peer]

@@ -118,7 +118,7 @@ public final class Telemetry {
             refusals: ofCallers + RefusalReason.allCases.map { ($0.rawValue, store.requests.refusals[$0] ?? 0) },
             turns: loop.turnTimes, turnWork: loop.turnWork.durations, syncs: disk.syncs,
             pendingSync: disk.syncingSince.map { loop.now - $0 } ?? .zero,
-            commits: commits.durations, applies: applies,
+            unsyncedBytes: engine.node.replica.unsyncedBytes, commits: commits.durations, applies: applies,
             peers: engine.node.replica.configuration.members.compactMap { peer in
                 peers.traffic[peer.id].map { Measurements.Peer(peer.id, named: peer.name, $0) }
             },

@@ -7,11 +7,10 @@ import TLS
 
 /// Finds out whether a peer is a real etcd, by the route with which etcd's members check each other's health.
 enum EtcdProbe {
-    private static let patience = Interval.seconds(1)
     private static let maxResponseBytes = 4096
 
     static func ask(_ endpoint: String, by member: MemberOptions, on loop: Loop, then: @escaping (_ isEtcd: Bool) -> Void) {
-        let route = member.route(toPeerAt: endpoint)
+        let (route, patience) = (member.route(toPeerAt: endpoint), member.peerTimeouts.connect)
         func connected(_ result: Result<TCPConnection, NetworkError>) {
             guard case .success(let tcp) = result else { return then(false) }
             var response: [UInt8] = []

@@ -151,7 +151,7 @@ extension Startup {
     func greet(_ endpoints: [String], with hello: Hello) async throws(StartFailure) -> [Answer] {
         let message = Wire.Codec().encode(hello)
         let answers = await ask(endpoints) { endpoint, done in
-            OneCall.make(on: loop, to: endpoint, by: options, .hello, message, timeout: PeerConnection.helloTimeout) { done($0.hello) }
+            OneCall.make(on: loop, to: endpoint, by: options, .hello, message, timeout: options.peerTimeouts.answer) { done($0.hello) }
         }.map(Answer.init)
         try await refuseEtcd(among: answers.filter { $0.hello == nil }.map(\.endpoint))
         return answers

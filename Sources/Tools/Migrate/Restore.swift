@@ -142,7 +142,9 @@ struct RestoreSource {
             var member = try StoppedMember(path)
             (index, remarks, json) = (member.salvage.index, member.remarks, ("member", member.json))
             origin = "cluster \(member.cluster) as of entry \(index)"
-            (cluster, isIntact) = (member.cluster, member.salvage.missing.isEmpty && member.salvage.lostThrough == nil)
+            (cluster, isIntact) = (
+                member.cluster, member.salvage.missing.isEmpty && member.salvage.lostThrough == nil && member.unsyncedThrough == nil
+            )
             swap(&keyspace, &member.salvage.keyspace)
         } else {
             let file = try BackupFile(path)

@@ -13,6 +13,8 @@ import Wire
 struct StoppedMember: ~Copyable {
     let path: String
     var salvage: Salvage
+    /// The member stopped before its slow disk had the committed entries up to here.
+    let unsyncedThrough: Index?
 
     init(_ path: String) throws(Failure) {
         self.path = path
@@ -27,6 +29,8 @@ struct StoppedMember: ~Copyable {
                 "\(path) cannot be restored: it has no intact snapshot, and the start of its log is missing. Keep it, and "
                     + "look for another member's directory or a backup. " + found.missing.joined(separator: "; "), code: .damaged)
         }
+        let committed = ShortLog.committed(in: path)
+        unsyncedThrough = committed > found.index ? committed : nil
         salvage = found
     }
 
@@ -40,6 +44,9 @@ struct StoppedMember: ~Copyable {
             return salvage.missing.map { "DAMAGED: \($0)" } + [
                 "\(path) could be read up to \(last): any later entries of \(name) are missing"
             ]
+        }
+        if let unsyncedThrough {
+            return ["\(last) is the last that \(name) held. It stopped before its slow disk had the entries up to \(unsyncedThrough)"]
         }
         if let lost = salvage.lostThrough {
             return [

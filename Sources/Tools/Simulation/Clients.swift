@@ -33,6 +33,8 @@ struct Clients {
         var isApplied = false
         /// The client still waits.
         var isOpen = true
+        /// Of its latest attempt, at a member.
+        var arrivedAt: UInt64 = 0
     }
 
     /// By number in the history.

@@ -60,6 +60,10 @@ public struct Statistics: Sendable, Equatable {
     public var steps = 0
     /// Process starts after the first.
     public var restarts = 0
+    /// Power cuts of members that had applied entries which their disks lacked.
+    public var powerCutsAheadOfLog = 0
+    /// Messages that failed their checksums.
+    public var corruptMessages = 0
     /// Starts that found damage and repaired it.
     public var repairs = 0
     /// Snapshots that came from another member and took the place of what was there.

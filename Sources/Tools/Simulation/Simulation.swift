@@ -21,6 +21,19 @@ public struct Simulation {
             result.traceHash ^= installation.hash.value
             elapsed = elapsed + (installation.now - .zero)
         }
+        if let ailment = plan.followingAilment, result.violation == nil {
+            var short = Plan(
+                seed: plan.seed, members: plan.seed.isMultiple(of: 2) ? 3 : 5, groups: FaultGroups.none, storm: Ailment.duration)
+            short.add(ailment)
+            let later = trace.map { trace in
+                { (line: TraceLine) in
+                    trace(TraceLine(at: line.at + elapsed, member: line.member, text: line.text, isTurningPoint: line.isTurningPoint))
+                }
+            }
+            let run = World(short, sink: later).run()
+            result.violation = run.violation.map { Violation(checker: $0.checker, what: $0.what, at: $0.at + elapsed) }
+            result.traceHash ^= run.traceHash
+        }
         return result
     }
 }

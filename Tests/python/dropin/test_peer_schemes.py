@@ -1,4 +1,4 @@
-"""However a member learns of an https:// peer, it never dials it in plain text."""
+"""However a member learns of an https:// peer, it never dials it in plain text. Peers can move to https one at a time."""
 
 import socket
 
@@ -63,3 +63,28 @@ def test_a_peer_in_native_flags(etcd, peer, flags):
 def test_add_server_does_not_drop_the_scheme(etcd, peer):
     done = etcd.run(etcd.binaries / "swiftwater", "--endpoints", etcd.member().start().endpoint, "add-server", "n2", peer.url)
     assert done.returncode and "requires TLS" in done.stderr
+
+
+def move_to_https(member, through):
+    listed = f"{member.status()['header']['member_id']:x}"
+    url = member.peer_url.replace("http:", "https:")
+    eventually(lambda: through.try_ctl("member", "update", listed, f"--peer-urls={url}").returncode == 0, "the member is moved")
+    member.stop()
+    member.flags |= {"listen-peer-urls": url, "initial-advertise-peer-urls": url}
+
+
+def test_peers_with_certificates_move_to_https_one_at_a_time(etcd):
+    members = etcd.cluster(3, authority(etcd.directory).issue("peer").flags("peer-"))
+    for place, member in enumerate(members):
+        move_to_https(member, members[place - 1])
+        member.start()
+        for each in members:
+            eventually(lambda each=each: each.try_ctl("put", "k", "v").returncode == 0, f"{each.name} writes")
+
+
+def test_a_peer_that_moves_before_the_others_have_certificates_names_the_order(etcd):
+    first, _, early = etcd.cluster(3)
+    move_to_https(early, first)
+    early.flags |= authority(etcd.directory).issue("peer").flags("peer-")
+    early.start(wait=False)
+    eventually(lambda: "first restart every member with its peer certificate" in early.log(), "the advice")

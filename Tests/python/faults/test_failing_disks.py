@@ -71,12 +71,32 @@ def test_the_log_that_is_kept_for_a_hung_follower_does_not_fill_the_leaders_disk
         true("disk is full" not in store["n1"].log_file.read_text(), "the leader's disk was full")
 
 
-def test_a_member_whose_disk_hangs_sends_watchers_of_etcd_away_and_ends_at_sigterm():
+def test_a_member_whose_disk_hangs_serves_from_memory_then_sends_watchers_of_etcd_away_and_ends_at_sigterm():
     with Store(3) as store:
         member = start_with_a_hung_follower(store)
         until(lambda: store.write("k", 1) or http(member, "/readyz")[0] == 503, "it lags", pause=0.1)
+        store.write("ahead", 10)
+        store.verify(member)
+        until(lambda: store.write("k", 1) or "it has a slow disk" in store.try_cli("status").stdout, "status names the disk", pause=0.1)
+        store.write("beyond the bound", 100, size=100_000)
         expect_watchers_of_etcd_are_sent_away(member)
         equal(member.stop(), -signal.SIGALRM)
+        true("do not restore a cluster from this directory" in member.log(), member.last_words())
+        refusal = store.swiftwater("etcd-snapshot", member.data, "back.db", status=65).stderr
+        true("stopped before its slow disk had the entries" in refusal, refusal)
+
+
+@pytest.mark.parametrize("code", [errno.ENOSPC, errno.EDQUOT])
+def test_a_member_outlives_a_file_system_that_has_no_room_to_overwrite(code):
+    with Store(1) as store:
+        member, calls, refused = store["n1"], store.directory / "calls", "pwrite segment-.log"
+        calls.write_text("")
+        start_with(store, member, failing_disk(store), refused, 30, code)
+        until(lambda: member.assert_running() or store.write(f"k{len(store.written)}", 1) or calls.read_text().count(refused) > 40,
+              "writes go on")
+        member.kill()
+        store.start()
+        store.verify()
 
 
 def test_the_next_start_is_clean_whichever_system_call_fails():

@@ -145,6 +145,7 @@ def test_a_slow_network(world):
 def test_a_slow_disk_and_one_that_stands_still(world):
     with world.slow_syncs(1, 0.3):
         world.fires("DiskSlow", instance="n2")
+        world.fires("MemberSlow", member="n2", cause="disk")
     with world.slow_syncs(1, 100):
         world.fires("DiskStalled", instance="n2")
         world.fires("FollowerBehind", peer="n2")

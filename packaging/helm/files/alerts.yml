@@ -109,6 +109,14 @@ groups:
         annotations:
           summary: 'One sync in a hundred on {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.'
 
+      - alert: SwiftwaterMemberSlow
+        expr: max by (job, member, cause) (swiftwater_member_slow) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.member }} is much slower than another member. The cause is its {{ $labels.cause }}.'
+
       - alert: SwiftwaterDiskStalled
         expr: swiftwater_fsync_pending_seconds > 2
         for: 30s

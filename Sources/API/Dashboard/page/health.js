@@ -9,6 +9,10 @@ const LAST_MESSAGES_MS = 400;
 const ARCHIVE_BEHIND_MS = 60_000;
 
 const ROLES = { FOLLOWER: 'follower', CANDIDATE: 'candidate', PRE_CANDIDATE: 'pre-candidate', LEARNER: 'learner' };
+const SLOWNESS = {
+  disk: { role: 'slow disk', fact: (ms) => `has a slow disk (${ms} ms per sync)` },
+  processor: { role: 'starved', fact: (ms) => `is short of processor time (it waits ${ms} ms to run)` },
+};
 const LOCAL_READS = 'Local reads still work but may be stale.';
 
 const names = (members) => listed(members.map(({ name }) => name));
@@ -48,6 +52,7 @@ export class Health {
       const { state } = member;
       member.progress = claimant?.state?.members.find(({ name }) => name === member.name);
       member.isOverdue = member.progress?.last_contact_ms > this.timeout;
+      member.slowness = claimant?.state?.slow_members?.find(({ name, cause }) => name === member.name && cause in SLOWNESS);
       member.follows = !member.isOverdue && (state ? state.leader === claimant?.name && state.term === this.term : member.isAlive);
     }
     this.spare = this.voters.filter(({ follows }) => follows).length - this.majority;
@@ -78,6 +83,7 @@ export class Health {
     if (!state && this.isConnecting) return ['unknown', 'idle'];
     if (!state) return member.isAlive || (!member.last && !this.leader?.state) ? ['not visible', 'idle'] : ['unreachable', 'bad'];
     if (member.isCutOff) return ['cut off', 'bad'];
+    if (member.slowness && member.follows) return [SLOWNESS[member.slowness.cause].role, 'warn'];
     if (state.role === 'LEADER') return [state.term < this.term ? 'deposed' : 'unconfirmed', 'warn'];
     return [ROLES[state.role] ?? state.role, this.leader && member.follows ? 'idle' : 'warn'];
   }
@@ -130,6 +136,8 @@ export class Health {
     if (dead.length && this.leader.state) return verdict('warn', 'Degraded', this.attendance, `${say(dead, 'is', 'are')} unreachable. ${works}`);
     if (silent.length) return verdict('idle', 'Partial view', this.attendance, `This browser cannot reach ${names(silent)}. Reads and writes work.`);
     if (following.length < members.length) return verdict('warn', 'Degraded', `${say(members.filter((one) => !one.follows), 'is', 'are')} not following it`, works);
+    const slow = members.filter(({ slowness }) => slowness).map(({ name, slowness }) => `${name} ${SLOWNESS[slowness.cause].fact(slowness.time_ms)}`);
+    if (slow.length) return verdict('warn', 'Slow member', listed(slow), 'Reads and writes work, at full speed while the other voters are a majority.');
     const archive = this.leader.state?.archive;
     if (archive?.lag_ms > ARCHIVE_BEHIND_MS + (archive?.interval_ms ?? 0) || (archive?.lag_ms && archive.problem)) {
       return verdict('warn', 'Archive behind', this.attendance, 'Reads and writes work. A restore from the archive would lack the latest writes.');

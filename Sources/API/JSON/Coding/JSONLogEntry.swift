@@ -133,6 +133,7 @@ extension Entry.Kind {
         case .auth: "AUTH"
         case .settings: "SETTINGS"
         case .prefixQuota: "PREFIX_QUOTA"
+        case .leaseCheckpoint: "LEASE_CHECKPOINT"
         default: "UNKNOWN"
         }
     }

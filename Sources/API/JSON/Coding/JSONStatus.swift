@@ -45,6 +45,9 @@ extension MemberReport {
             "snapshot_bytes": snapshotBytes,
             "requests_in_flight": requestsInFlight,
             "disk_full": isDiskFull,
+            "slow_members": status.slowMembers.map {
+                ["name": $0.name, "cause": $0.slowness.cause.rawValue, "time_ms": $0.slowness.time.milliseconds] as JSONObject
+            },
             "heartbeat_ms": heartbeatInterval.milliseconds,
             "election_min_ms": electionTimeout.lowerBound.milliseconds,
             "election_max_ms": electionTimeout.upperBound.milliseconds,

@@ -91,6 +91,14 @@ struct Metrics {
         page.add(
             "peer_messages_in_flight", .gauge, "Batches of entries that the peer has not acknowledged (leader only).",
             each: followers.map { (["peer": $0.name], $0.progress.inflightMessages) })
+        let (judged, slow) = (report.status.role == .leader ? report.status.members.map(\.name) : [], report.status.slowMembers)
+        page.add(
+            "member_slow", .gauge, "1 while the member is much slower than another (leader only).",
+            each: judged.flatMap { name in
+                Slowness.Cause.allCases.map { cause in
+                    (["member": name, "cause": cause.rawValue], slow.count { $0.name == name && $0.slowness.cause == cause })
+                }
+            })
     }
 
     private mutating func addRequests() {
@@ -196,6 +204,7 @@ struct Metrics {
         page.add(
             "disk_operations_in_flight", .gauge, "Running or queued operations, by disk thread.",
             each: measured.diskQueues.map { (["lane": $0.lane], $0.count) })
+        page.add("unsynced_bytes", .gauge, "Memory held by entries that wait for the disk.", measured.unsyncedBytes)
         page.add("disk_full", .gauge, "1 while the disk is full.", report.isDiskFull ? 1 : 0)
         page.add("disk_repairing", .gauge, Self.repairingHelp, report.isRepairing ? 1 : 0)
         page.add("disk_damage_found_total", .counter, "Times that corrupt data was detected on disk.", report.counters.damages)

@@ -11,7 +11,7 @@ struct Durability: Sendable {
         var token: WriteToken
         /// The log's last index after this write, less what was cut off since.
         var last: Index
-        var hasHardState: Bool
+        var issuedAt: Instant
     }
 
     /// The newest token handed out.
@@ -27,6 +27,9 @@ struct Durability: Sendable {
     private var pending: [Pending] = []
     /// Since when the disk has finished nothing of what it was told; nil when it has nothing to do.
     private(set) var waitingSince: Instant?
+    /// How long the last three writes took, and when the last one ended.
+    private var times = (Interval.zero, Interval.zero, Interval.zero)
+    private var completedAt = Instant.zero
 
     /// Everything that was found at start is durable.
     init(lastIndex: Index) {
@@ -37,10 +40,21 @@ struct Durability: Sendable {
     /// Whether the newest hard state that was handed out is on disk.
     var hardStateIsDurable: Bool { hardStateToken <= completed }
 
+    var pendingWrites: Int { pending.count }
+    /// Of the writes that are not on disk yet.
+    var oldestIssuedAt: Instant { pending.isEmpty ? .never : pending[0].issuedAt }
+
+    /// The median of the last three writes, or the age of the current one if that is greater. It is forgotten after an idle minute.
+    func syncTime(at now: Instant) -> Interval {
+        let median = max(min(times.0, times.1), min(max(times.0, times.1), times.2))
+        guard let waitingSince else { return now - completedAt < .seconds(60) ? median : .zero }
+        return max(median, now - waitingSince)
+    }
+
     mutating func issue(last: Index, hasHardState: Bool, now: Instant) -> WriteToken {
         issued = issued.next
         if waitingSince == nil { waitingSince = now }
-        pending.append(Pending(token: issued, last: last, hasHardState: hasHardState))
+        pending.append(Pending(token: issued, last: last, issuedAt: now))
         writtenIndex = last
         if hasHardState { hardStateToken = issued }
         return issued
@@ -69,10 +83,11 @@ struct Durability: Sendable {
     mutating func complete(through token: WriteToken, now: Instant) {
         precondition(token <= issued, "the disk reports a write that was never issued")
         guard token > completed else { return }
+        (times, completedAt) = ((times.1, times.2, max(now - (waitingSince ?? now), .microseconds(1))), now)
         waitingSince = token == issued ? nil : now
         completed = token
-        let done = pending.prefix { $0.token <= token }
-        if let last = done.last { durableIndex = max(durableIndex, last.last) }
-        pending.removeFirst(done.count)
+        let done = pending.firstIndex { $0.token > token } ?? pending.count
+        if done > 0 { durableIndex = max(durableIndex, pending[done - 1].last) }
+        pending.removeFirst(done)
     }
 }

@@ -28,6 +28,7 @@ extension AppendEntriesReply.Result {
     var text: String {
         switch self {
         case .success(let match): "match \(match)"
+        case .provisional(let next): "provisionally takes entries from \(next)"
         case .conflict(let previous, 0, let index): "conflict at \(previous): ends before \(index)"
         case .conflict(let previous, let term, let index): "conflict at \(previous): term \(term) from \(index) on"
         }

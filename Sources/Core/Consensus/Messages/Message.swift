@@ -80,6 +80,10 @@ public struct AppendEntries: Sendable, Equatable {
     public var silence: Interval?
     /// The receiver had acknowledged entries up to here and has lost them; `.start` when it has lost none.
     public var lostThrough = LogPosition.start
+    /// Neither the leader's disk nor a quorum of others finishes a write.
+    public var isStalled = false
+    /// For the receiver, should it lead next: see `LeaseCheckpointer`. Nil: no news.
+    public var silentLeases: [SilentLease]?
 
     public init(
         prevLogIndex: Index, prevLogTerm: Term, entries: [Entry], leaderCommit: Index, round: UInt64,
@@ -94,6 +98,17 @@ public struct AppendEntries: Sendable, Equatable {
     }
 }
 
+/// A lease, and for how long successive leaders have seen no renewal of it.
+public struct SilentLease: Sendable, Equatable {
+    /// In one message.
+    public static let most = 4_096
+
+    public var id: UInt64
+    public var silence: Interval
+
+    public init(id: UInt64, silence: Interval) { (self.id, self.silence) = (id, silence) }
+}
+
 /// The answer to AppendEntries.
 public struct AppendEntriesReply: Sendable, Equatable {
     public enum Result: Sendable, Equatable {
@@ -103,6 +118,8 @@ public struct AppendEntriesReply: Sendable, Equatable {
         /// and `conflictIndex` its first index of that term; when it is missing, the term is 0 and the index is
         /// the follower's last plus one (the fast back-up of 3.5).
         case conflict(prevLogIndex: Index, conflictTerm: Term, conflictIndex: Index)
+        /// The follower has not stored this term yet, and so promises nothing. It takes entries from `next` on.
+        case provisional(next: Index)
     }
     public var result: Result
     /// The follower's last index, durable or not: what it need not be sent again.
@@ -122,10 +139,12 @@ public struct AppendEntriesReply: Sendable, Equatable {
     public var isReplaying: Bool
     /// See `Input.isShortOfMemory`.
     public var isShortOfMemory: Bool
+    /// Nil from a member of an older version.
+    public var speed: Speed?
 
     public init(
         result: Result, lastLogIndex: Index, round: UInt64, silence: Interval = .zero, isDiskFull: Bool = false, cannotCall: Bool = false,
-        diskRoom: Int? = nil, isReplaying: Bool = false, isShortOfMemory: Bool = false
+        diskRoom: Int? = nil, isReplaying: Bool = false, isShortOfMemory: Bool = false, speed: Speed? = nil
     ) {
         self.result = result
         self.lastLogIndex = lastLogIndex
@@ -136,6 +155,7 @@ public struct AppendEntriesReply: Sendable, Equatable {
         self.diskRoom = diskRoom
         self.isReplaying = isReplaying
         self.isShortOfMemory = isShortOfMemory
+        self.speed = speed
     }
 }
 

@@ -23,6 +23,7 @@ extension Raft {
         following.lastContact = now
         following.heard = message.from
         following.trustedUntil = now + parameters.trust
+        if request.isStalled { following.stallHeardAt = now }
         mayWin = false
         awaitsElection = false
         vainCampaigns = 0
@@ -191,13 +192,14 @@ extension Raft {
     private mutating func reply(_ result: AppendEntriesReply.Result, round: UInt64, into effects: inout Effects) {
         guard let leader else { return }
         following.repliedAt = now
+        var reply = AppendEntriesReply(
+            result: result, lastLogIndex: log.lastIndex, round: round, silence: following.silence, isDiskFull: isDiskFull,
+            cannotCall: uncallable == leader, diskRoom: diskRoom, isReplaying: isReplaying, isShortOfMemory: isShortOfMemory, speed: speed)
+        if let provisional = provisionalResult {
+            (reply.result, reply.round) = (provisional, 0)
+            return send(.appendEntriesReply(reply), to: leader, into: &effects)
+        }
         if case .success(let index) = result { following.acknowledged = max(following.acknowledged, index) }
-        sendWhenTermIsDurable(
-            .appendEntriesReply(
-                AppendEntriesReply(
-                    result: result, lastLogIndex: log.lastIndex, round: round, silence: following.silence,
-                    isDiskFull: isDiskFull, cannotCall: uncallable == leader, diskRoom: diskRoom, isReplaying: isReplaying,
-                    isShortOfMemory: isShortOfMemory)),
-            to: leader, into: &effects)
+        sendWhenTermIsDurable(.appendEntriesReply(reply), to: leader, into: &effects)
     }
 }

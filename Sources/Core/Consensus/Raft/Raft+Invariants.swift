@@ -79,7 +79,7 @@ extension Raft {
         case .leader:
             try law(leader == id && durability.hardStateIsDurable && hardState.votedFor == id, "who leads voted")
             try law(log.lastTerm == term, "a leader without an entry of its term")
-            for place in peers.indices { try check(peers[place]) }
+            for place in peers.indices { try checkPeer(place) }
         case .candidate:
             try law(hardState.votedFor == id && leader == nil, "a candidate votes for itself")
         case .preCandidate:
@@ -90,12 +90,12 @@ extension Raft {
         try law(role == .leader || (peers.isEmpty && leading.transfer == nil), "only a leader keeps progress")
     }
 
-    private func check(_ peer: Progress) throws(BrokenLaw) {
-        try law(peer.match < peer.next && peer.next <= log.lastIndex.next, "match < next <= last + 1")
-        try law(peer.inflight.count <= parameters.maxInflightMessages, "too much on its way")
-        try law(peer.round <= leading.round, "an answer to a round that was not asked")
-        try law(peer.mode == .replicate || (peer.inflight.count == 0 && peer.load == nil), "a probe is alone")
-        try law((peer.mode == .snapshot) == (peer.transfer != nil), "a snapshot is on its way, or not")
+    private func checkPeer(_ place: Int) throws(BrokenLaw) {
+        try law(peers[place].match < peers[place].next && peers[place].next <= log.lastIndex.next, "match < next <= last + 1")
+        try law(peers[place].inflight.count <= parameters.maxInflightMessages, "too much on its way")
+        try law(peers[place].round <= leading.round, "an answer to a round that was not asked")
+        try law(peers[place].mode == .replicate || (peers[place].inflight.count == 0 && peers[place].load == nil), "a probe is alone")
+        try law((peers[place].mode == .snapshot) == (peers[place].transfer != nil), "a snapshot is on its way, or not")
     }
 
     /// Everything that can be checked on one member, O(log in memory).

@@ -1,8 +1,8 @@
 @_spi(Sabotage) import Base
 
-/// Who should lead: a member whose disk has room, whose port is open and whose log is applied; of those the one that an operator
-/// prefers, by the priorities in the configuration. These things decide no election, which would make elections slower; a leader hands
-/// over to a voter that is better placed and up to date (3.10).
+/// Who should lead: a member whose disk has room, whose port is open, whose log is applied and that is not slow; of those the
+/// one that an operator prefers, by the priorities in the configuration. These things decide no election, which would make elections
+/// slower; a leader hands over to a voter that is better placed and up to date (3.10).
 extension Raft {
     /// A leader has heard lately that some member's disk is full.
     public var hearsOfFullDisk: Bool {
@@ -35,20 +35,23 @@ extension Raft {
     }
 
     mutating func preferOthers(into effects: inout Effects) {
-        guard isDiskFull || isUnreachable || isReplaying || electorate.hasPriorities, leading.transfer == nil,
+        let yields = isTooSlowToLead
+        guard yields || isDiskFull || isUnreachable || isReplaying || electorate.hasPriorities, leading.transfer == nil,
             now >= leading.priorityDeadline, commitIndex >= leading.termStart, configurationIndex <= commitIndex
         else { return }
         // A leader takes no writes while its disk is full. The others can commit them without it, if enough of them have room.
         let givesWay = isReplaying || (isDiskFull || isUnreachable) && othersHaveRoom && sabotage != .fullDiskLeads
         let own = configuration[id]?.priority ?? 0
         var best: Configuration.Member?
-        for member in configuration.members where member.isVoter && (givesWay || member.priority > own) {
+        for member in configuration.members where member.isVoter && (givesWay || yields || member.priority > own) {
             guard member.priority > best?.priority ?? 0 || best == nil, let place = peer(member.id),
-                peers[place].mode == .replicate, peers[place].match >= commitIndex, hasRoom(place), !peers[place].isReplaying
+                peers[place].mode == .replicate, peers[place].match >= commitIndex, hasRoom(place), !peers[place].isReplaying,
+                givesWay || !isSlow(peers[place]) && (!yields || isMuchQuicker(place))
             else { continue }
             best = member
         }
         guard let target = best?.id else { return }
+        if yields { yieldedUntil = now + parameters.yieldPause }
         // Should it come to nothing, writers are not made to wait again soon.
         leading.priorityDeadline = now + leading.priorityPause
         let longest = Interval.seconds(300)

@@ -3,7 +3,7 @@
 /// A leader's side of replication (3.5, 3.6.2, 10.2.1): what goes to whom, what the answers tell, what is committed.
 extension Raft {
     /// The place of a peer in `peers`; nil for anyone else.
-    func peer(_ member: MemberID) -> Int? { peers.firstIndex { $0.id == member } }
+    func peer(_ member: MemberID) -> Int? { peers.indices.first { peers[$0].id == member } }
 
     // MARK: Proposals
 
@@ -46,13 +46,14 @@ extension Raft {
     mutating func lead(isBusy: Bool, into effects: inout Effects) {
         if now >= leading.heartbeatDeadline {
             leading.heartbeatDeadline = now + parameters.heartbeatInterval
+            startLeaseRound()
             for place in peers.indices {
-                peers[place].owesHeartbeat = true
+                if !hasJustAcknowledged(place) { peers[place].owesHeartbeat = true }
                 peers[place].isProbing = false
                 peers[place].isQuick = false
                 if peers[place].loadFailed { peers[place].load = nil }
             }
-            startLeaseRound()
+            reviewSpeeds(into: &effects)
         }
         if now >= leading.askAllAt { askAllVoters() }
         startReadRound(isBusy: isBusy, into: &effects)
@@ -64,7 +65,14 @@ extension Raft {
         finishTransfer(into: &effects)
     }
 
+    /// Then a heartbeat would tell neither side anything new.
+    private func hasJustAcknowledged(_ place: Int) -> Bool {
+        parameters.savesWakeups && peers[place].mode == .replicate && peers[place].inflight.count == 0
+            && peers[place].round == leading.round && now - peers[place].entriesSentAt < parameters.heartbeatInterval / 4
+    }
+
     private mutating func serve(_ place: Int, fresh: [Entry], into effects: inout Effects) {
+        peers[place].sendAheadAt = .never
         switch peers[place].mode {
         case .probe:
             guard !peers[place].isProbing else { return }
@@ -103,15 +111,14 @@ extension Raft {
             let inflight = peers[place].inflight.count
             // A full disk refuses commands. One batch now and then finds out whether it takes these entries.
             if peers[place].isDiskFull, inflight > 0 || now < peers[place].nextOffer { return }
-            guard inflight < parameters.maxInflightMessages,
-                peers[place].inflight.bytes < parameters.maxInflightBytes
-            else { return }
+            guard peers[place].inflight.bytes < parameters.maxInflightBytes else { return }
+            guard inflight < parameters.maxInflightMessages else { return sendAhead(place, into: &effects) }
             guard tail.holds(next) else {
                 load(for: place, into: &effects)
                 return
             }
             let last = tail.lastIndex(from: next, through: log.lastIndex, maxBytes: parameters.maxBatchBytes)
-            if last == log.lastIndex, inflight >= parameters.maxPartialBatches { return }
+            if last == log.lastIndex, inflight >= parameters.maxPartialBatches { return sendAhead(place, into: &effects) }
             let isFresh = fresh.first?.index == next && fresh.last?.index == last
             let entries = isFresh ? fresh : tail.slice(from: next, through: last)
             sendBatch(place, entries, bytes: tail.byteCount(from: next, through: last), into: &effects)
@@ -119,11 +126,12 @@ extension Raft {
     }
 
     /// Sends entries from `next` on and counts them as on their way.
-    private mutating func sendBatch(_ place: Int, _ entries: [Entry], bytes: Int, into effects: inout Effects) {
+    mutating func sendBatch(_ place: Int, _ entries: [Entry], bytes: Int, into effects: inout Effects) {
         guard let last = entries.last?.index else { return }
         sendAppendEntries(place, entries: entries, into: &effects)
         peers[place].next = last.next
-        peers[place].inflight.append(last: last, bytes: bytes)
+        peers[place].inflight.append(last: last, bytes: bytes, at: now, most: parameters.maxInflightMessages)
+        peers[place].entriesSentAt = now
     }
 
     private mutating func sendAppendEntries(_ place: Int, entries: [Entry], into effects: inout Effects) {
@@ -140,6 +148,7 @@ extension Raft {
         var request = AppendEntries(
             prevLogIndex: previous, prevLogTerm: previousTerm ?? 0, entries: entries, leaderCommit: commitIndex,
             round: leading.round, silence: silenceAsked)
+        request.isStalled = leadsStall
         if let loss = peers[place].loss, !loss.isMended {
             // An entry that the log no longer has is committed, and so is the last one that the snapshot covers.
             let index = max(min(loss.through, durability.durableIndex), log.baseIndex)
@@ -201,6 +210,11 @@ extension Raft {
             ignore(message, .malformed, into: &effects)
             return
         }
+        (peers[place].speed, peers[place].speedHeardAt) = (reply.speed, now)
+        if case .provisional(let next) = reply.result {
+            return reply.isDiskFull ? () : replicateProvisionally(place, from: next, into: &effects)
+        }
+        if reply.isDiskFull { effects.heardOfFullDisk = true }
         peers[place].lastContact = now
         if reply.silence >= parameters.silence { peers[place].silentRound = max(peers[place].silentRound, reply.round) }
         peers[place].isDiskFull = reply.isDiskFull
@@ -219,7 +233,9 @@ extension Raft {
         switch reply.result {
         case .success(let match):
             guard counts(place, through: match, round: reply.round, into: &effects) else { return }
-            acknowledged(place, through: match, into: &effects)
+            let received = min(reply.lastLogIndex, peers[place].next.previous)
+            acknowledged(place, through: sabotage == .receivedCopyCounts ? received : match, into: &effects)
+        case .provisional: break
         case .conflict(let previous, let term, let index):
             guard peers[place].mode != .snapshot else { return }
             if previous <= peers[place].match {
@@ -238,6 +254,7 @@ extension Raft {
     private func isPlausible(_ reply: AppendEntriesReply) -> Bool {
         switch reply.result {
         case .success(let match): match <= log.lastIndex
+        case .provisional(let next): next <= log.lastIndex.next
         case .conflict(let previous, _, let index): previous <= log.lastIndex && index > 0
         }
     }

@@ -37,11 +37,11 @@ extension Raft {
     }
 
     /// The voter best suited to take over, of those that are not silent: the one with the longest acknowledged log. Voters that
-    /// replay their logs or wait for a snapshot come last. Nil when this member does not lead.
+    /// are slow, replay their logs or wait for a snapshot come last. Nil when this member does not lead.
     public var heir: MemberID? {
         guard role == .leader else { return nil }
         func rank(_ peer: Progress) -> (Int, Index, Instant) {
-            (peer.isReplaying || peer.mode == .snapshot ? 0 : 1, peer.match, peer.lastContact)
+            (peer.isReplaying || peer.mode == .snapshot ? 0 : peer.suspicion?.isConfirmed == true ? 1 : 2, peer.match, peer.lastContact)
         }
         let voters = peers.filter { electorate.includes($0.id) && now - $0.lastContact <= parameters.electionTimeout.upperBound }
         return voters.max { rank($0) < rank($1) }?.id

@@ -52,6 +52,10 @@ public struct Raft: ~Copyable {
     var diskRoom: Int?
     var isReplaying = false
     var isShortOfMemory = false
+    var processorDelay = Interval.zero
+    var repliesProvisionally = false
+    /// See `Speed.hasYielded`.
+    var yieldedUntil = Instant.zero
     var uncallable: MemberID?
     var hardStateChanged = false
     var truncateFrom: Index?
@@ -137,6 +141,7 @@ public struct Raft: ~Copyable {
         isReplaying = input.isReplaying
         isShortOfMemory = input.isShortOfMemory
         uncallable = input.uncallable
+        (processorDelay, repliesProvisionally) = (input.processorDelay, input.repliesProvisionally)
         if let token = input.durable { completeWrites(through: token, into: &effects) }
         for loaded in input.loaded { receive(loaded, into: &effects) }
         if let index = input.applied { appliedIndex = max(appliedIndex, min(index, commitIndex)) }
@@ -144,7 +149,9 @@ public struct Raft: ~Copyable {
         if let installed = input.installed { install(installed, into: &effects) }
         for sent in input.snapshotsSent { receive(sent, into: &effects) }
         if let index = input.compactThrough { compact(through: index, into: &effects) }
-        for message in input.messages { receive(message, into: &effects) }
+        let messages = input.messages
+        let span = messages.span
+        for place in span.indices { receive(span[place], into: &effects) }
         if let peer = input.partFrom { receivePart(from: peer, into: &effects) }
         for peer in input.unreachable { lostStream(to: peer, into: &effects) }
         for peer in input.hungUp { hungUp(peer, into: &effects) }
@@ -223,7 +230,10 @@ public struct Raft: ~Copyable {
     public var deadline: Instant {
         let own: Instant
         switch role {
-        case .leader: own = peers.reduce(leading.deadline(alone: peers.isEmpty)) { min($0, $1.tellCommitAt) }
+        case .leader:
+            own = peers.indices.reduce(leading.deadline(alone: peers.isEmpty)) {
+                min($0, min(peers[$1].tellCommitAt, peers[$1].sendAheadAt))
+            }
         case .follower, .preCandidate, .candidate: own = silenceDeadline
         }
         return min(own, reads.deadline(patience: parameters.readPatience))

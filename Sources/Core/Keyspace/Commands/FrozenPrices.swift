@@ -103,7 +103,7 @@ extension KeyspaceContents {
             if query.revision > 0, query.revision < revision {
                 left -= PastCount(query.keys, at: query.revision, after: query.mark, in: self).work
             }
-        case .range(let query) where query.content == .values: left -= query.keys.only.map(weight) ?? 0
+        case .range(let query) where query.content == .values: left -= query.keys.only.map { weight(ofValueOf: $0) } ?? 0
         default: break
         }
     }

@@ -64,6 +64,10 @@ extension Keyspace {
             }
             contents.enter(entry)
             outcome = contents.apply(change, wantsResult: wantsResult)
+        case .leaseCheckpoint:
+            let checkpoint = try Self.read(entry) { entry throws(Command.Failure) in try LeaseCheckpoint(decoding: entry.data) }
+            contents.enter(entry)
+            outcome = contents.apply(checkpoint)
         case .mirror:
             let batch = try Self.read(entry) { entry throws(Command.Failure) in
                 try MirrorBatch(decoding: entry.data, version: entry.version)
@@ -152,7 +156,7 @@ extension KeyspaceContents {
         entry.data.withUnsafeBytes { bytes in
             guard let set = PlainSet(bytes, version: entry.version) else { return nil }
             guard quotas.isEmpty || quotas.scopes(of: entry.data[set.key]).isEmpty else { return nil }
-            if let condition = set.condition, !holds(entry.data[condition], for: entry.data[set.key]) { return nil }
+            if let condition = set.condition, !Self.holds(entry.data[condition], for: map.record(for: entry.data[set.key])) { return nil }
             enter(entry)
             revision += 1
             bytesWritten += bytes.count + Self.nodeBytes
@@ -168,10 +172,10 @@ extension KeyspaceContents {
         }
     }
 
-    func holds(_ condition: Bytes, for key: Bytes) -> Bool {
+    static func holds(_ condition: Bytes, for record: Record?) -> Bool {
         var fields = FieldReader(condition)
         do throws(Command.Failure) {
-            return try Condition(from: &fields).holds(for: map.record(for: key))
+            return try Condition(from: &fields).holds(for: record)
         } catch {
             // The long way says what is wrong with it.
             return false

@@ -22,7 +22,9 @@ extension Keyspace {
 
     /// The stored values that a transaction may append to.
     borrowing func appendedValues(of transaction: Transaction) -> (count: Int, bytes: Int) {
-        let keys = Set(transaction.keysAppendedTo)
+        let appended = transaction.keysAppendedTo
+        guard !appended.isEmpty else { return (0, 0) }
+        let keys = Set(appended)
         return (keys.count, keys.reduce(0) { $0 + size(of: $1) })
     }
 }
@@ -58,7 +60,7 @@ extension KeyspaceContents {
     /// Of its steps, its reads of the past, and its answer.
     fileprivate func workBesideKeys(of operation: Operation) -> Int {
         switch operation {
-        case .transact(let inner): inner.conditions.count * Self.workPerStep + inner.sum(workBesideKeys)
+        case .transact(let inner): inner.conditions.count * Self.workPerStep + inner.sum { workBesideKeys(of: $0) }
         case .past(_, let inner): Condition.pastCost + tombstones(seenBy: operation) + workBesideKeys(of: inner)
         case .range(let query) where query.revision > 0:
             Self.workPerStep + workOfAnswer(to: operation) + RangeQuery.pastCost + tombstones(seenBy: operation) + changes(seenBy: query)

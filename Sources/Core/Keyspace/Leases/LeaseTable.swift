@@ -17,6 +17,7 @@ struct LeaseTable: Sendable {
     private(set) var map = OrderedMap()
     /// Id and key, without a value.
     private(set) var attached = OrderedMap()
+    var checkpoints = LeaseCheckpoints()
     /// Of all that is in `map`.
     private(set) var digest: UInt64 = 0
     /// Leases that the last entry has made or ended: for the leader, who watches their time. No part of the state.
@@ -50,6 +51,7 @@ struct LeaseTable: Sendable {
         let old = map.update(Self.key(id)) { _ in terms.record(id) }
         if let old { digest ^= Terms(old).digest(id) }
         digest ^= terms.digest(id)
+        checkpoints.remove(id)
         touched.append(id)
     }
 
@@ -57,6 +59,7 @@ struct LeaseTable: Sendable {
     mutating func remove(_ id: UInt64) {
         guard let old = map.remove(Self.key(id)) else { return }
         digest ^= Terms(old).digest(id)
+        checkpoints.remove(id)
         touched.append(id)
     }
 
@@ -111,7 +114,7 @@ struct LeaseTable: Sendable {
         }
     }
 
-    private static func key(_ id: UInt64, _ key: Bytes = Bytes()) -> Bytes {
+    static func key(_ id: UInt64, _ key: Bytes = Bytes()) -> Bytes {
         Bytes(capacity: 8 + key.count) { target in
             target.storeBytes(of: id.bigEndian, as: UInt64.self)
             key.withUnsafeBytes { UnsafeMutableRawBufferPointer(rebasing: target[8...]).copyMemory(from: $0) }
@@ -143,20 +146,23 @@ extension LeaseTable.Terms {
 }
 
 // In a snapshot; which keys are attached to it, they say themselves.
-extension LeaseTable.Terms {
-    func encode(_ id: UInt64, into writer: inout ByteWriter) {
-        for number in [id, ttlMs, flags] { writer.writeVarint(number) }
-    }
-}
-
 extension LeaseTable {
     static let mostEncodedBytes = 30
+    /// Among the flags. What is left of the lease follows them.
+    private static let hasCheckpoint: UInt64 = 8
+
+    func encode(_ id: UInt64, _ terms: Terms, into writer: inout ByteWriter) {
+        let leftMs = checkpoints.leftMs(of: id)
+        for number in [id, terms.ttlMs, terms.flags | (leftMs == nil ? 0 : Self.hasCheckpoint)] { writer.writeVarint(number) }
+        if let leftMs { writer.writeVarint(leftMs) }
+    }
 
     mutating func restore(from fields: inout FieldReader) throws(Command.Failure) {
         let at = fields.offset
         let (id, ttlMs, flags) = (try fields.number(), try fields.timeToLive(in: Lease.etcdTimesToLive), try fields.number())
-        guard id != 0, terms(of: id) == nil, flags < 8 else { throw .tooLong(at: at) }
+        guard id != 0, terms(of: id) == nil, flags < 16 else { throw .tooLong(at: at) }
         set(id, Terms(ttlMs: ttlMs, flags: flags))
+        if flags & Self.hasCheckpoint != 0 { checkpoints.set(id, leftMs: try fields.timeToLive(in: 0...Lease.etcdTimesToLive.upperBound)) }
         touched = []
     }
 }

@@ -56,7 +56,7 @@ extension Keyspace {
         let key = command[set.key]
         let growth = KeySize(keys: 1, bytes: key.count + set.data.count) - KeySize(contents.map.record(for: key))
         guard growth.bytes > 0 else { return nil }
-        if let condition = set.condition, !contents.holds(command[condition], for: key) { return nil }
+        if let condition = set.condition, !KeyspaceContents.holds(command[condition], for: contents.map.record(for: key)) { return nil }
         for scope in contents.quotas.scopes(of: key) {
             let size = contents.map.size(under: scope.prefix) + growth
             if let excess = contents.quotas.rules[scope.rule].excess(of: size, grownBy: growth, under: scope.prefix) {

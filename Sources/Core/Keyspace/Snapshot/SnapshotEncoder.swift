@@ -197,7 +197,7 @@ public struct SnapshotEncoder: Sendable {
         leases.forEach(after: lease) { id, terms in
             isFull = writer.count + LeaseTable.mostEncodedBytes > limit
             guard !isFull else { return false }
-            terms.encode(id, into: &writer)
+            leases.encode(id, terms, into: &writer)
             lease = id
             return true
         }

@@ -17,7 +17,7 @@ struct SharedFeatures: ~Copyable {
     private let foundingLevel: FeatureLevel
     /// When a leader may next propose a higher feature level or other settings.
     private var raisesLevelAt = Instant.zero
-    private var checksSettingsAt = Instant.zero
+    private(set) var checksSettingsAt = Instant.zero
 
     init(isFounder: Bool, foundingLevel: FeatureLevel) { (self.isFounder, self.foundingLevel) = (isFounder, foundingLevel) }
 

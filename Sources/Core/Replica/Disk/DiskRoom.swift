@@ -19,7 +19,7 @@ struct DiskRoom: ~Copyable {
     /// show that it was applied: a client may have compacted to it already, which keeps that revision's changes.
     private var relievedTo: UInt64 = 0
     private var reliefIndex: Index = 0
-    private var relievesAt = Instant.zero
+    private(set) var relievesAt = Instant.zero
 
     /// The disk has no room for commands and nothing is left to give back, or it has none for the snapshot that this member needs.
     func isDiskFull(_ core: borrowing ReplicaCore) -> Bool {

@@ -15,7 +15,7 @@ extension Replica {
     private mutating func obey(_ event: StorageEvent, into effects: inout ReplicaEffects) {
         switch event {
         case .durable(let token):
-            logWriter.noteDurable(token, &core, into: &effects)
+            return logWriter.noteDurable(token, &core, into: &effects)
         case .entries(let request, let entries):
             finishRead(diskReads.end(request), entries, into: &effects)
         case .unreadable(let request, let index, let damage):
@@ -38,6 +38,7 @@ extension Replica {
             // An fsync error is final (fsyncgate): nothing else of this turn may happen.
             effects.failure = .storage(failure)
         }
+        if core.limits.sabotage != .upkeepNotWoken { upkeep.isDirty = true }
     }
 
     private mutating func finishRead(_ purpose: DiskRead?, _ entries: [Entry], into effects: inout ReplicaEffects) {

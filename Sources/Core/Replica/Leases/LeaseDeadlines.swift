@@ -3,9 +3,9 @@ import DequeModule
 import HeapModule
 import Keyspace
 
-/// When clients' leases end: known to the leader alone, and in no log. A lease lives for its time to live from when it was last kept
+/// When clients' leases end: known to the leader alone. A lease lives for its time to live from when it was last kept
 /// alive, or from when this leader had first applied an entry of its term, whichever is later: a former leader may have kept it alive
-/// without a word to anybody.
+/// without a word to anybody. Only a checkpoint in the log says that none has.
 ///
 /// Leases are spread over many small tables: a large one that grows would stop the loop for as long as it takes to copy a million.
 struct LeaseDeadlines: Sendable {
@@ -26,6 +26,8 @@ struct LeaseDeadlines: Sendable {
     /// The leader's term; 0 where nobody watches the time.
     let term: Term
     private let start: Instant
+    /// The least that is left of a lease with a checkpoint, for its holder to find this leader. Nil: checkpoints do not count.
+    private let grace: Interval?
     private var shards: [Shard] = []
     /// Those that have ended and still have keys: they wait for their turn behind all others, so that nobody's lock is held by a lease
     /// with a million keys.
@@ -44,7 +46,8 @@ struct LeaseDeadlines: Sendable {
     private static let filledPerTurn = 1_500
     private static let lookedAtPerTurn = 10_000
 
-    init(term: Term = 0, start: Instant = .zero) {
+    init(term: Term = 0, start: Instant = .zero, grace: Interval? = nil) {
+        self.grace = grace
         self.term = term
         self.start = start
     }
@@ -91,7 +94,10 @@ struct LeaseDeadlines: Sendable {
             left -= 1
             last = id
             let isKnown = !shards.isEmpty && shards[place(of: id)].deadlines[id] != nil
-            if !isKnown { set(id, start + .milliseconds(timeToLive)) }
+            if !isKnown {
+                let logged = grace.flatMap { least in keyspace.checkpoint(ofLease: id).map { max($0, least) } }
+                set(id, start + min(.milliseconds(timeToLive), logged ?? .milliseconds(timeToLive)))
+            }
             return left > 0
         }
         filled = left > 0 ? nil : last
@@ -115,6 +121,11 @@ struct LeaseDeadlines: Sendable {
         let known = shards.isEmpty ? nil : shards[place(of: id)].deadlines[id]
         if known == .never { return nil }
         return (known ?? start + .milliseconds(timeToLive)) - now
+    }
+
+    /// Whether the lease still has the time that it got when this leader came.
+    func isUnrenewed(_ id: UInt64, _ timeToLive: UInt64) -> Bool {
+        timeToLive > 0 && !shards.isEmpty && shards[place(of: id)].deadlines[id] == start + .milliseconds(timeToLive)
     }
 
     /// False when it is about to end.

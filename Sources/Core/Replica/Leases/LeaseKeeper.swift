@@ -4,12 +4,19 @@ import Keyspace
 import Storage
 
 /// Clients' leases (docs/internals/decisions/clients.md). The leader watches their time and ends them with entries; to keep one alive
-/// writes
-/// nothing. It is answered as a linearizable read is, when a quorum has confirmed the leader and all is applied that was committed: so
-/// whatever an earlier leader left in the log to end a lease has ended it before, and a leader that was deposed promises nothing.
+/// normally writes nothing. It is answered as a linearizable read is, when a quorum has confirmed the leader and all is applied that was
+/// committed: so whatever an earlier leader left in the log to end a lease has ended it before, and a deposed leader promises nothing.
 struct LeaseKeeper: ~Copyable {
     /// A leader's alone.
     private var deadlines = LeaseDeadlines()
+    private var checkpointer = LeaseCheckpointer()
+    /// The last term in which this member led without any lease. Those that came later are not inherited.
+    private var emptyTerm: Term = 0
+    /// When this member last knew of a leader that could take renewals.
+    private var servedAt: Instant?
+    /// From the latest `LeaseSurvey` of any leader, and the followers that have yet to be told.
+    private var hints: [SilentLease] = []
+    private var untold: [MemberID] = []
 
     var isFilling: Bool { deadlines.isFilling }
 
@@ -19,14 +26,67 @@ struct LeaseKeeper: ~Copyable {
             core.keyspace.leaseCount > 0,
             !core.keyspace.isMirror
         else {
-            if deadlines.term != 0 { deadlines = LeaseDeadlines() }
+            if deadlines.term != 0 {
+                (deadlines, untold) = (LeaseDeadlines(), [])
+                checkpointer = LeaseCheckpointer()
+            }
+            if core.raft.role == .leader, emptyTerm != core.raft.term, core.raft.term(at: core.keyspace.appliedIndex) == core.raft.term {
+                emptyTerm = core.raft.term
+            }
             return
         }
         if deadlines.term != core.raft.term || core.limits.sabotage == .leaseAlwaysRenewed {
             guard core.raft.term(at: core.keyspace.appliedIndex) == core.raft.term else { return }
-            deadlines = LeaseDeadlines(term: core.raft.term, start: core.limits.sabotage == .leaseTimeNotRenewed ? .zero : core.now)
+            begin(core)
         }
+        servedAt = core.now
         deadlines.fill(core.keyspace)
+    }
+
+    /// After an outage every lease starts afresh, since its holder could not renew it.
+    private mutating func begin(_ core: borrowing ReplicaCore) {
+        let (timeout, sabotage) = (core.raft.parameters.electionTimeout.upperBound, core.limits.sabotage)
+        let followsOutage = servedAt.map { core.now - $0 > timeout * 3 } ?? true || sabotage == .checkpointIgnored
+        if followsOutage { hints = [] }
+        deadlines = LeaseDeadlines(
+            term: core.raft.term, start: sabotage == .leaseTimeNotRenewed ? .zero : core.now, grace: followsOutage ? nil : timeout)
+        checkpointer = LeaseCheckpointer(
+            start: core.now, survey: emptyTerm == core.raft.term ? LeaseSurvey() : LeaseSurvey(start: core.now, hints: hints),
+            clearsAll: followsOutage && core.keyspace.hasLeaseCheckpoints)
+    }
+
+    /// Before Raft's step.
+    mutating func prepareCheckpoints(_ core: inout ReplicaCore) {
+        guard core.keyspace.leaseCount > 0 else { return }
+        guard core.raft.role == .leader else { return hearLeader(core) }
+        guard deadlines.term == core.raft.term, !isFilling, core.now >= checkpointer.deadline(core),
+            let found = checkpointer.propose(deadlines, &core)
+        else { return }
+        (hints, untold) = (found, core.raft.configuration.voters.filter { $0 != core.raft.id })
+    }
+
+    private mutating func hearLeader(_ core: borrowing ReplicaCore) {
+        for place in core.input.messages.indices where core.input.messages[place].term == core.raft.term {
+            guard case .appendEntries(let append) = core.input.messages[place].body else { continue }
+            if let told = append.silentLeases { hints = told }
+            if core.raft.term(at: core.raft.commitIndex) == core.raft.term { servedAt = core.now }
+        }
+    }
+
+    /// After Raft's step, before its messages leave.
+    mutating func settleCheckpoints(_ core: inout ReplicaCore) {
+        guard deadlines.term != 0 else { return }
+        checkpointer.settle(core)
+        for place in core.raftEffects.sendNow.indices where untold.contains(core.raftEffects.sendNow[place].to) {
+            guard case .appendEntries(var append) = core.raftEffects.sendNow[place].body else { continue }
+            append.silentLeases = hints
+            core.raftEffects.sendNow[place].body = .appendEntries(append)
+            untold.removeAll { $0 == core.raftEffects.sendNow[place].to }
+        }
+    }
+
+    func deadline(_ core: borrowing ReplicaCore) -> Instant {
+        deadlines.term == 0 ? .never : min(endsAt(core), core.raft.role == .leader ? checkpointer.deadline(core) : .never)
     }
 
     /// The last entry may have granted or ended leases.
@@ -37,14 +97,14 @@ struct LeaseKeeper: ~Copyable {
     }
 
     /// When a leader may have leases to end. Not on a full disk, which takes no commands either.
-    func deadline(_ core: borrowing ReplicaCore) -> Instant {
+    private func endsAt(_ core: borrowing ReplicaCore) -> Instant {
         deadlines.term == 0 || core.storage.isFull || core.raft.hasFullQuorum ? .never : deadlines.due(core.keyspace.appliedIndex)
     }
 
     /// Proposes the end of the leases whose time is over: these, and the place of the proposal in Raft's input.
     mutating func proposeEnds(_ reads: borrowing Reads, _ core: inout ReplicaCore) -> (ids: [UInt64], place: Int)? {
         guard core.raft.role == .leader || core.limits.sabotage == .oldLeaderEndsLeases, deadlines.term == core.raft.term,
-            core.now >= deadline(core)
+            core.now >= endsAt(core)
         else {
             return nil
         }
@@ -89,11 +149,22 @@ struct LeaseKeeper: ~Copyable {
         var lease = Lease(id: question.id)
         if let timeToLive = core.keyspace.timeToLive(of: lease.id), timeToLive > 0 {
             var isAlive = true
-            if case .keepAlive = question { isAlive = deadlines.keepAlive(lease.id, timeToLive, now: core.now) }
+            if case .keepAlive = question {
+                isAlive = deadlines.keepAlive(lease.id, timeToLive, now: core.now)
+                if isAlive, core.limits.sabotage != .renewalKeepsCheckpoint, !checkpointer.allowsRenewal(of: lease.id, core) {
+                    if checkpointer.isStuck(core) { return core.answer(request.id, size: 0, .failed(.renewalUnlogged), into: &effects) }
+                    return forwarder.retry(request, until: min(request.deadline, core.now + core.limits.leaderWait), core)
+                }
+            }
             if isAlive, let left = deadlines.left(of: lease.id, timeToLive, now: core.now) {
                 (lease.ttlMs, lease.leftMs) = (timeToLive, left.milliseconds)
             }
         }
         core.answer(request.id, size: 0, .outcome(Outcome(revision: core.keyspace.revision, result: .lease(lease))), into: &effects)
     }
+}
+
+extension Failure {
+    fileprivate static let renewalUnlogged = Failure(
+        .unavailable, "this late renewal must be logged, and the cluster cannot write now: try again")
 }

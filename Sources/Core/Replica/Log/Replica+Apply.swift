@@ -35,6 +35,7 @@ extension Replica {
 
     mutating func finishLongEntry(into effects: inout ReplicaEffects) {
         let long = applier.endLongEntry()
+        upkeep.isDirty = true
         defer { effects.released = long.release() }
         // The wait was no sign that this member lags.
         reads.extendExpiries(core)
@@ -54,6 +55,7 @@ extension Replica {
         if core.limits.sabotage == .historyByWallClock { core.keyspace.ageHistory(to: core.input.wallMs) }
         record?.note(entry, core.keyspace)
         core.successionRecord.note(entry)
+        if entry.kind != .command { upkeep.isDirty = true }
         if entry.isClientWrite { applier.lastWrite = entry.position }
         snapshotter.noteApplied(entry, core)
         memory.noteApplied(entry, &snapshotter, &core, into: &effects)

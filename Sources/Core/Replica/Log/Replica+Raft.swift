@@ -5,33 +5,36 @@ import Storage
 
 // One step of Raft, and obedience to its effects, in their order (house law: the order is part of the algorithm).
 extension Replica {
-    var proposesAt: Instant { logWriter.isSynced && !memory.delaysProposals(core) ? catchUp.writableAt : .never }
+    var proposesAt: Instant {
+        memory.delaysProposals(core) ? .never : max(catchUp.writableAt, logWriter.isSynced ? .zero : core.raft.proposesUnsyncedAt)
+    }
 
     mutating func advanceRaft(into effects: inout ReplicaEffects) {
         reads.beginRound(&core)
         let proposing = core.now >= proposesAt ? writes.propose(&core) : 0
         catchUp.noteProposals(core)
-        features.raiseLevel(&core)
-        if applier.longEntry == nil { features.proposeSettings(&core) }
+        if upkeep.isAwake { proposeUpkeep(into: &effects) }
         let ending = leases.proposeEnds(reads, &core)
+        leases.prepareCheckpoints(&core)
         ticker.tick(&core)
-        room.relieveDisks(&core)
-        compactor.step(&core)
-        memory.proposeCompaction(&core)
-        snapshotter.proposeMark(room, &core)
         if membership.count > 0 { membership.propose(&core, into: &effects) }
         core.input.applied = core.keyspace.appliedIndex
         core.input.isReplaying = applier.isReplaying(core)
         core.input.isShortOfMemory = memory.wantsCompaction(core)
         core.input.isDiskFull = room.isDiskFull(core)
         core.input.diskRoom = core.storage.diskRoomBytes
+        core.input.repliesProvisionally = core.keyspace.featureLevel >= .provisionalReplies
         screen.filter(&room, snapshotter, &core, into: &effects)
-        let transferTarget = core.input.transferTo
+        let (transferTarget, configurations) = (core.input.transferTo, core.raft.configurationChanges)
         core.raft.step(&core.input, into: &core.raftEffects)
         core.input.removeAll()
         // Only a simulator lives to see this.
         if core.raft.brokenLaw != nil { return }
-        effects.send.append(contentsOf: core.raftEffects.sendNow)
+        if core.raftEffects.leaderChanged || core.raftEffects.heardOfFullDisk || core.raft.configurationChanges != configurations {
+            upkeep.isDirty = true
+        }
+        leases.settleCheckpoints(&core)
+        if !core.raftEffects.sendNow.isEmpty { effects.send.append(contentsOf: core.raftEffects.sendNow) }
         if case .some = record, let write = core.raftEffects.write { record.update { $0.write = write } }
         logWriter.write(&core)
         logWriter.sendWhenDurable(core, into: &effects)
@@ -51,7 +54,7 @@ extension Replica {
         writes.noteLeadership(&forwarder, &core, into: &effects)
         transfer.settle(to: transferTarget, &core, into: &effects)
         if membership.count > 0 { membership.settle(&core, into: &effects) }
-        effects.events.append(contentsOf: core.raftEffects.events)
+        if !core.raftEffects.events.isEmpty { effects.events.append(contentsOf: core.raftEffects.events) }
         effects.isContradicted = core.raftEffects.isContradicted
         core.raftEffects.removeAll()
     }

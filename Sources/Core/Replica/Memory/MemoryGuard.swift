@@ -39,12 +39,15 @@ struct MemoryGuard: ~Copyable {
     private var longEntryBytes = 0
     private var repacker = Repacker()
     private var endsReadersAt = Instant.zero
-    private var compactsAt = Instant.zero
+    private(set) var compactsAt = Instant.zero
 
     init(budget: Int) { bounds = MemoryBounds(budget: budget) }
 
     private func growth(_ core: borrowing ReplicaCore) -> Int { core.keyspace.bytesWritten + pins.growth }
-    private func countedBytes(_ core: borrowing ReplicaCore) -> Int { core.keyspace.space.storeBytes + pins.totalBytes }
+    private func countedBytes(_ core: borrowing ReplicaCore) -> Int { fixedBytes(core) + pins.totalBytes }
+
+    /// The store, and the entries that wait for a slow disk.
+    private func fixedBytes(_ core: borrowing ReplicaCore) -> Int { core.keyspace.space.storeBytes + core.raft.unsyncedBytes }
 
     /// Whether the next entry must wait for the snapshot.
     func delaysEntries(_ core: borrowing ReplicaCore) -> Bool {
@@ -114,7 +117,7 @@ struct MemoryGuard: ~Copyable {
         }
         paceWrites(&snapshotter, &core)
         status.retainedBytes = pins.totalBytes
-        status.bytesInUse = core.keyspace.space.storeBytes + status.retainedBytes + overhead
+        status.bytesInUse = fixedBytes(core) + status.retainedBytes + overhead
         status.isShort = status.bytesInUse >= bounds.history
         (core.memoryInUse, core.isShortOfMemory) = (status.bytesInUse, status.isShort)
         reviewedGrowth = growth(core)
@@ -157,7 +160,7 @@ struct MemoryGuard: ~Copyable {
         // Readers may share what they retain, so ending some may free less than they count. Each round aims twice as high.
         for round in 0..<Int.bitWidth / 4 where core.limits.sabotage != .slowReaderKept {
             let retained = pins.totalBytes
-            let excess = core.keyspace.space.storeBytes + retained + reserved + (trustsMeasurement ? overhead : 0) - bounds.readers
+            let excess = fixedBytes(core) + retained + reserved + (trustsMeasurement ? overhead : 0) - bounds.readers
             guard excess > 0 || retained > core.limits.retainedBytes else { return }
             let readers = pins.readers
             let sum = readers.reduce(0) { $0 + $1.bytes }

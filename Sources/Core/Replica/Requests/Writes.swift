@@ -35,9 +35,9 @@ struct Writes: ~Copyable {
     /// When this process first knew a leader.
     private var firstLeaderAt: Instant?
 
-    func deadline(proposingAt earliest: Instant, _ core: borrowing ReplicaCore) -> Instant {
+    func deadline(proposingAt earliest: @autoclosure () -> Instant, _ core: borrowing ReplicaCore) -> Instant {
         let next = refusals.isEmpty ? doubtExpiry : min(doubtExpiry, refusals[0].request.expiry)
-        return gathered.isEmpty ? next : min(next, max(core.now, earliest, writableAt(core)))
+        return gathered.isEmpty ? next : min(next, max(core.now, earliest(), writableAt(core)))
     }
 
     /// A new store begins at revision 1 once its feature level is raised, so its first writes wait for that. An absent member holds
@@ -95,7 +95,7 @@ struct Writes: ~Copyable {
         }
     }
 
-    /// Moves gathered writes into Raft's input. Called only while the disk is idle, so they go out together,
+    /// Moves gathered writes into Raft's input. Called once the last batch is on disk, here or on a quorum, so they go out together,
     /// in one write and one message to each follower (group commit).
     mutating func propose(_ core: inout ReplicaCore) -> Int {
         guard !gathered.isEmpty, core.now >= writableAt(core) else { return 0 }

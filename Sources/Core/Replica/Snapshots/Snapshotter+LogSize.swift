@@ -31,7 +31,7 @@ extension Snapshotter {
 
     /// Writes must wait for the snapshot. If the log took its room, no snapshot could ever be written, and the log never be cut.
     func isShortOfRoom(_ core: borrowing ReplicaCore) -> Bool {
-        guard let bytes = snapshotting?.pace.bytes else { return false }
+        guard core.storage.isWritingSnapshot, let bytes = snapshotting?.pace.bytes else { return false }
         return core.storage.wouldLogCrowdOut(snapshotOf: bytes)
     }
 

@@ -7,17 +7,22 @@ import Storage
 /// Snapshots of one's own (dissertation 5.1): frozen in an instant, encoded elsewhere in pieces, written beside the log; the
 /// log is cut when they are durable, and not before.
 struct Snapshotter: ~Copyable {
-    /// A version of the store that is to become a snapshot.
-    struct FrozenSnapshot {
-        var point: SnapshotPoint
-        var encoder: SnapshotEncoder
+    /// A version of the store that is to become a snapshot. A class, because a look at a large optional struct copies it.
+    final class FrozenSnapshot {
+        let point: SnapshotPoint
+        let encoder: SnapshotEncoder
         /// The log asked for it.
-        var isMarked: Bool
-        var size: StoreSize
+        let isMarked: Bool
+        let size: StoreSize
         /// `Keyspace.snapshotBytes`, `effort` and `bytesWritten` of this version.
-        var estimate: Int
-        var effort: Int
-        var bytesWritten: Int
+        let estimate: Int
+        let effort: Int
+        let bytesWritten: Int
+
+        init(_ point: SnapshotPoint, _ encoder: SnapshotEncoder, isMarked: Bool, size: StoreSize, of keyspace: borrowing Keyspace) {
+            (self.point, self.encoder, self.isMarked, self.size) = (point, encoder, isMarked, size)
+            (estimate, effort, bytesWritten) = (keyspace.snapshotBytes, keyspace.effort, keyspace.bytesWritten)
+        }
     }
 
     /// A snapshot that is being written.
@@ -71,8 +76,13 @@ struct Snapshotter: ~Copyable {
 
     /// The versions of the store that it holds; 0 for none.
     var frozenIndexes: (encoding: Index, marked: Index) {
-        guard case .some = marked else { return (encoding?.index ?? 0, 0) }
-        return (encoding?.index ?? 0, marked?.point.index ?? 0)
+        (encoding?.index ?? 0, marked?.point.index ?? 0)
+    }
+
+    /// A snapshot is under way, or waits for its turn.
+    func isBusy(_ core: borrowing ReplicaCore) -> Bool {
+        core.storage.isWritingSnapshot || frozenIndexes != (0, 0) || isSnapshotDemanded || core.now < ownSnapshotAt
+            || wantsSnapshotMark && core.raft.role == .leader
     }
 
     mutating func demand() { isSnapshotDemanded = true }
@@ -132,7 +142,7 @@ struct Snapshotter: ~Copyable {
         }
         let newest = max(core.raft.snapshotIndex, core.storage.snapshot?.index ?? 0)
         // The log names each mark once. So a marked snapshot skips the pause after a failed one, unless the disk is still full.
-        if case .some = marked, let frozen = marked.take(), frozen.point.index > newest, room.maySnapshot(core) || !core.storage.isFull {
+        if let frozen = marked.take(), frozen.point.index > newest, room.maySnapshot(core) || !core.storage.isFull {
             return frozen
         }
         guard
@@ -153,9 +163,7 @@ struct Snapshotter: ~Copyable {
                 succession: core.successionRecord.forSnapshot(at: core.keyspace.featureLevel))
         else { return nil }
         let point = SnapshotPoint(index: encoder.head.index, term: encoder.head.term, configuration: placed, timeMs: encoder.head.timeMs)
-        return FrozenSnapshot(
-            point: point, encoder: encoder, isMarked: isMarked, size: storeSize(core), estimate: core.keyspace.snapshotBytes,
-            effort: core.effort, bytesWritten: core.keyspace.bytesWritten)
+        return FrozenSnapshot(point, encoder, isMarked: isMarked, size: storeSize(core), of: core.keyspace)
     }
 
     /// Hands out the next piece of work, unless the disk is behind or it is too early for it.

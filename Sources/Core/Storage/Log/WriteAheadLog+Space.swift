@@ -6,7 +6,7 @@ import LogFormat
 /// segment before it hurts.
 enum Preparation {
     case idle
-    case running(id: UInt64, size: Int)
+    case running(id: UInt64, size: Int, since: Instant)
     /// The disk was full.
     case waiting(until: Instant)
 }
@@ -33,7 +33,7 @@ extension WriteAheadLog {
         guard case .idle = preparation, spares.isEmpty || isSpareTooSmall else { return nil }
         let id = newID()
         let size = nextSegmentBytes
-        preparation = .running(id: id, size: size)
+        preparation = .running(id: id, size: size, since: now)
         var steps =
             stepsToFreeSpares() + stepsToRecycle(as: segment.number + 1)
             + Self.steps(preparing: segment.number + 1, size: size, member: member)
@@ -48,7 +48,7 @@ extension WriteAheadLog {
     }
 
     private var nextSegmentBytes: Int {
-        let wanted = max(limits.segmentBytes(ofSnapshot: wishes.snapshotBytes), Format.framesStart + wishes.waitingBytes)
+        let wanted = max(limits.segmentBytes(ofSnapshot: wishes.snapshotBytes), Format.framesStart + wishes.waitingBytes, pacedSegmentBytes)
         let blocks = (wanted + Format.blockBytes - 1) / Format.blockBytes
         return min(limits.segmentBytes, blocks * Format.blockBytes)
     }
@@ -64,6 +64,14 @@ extension WriteAheadLog {
     static func steps(preparing number: UInt64, size: Int, member: MemberID) -> [DiskStep] {
         let header = SegmentHeader(segment: number, member: member, size: size)
         return DiskStep.make(.segment(number), from: .segmentDraft(number), size: size, writing: header.encode()) + [.syncDirectory]
+    }
+
+    /// Each segment costs three syncs. If they are slow, the next one must last for longer than they take.
+    mutating func pace(after result: DiskResult, since began: Instant) {
+        guard case .done = result, now - began >= limits.slowPreparation, (freeBytes ?? .max) / 16 > limits.segmentBytes else {
+            return pacedSegmentBytes = 0
+        }
+        pacedSegmentBytes = 3 * segment.offset
     }
 
     mutating func preparationEnded(_ result: DiskResult, size: Int) {
@@ -104,7 +112,7 @@ extension WriteAheadLog {
     }
 
     /// What only waits to be written over goes: nothing has been written for long, or space is wanted.
-    private var givesSpaceBack: Bool { isIdle || full != nil || wishes.snapshotLacksSpace }
+    private var givesSpaceBack: Bool { isIdle || full != nil || refusal != nil || wishes.snapshotLacksSpace }
 
     /// Removes segments that are not needed as spares: what the log may have stays, to be written over.
     mutating func startRemoval() -> DiskOperation? {

@@ -16,10 +16,8 @@ extension WriteAheadLog {
     mutating func startWitness() -> DiskOperation? {
         witnessIsDue = false
         guard let lastFrame, lastFrame.sequence > witnessed || knownCommitted > witnessedCommitted else { return nil }
-        let id = newID()
         let witness = nextWitness(of: lastFrame)
-        job = (id, .witness(witness))
-        return DiskOperation(id: id, lane: .log, steps: steps(writing: witness) + [.sync(.segment(lastFrame.segment))])
+        return start(.witness(witness), steps(writing: witness) + [.sync(.segment(lastFrame.segment))])
     }
 
     /// While the log is never quiet, a witness of the frame before shares a new frame's sync now and then.

@@ -41,13 +41,23 @@ enum LogJob {
     case witness(Witness)
 }
 
+struct RunningJob {
+    let id: UInt64
+    let job: LogJob
+    let steps: [DiskStep]
+}
+
 extension WriteAheadLog {
     /// Whether `Storage` may fill the next write. While one runs, entries gather in its backlog.
-    var takesWrites: Bool { job == nil && failure == nil }
+    var takesWrites: Bool { if case .none = job, case .none = failure { true } else { false } }
 
     /// The next batch, or the witness of the last one when nothing waits.
     mutating func startWrite() -> DiskOperation? {
-        guard job == nil else { return nil }
+        if let (error, retryAt) = refusal, now >= retryAt, let job {
+            refusal = (error, .never)
+            return start(job.job, job.steps)
+        }
+        guard takesWrites else { return nil }
         if batch.isWanted { return startBatch() }
         return !wishes.isWaiting && witnessIsDue ? startWitness() : nil
     }
@@ -74,8 +84,12 @@ extension WriteAheadLog {
         witnessIsDue = false
         idleSince = nil
         isIdle = false
+        return start(.batch(frame: written?.place, header: written?.header, witness: witness), steps)
+    }
+
+    mutating func start(_ job: LogJob, _ steps: [DiskStep]) -> DiskOperation {
         let id = newID()
-        job = (id, .batch(frame: written?.place, header: written?.header, witness: witness))
+        self.job = RunningJob(id: id, job: job, steps: steps)
         return DiskOperation(id: id, lane: .log, steps: steps)
     }
 
@@ -90,8 +104,15 @@ extension WriteAheadLog {
     /// How many bytes of entries fit into the next frame.
     var roomInFrame: Int { segment.room - Format.frameHeaderBytes }
 
-    mutating func jobEnded(_ job: LogJob, _ result: DiskResult) {
-        if case .failed(let error) = result, limits.sabotage != .syncErrorIgnored { return fail(.disk(error)) }
+    mutating func jobEnded(_ result: DiskResult) {
+        if case .failed(let error) = result, limits.sabotage != .syncErrorIgnored {
+            // A copy-on-write file system needs space even to overwrite. Unlike a sync, a refused write has dropped nothing, and the
+            // same bytes can go to the same places later.
+            guard error.isFull, error.call == "pwrite" else { return fail(.disk(error)) }
+            if limits.sabotage != .refusedWriteSkipped { return refusal = (error, now + limits.spaceRetry) }
+        }
+        if refusal != nil { refusal = nil }
+        guard let job = job.take()?.job else { return }
         switch job {
         case .witness(let witness):
             wasWritten(witness)

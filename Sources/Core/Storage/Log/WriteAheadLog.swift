@@ -16,7 +16,9 @@ public struct WriteAheadLog: ~Copyable {
     /// The next write.
     var batch = WriteBatch()
     /// What the log lane does now. Invariant: one job at a time, so that frame N+1 is written after N's sync.
-    var job: (id: UInt64, job: LogJob)?
+    var job: RunningJob?
+    /// Why the disk refused that job, and when to try it again.
+    var refusal: (error: DiskError, retryAt: Instant)?
     /// The segment that frames are written to, and where the next one goes.
     var segment: OpenSegment
     /// Of the last frame written.
@@ -41,6 +43,8 @@ public struct WriteAheadLog: ~Copyable {
     var freeBytes: Int?
     var spares: Deque<OpenSegment>
     var preparation = Preparation.idle
+    /// The least size of the next spare.
+    var pacedSegmentBytes = 0
     /// Why there is no room for another segment.
     var full: DiskError?
     /// The segments that hold frames or did, oldest first, with the bytes of their frames.
@@ -91,8 +95,9 @@ public struct WriteAheadLog: ~Copyable {
     /// What `Storage` must know of the log.
     public var shared: SharedDisk {
         SharedDisk(
-            writtenBatch: batch.written, full: full, freeBytes: freeBytes, logBytes: logBytes, oldestSegment: segments.first?.number ?? 0,
-            segment: segment, isIdle: isIdle)
+            writtenBatch: batch.written, full: full ?? refusal?.error, freeBytes: freeBytes, logBytes: logBytes,
+            oldestSegment: segments.first?.number ?? 0,
+            segment: segment, isIdle: isIdle, refusesWrites: refusal != nil)
     }
 
     /// An operation ended, at `now`. False: it was none of the log's own.
@@ -100,10 +105,10 @@ public struct WriteAheadLog: ~Copyable {
         guard failure == nil else { return true }
         self.now = max(self.now, now)
         if case .done(_, let free?) = result { freeBytes = min(free, .max / 4) }
-        if let (running, job) = job, running == id {
-            self.job = nil
-            jobEnded(job, result)
-        } else if case .running(id, let size) = preparation {
+        if job?.id == id {
+            jobEnded(result)
+        } else if case .running(id, let size, let since) = preparation {
+            pace(after: result, since: since)
             preparationEnded(result, size: size)
         } else if removal == id {
             removal = nil
@@ -155,6 +160,7 @@ public struct WriteAheadLog: ~Copyable {
         if let quietSince { deadline = quietSince + limits.quiet }
         if let idleSince, wishes.hasStaleSnapshots || hasSuperfluous { deadline = min(deadline, idleSince + limits.idle) }
         if case .waiting(let until) = preparation { deadline = min(deadline, until) }
+        if let refusal { deadline = min(deadline, refusal.retryAt) }
         return deadline
     }
 }
@@ -173,6 +179,8 @@ public struct SharedDisk: Sendable {
     var segment: OpenSegment
     /// Nothing was written for so long that what waits to be written over is given back.
     var isIdle: Bool
+    /// Not even the current segment takes frames.
+    var refusesWrites: Bool
 }
 
 /// What `Storage` wants of the log.

@@ -64,3 +64,20 @@ final class Condition: @unchecked Sendable {
 
     @usableFromInline func signal() { pthread_cond_signal(raw) }
 }
+
+/// Wakes one thread with two system calls. A `Condition` takes three, as its waiter leaves the lock marked as contended.
+@usableFromInline
+final class Semaphore: @unchecked Sendable {
+    private let raw = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
+
+    @usableFromInline init() { sem_init(raw, 0, 0) }
+
+    deinit {
+        sem_destroy(raw)
+        raw.deallocate()
+    }
+
+    @usableFromInline func signal() { sem_post(raw) }
+    /// Only a signal handler can make `sem_wait` fail.
+    @usableFromInline func wait() { while sem_wait(raw) != 0 {} }
+}

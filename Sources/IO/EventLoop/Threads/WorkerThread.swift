@@ -24,10 +24,10 @@ public final class WorkerThread<Job: Sendable, Outcome: Sendable>: LoopAttachmen
     /// What both threads touch, under `lock`.
     @usableFromInline final class Shared: @unchecked Sendable {
         @usableFromInline let lock = Lock()
-        @usableFromInline let hasWork = Condition()
+        /// Signalled once for each job, and once more to stop.
+        @usableFromInline let hasWork = Semaphore()
         @usableFromInline var jobs = Deque<Job>()
         @usableFromInline var outcomes: [Outcome] = []
-        @usableFromInline var isStopping = false
         @inlinable init() {}
     }
 
@@ -81,10 +81,7 @@ public final class WorkerThread<Job: Sendable, Outcome: Sendable>: LoopAttachmen
         loop.mustBeCurrent()
         guard let thread else { return }
         self.thread = nil
-        shared.lock.locked {
-            shared.isStopping = true
-            shared.hasWork.signal()
-        }
+        shared.hasWork.signal()
         pthread_join(thread, nil)
         deliverOutcomes()
         deliver = nil
@@ -119,13 +116,8 @@ public final class WorkerThread<Job: Sendable, Outcome: Sendable>: LoopAttachmen
     /// The next job; nil when there is none and none will come.
     @inlinable
     static func next(_ shared: Shared) -> Job? {
-        shared.lock.locked {
-            while shared.jobs.isEmpty {
-                if shared.isStopping { return nil }
-                shared.lock.wait(for: shared.hasWork)
-            }
-            return shared.jobs.removeFirst()
-        }
+        shared.hasWork.wait()
+        return shared.lock.locked { shared.jobs.popFirst() }
     }
 }
 

@@ -207,9 +207,11 @@ extension Channel {
             attemptFailed("\(error)", isRefused: error.kind == .refused)
         case .success(let tcp):
             guard state == .connecting else { return tcp.close() }
-            let session = ClientSession(core: core, options: options, authority: authority, channel: self)
+            let isChecked = options.offersChecksums && (options.credentials == nil || speaksPlain)
+            let session = ClientSession(core: core, options: options, authority: authority, channel: self, offersChecksums: isChecked)
             session.meter = meter
             let link = SessionLink(tcp: tcp, session: session, buffer: core.buffer)
+            if isChecked { link.checks = LinkChecks(isClient: true) }
             tcp.isReadFirst = options.isReadFirst
             if let credentials = options.credentials, !speaksPlain {
                 let filter = TLSFilter.client(credentials(), to: host, as: options.server, after: lastFilter, on: loop)

@@ -74,7 +74,10 @@ final class ClientCore: @unchecked Sendable {
         turnEnd = loop.onTurnEnd { [unowned self] in flush() }
     }
 
-    func flush() { if flushList.flush() { loop.perform {} } }
+    func flush() {
+        if flushList.flush() { loop.perform {} }
+        if deadlines.count == 0 { deadlineTimer?.stop() }
+    }
 
     func schedule(_ node: TimeoutNode, deadline: Instant) {
         deadlines.schedule(node, at: deadline)

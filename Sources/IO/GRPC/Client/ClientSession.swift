@@ -31,7 +31,7 @@ final class ClientSession: HTTP2Session {
     /// Stream numbers are 31 bits and never come again (RFC 9113, 5.1.1): a connection is replaced before.
     private static let lastStreamNumber: Int32 = 0x7fff_0000
 
-    init(core: ClientCore, options: ChannelOptions, authority: String, channel: Channel) {
+    init(core: ClientCore, options: ChannelOptions, authority: String, channel: Channel, offersChecksums: Bool) {
         self.core = core
         self.options = options
         self.channel = channel
@@ -45,6 +45,7 @@ final class ClientSession: HTTP2Session {
         let result = nghttp2_session_client_new2(&session, core.callbacks, own, core.nghttp2Options)
         precondition(result == 0, "out of memory")
         adopt(session!)
+        if offersChecksums { nghttp2_submit_settings(session, UInt8(NGHTTP2_FLAG_NONE.rawValue), [LinkChecks.setting], 1) }
         HTTP2Setup(
             streamWindowBytes: options.streamWindowBytes, connectionWindowBytes: options.connectionWindowBytes,
             maxHeaderListBytes: options.maxHeaderListBytes, maxConcurrentStreams: nil

@@ -40,7 +40,11 @@ extension ServerFraming {
             hasSettings = true
             owedAcknowledgements += 1
         case NGHTTP2_PING:
-            if header.isAcknowledgement { pingAcknowledged() } else { owedAcknowledgements += 1 }
+            if header.isAcknowledgement {
+                pingAcknowledged()
+            } else {
+                pingReceived(unsafeBitCast(frame.pointee.ping.opaque_data, to: UInt64.self))
+            }
         default: break
         }
     }

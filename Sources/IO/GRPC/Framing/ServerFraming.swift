@@ -29,6 +29,7 @@ class ServerFraming: HTTP2Session {
     /// The last SETTINGS_MAX_CONCURRENT_STREAMS that was sent.
     final var streamLimit: Int
     private var scanner = FrameScanner()
+    private var probe = BandwidthProbe()
     /// Of the trailers that are being read: gRPC requests have none.
     final var trailerBytes = 0
     /// The parts of `inboundBytes` that belong to no call.
@@ -52,6 +53,7 @@ class ServerFraming: HTTP2Session {
         HTTP2Setup.liftLimitsOnClients(options)
         // `RequestSyntax` checks requests instead.
         nghttp2_option_set_no_http_messaging(options, 1)
+        nghttp2_option_set_no_auto_ping_ack(options, 1)
         var session: OpaquePointer?
         let result = nghttp2_session_server_new2(&session, callbacks, Unmanaged.passUnretained(self).toOpaque(), options)
         precondition(result == 0, "out of memory")
@@ -124,6 +126,21 @@ class ServerFraming: HTTP2Session {
     }
 
     // MARK: Output
+
+    final func pingReceived(_ payload: UInt64) { if !probe.holds(payload) { answerPing(payload) } }
+
+    final override func willFlush(at now: Instant) -> Instant? {
+        if probe.takeAnswer(unsentBytes: outboundBytes, now: now) { answerPing(BandwidthProbe.payload) }
+        return probe.isUnanswered ? probe.answerAt : nil
+    }
+
+    private func answerPing(_ payload: UInt64) {
+        guard let session else { return }
+        owedAcknowledgements += 1
+        withUnsafeBytes(of: payload) {
+            _ = nghttp2_submit_ping(session, UInt8(NGHTTP2_FLAG_ACK.rawValue), $0.assumingMemoryBound(to: UInt8.self).baseAddress)
+        }
+    }
 
     final func apply(_ step: ConnectionStep) {
         switch step {

@@ -33,7 +33,9 @@ final class FlushList {
     fileprivate func add(_ session: HTTP2Session) { dirty.append(session) }
 
     /// Flushes each; true when some are left for the next turn, which must come at once.
-    func flush() -> Bool {
+    @inline(__always) func flush() -> Bool { !dirty.isEmpty && flushDirty() }
+
+    private func flushDirty() -> Bool {
         var round = 0
         while !dirty.isEmpty, round < Self.rounds {
             round += 1
@@ -134,6 +136,9 @@ class HTTP2Session {
         mustReset = true
         fail(reason)
     }
+
+    /// Output is about to be taken. Returns when to flush again, for output that it holds back.
+    func willFlush(at now: Instant) -> Instant? { nil }
 
     /// What is to be said when output was flushed and streams have room again.
     func flushed() {}

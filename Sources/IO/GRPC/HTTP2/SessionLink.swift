@@ -27,6 +27,8 @@ final class SessionLink: SessionCarrier {
     private var isRestScheduled = false
     /// Of a connection that was accepted: what the client has said, until it is known what it speaks. Until then nothing is said to it.
     private var opening: Bytes?
+    var checks: LinkChecks?
+    private var flushTimer: Timer?
     /// Takes over a connection that does not speak HTTP/2, with what its client has said. Nil: such a connection is dropped.
     var onOtherProtocol: ((TCPConnection, Bytes) -> Void)?
     /// Must pass before the first bytes are looked at.
@@ -60,7 +62,7 @@ final class SessionLink: SessionCarrier {
     }
 
     private func received(_ bytes: RawSpan) {
-        guard let said = opening else { return take(bytes) }
+        guard let said = opening else { return check(bytes) }
         if let (check, rule) = sourceCheck.take() { return hold(Bytes(copying: bytes), for: check, by: rule) }
         (session as? ServerFraming)?.meet(tcp)
         let all = said.appending(bytes.byteCount) { room in bytes.withUnsafeBytes { room.copyMemory(from: $0) } }
@@ -70,10 +72,25 @@ final class SessionLink: SessionCarrier {
             close(.dropped("it speaks TLS, and this server has no certificate"))
         case false? where onOtherProtocol != nil: handOver(all)
         default:
+            guard let isOffered = LinkChecks.isOffered(in: all) else { return opening = all }
             opening = nil
-            all.withSpan(take)
+            guard isOffered else { return all.withSpan(take) }
+            checks = LinkChecks(isClient: false)
+            guard all.hasPrefix(LinkChecks.offer), let more = all[LinkChecks.offer.count..<all.count].withUnsafeBytes(open) else {
+                return close(.dropped(LinkChecks.corruption))
+            }
+            Bytes(joining: [LinkChecks.offer, more]).withSpan(take)
         }
     }
+
+    private func check(_ wire: RawSpan) {
+        guard case .some = checks else { return take(wire) }
+        guard let plain = wire.withUnsafeBytes(open) else { return close(.dropped(LinkChecks.corruption)) }
+        plain.withSpan(take)
+        session.noteUnfed(bytes: rest.count + (checks?.heldBytes ?? 0))
+    }
+
+    private func open(_ wire: UnsafeRawBufferPointer) -> Bytes? { checks?.receive(wire) { [tcp] in tcp.write($0) } }
 
     private func hold(_ first: Bytes, for check: SourceCheck, by rule: SourceRule) {
         tcp.pauseReading()
@@ -171,8 +188,9 @@ final class SessionLink: SessionCarrier {
 
     func flush() {
         guard tcp.isOpen, opening == nil || session.failure != nil else { return }
+        if let due = session.willFlush(at: tcp.loop.turnTime) { flushAgain(at: due) }
         while !isBlocked, buffer.fill(from: session) {
-            isBlocked = !buffer.write(to: tcp)
+            if let sealed = checks?.send(buffer.bytes) { isBlocked = !tcp.write(sealed) } else { isBlocked = !tcp.write(buffer.bytes) }
         }
         session.noteBacklog(bytes: isBlocked ? tcp.queuedBytes + session.queuedFrames * Self.bytesPerQueuedFrame : 0)
         if session.failure != nil {
@@ -184,6 +202,12 @@ final class SessionLink: SessionCarrier {
         } else {
             tcp.resumeReading()
         }
+    }
+
+    private func flushAgain(at due: Instant) {
+        let timer = flushTimer ?? Timer(tcp.loop) { [session] in session.markDirty() }
+        flushTimer = timer
+        if !timer.isActive { timer.start(at: due) }
     }
 
     /// Whether the peer is read from again only when it has read its answers, or when work that it began is done.
@@ -232,6 +256,7 @@ final class SessionLink: SessionCarrier {
     }
 
     private func closed(_ how: CloseReason) {
+        flushTimer.take()?.close()
         session.carrier = nil
         session.end()
         let onClosed = onClosed
@@ -281,8 +306,5 @@ final class OutputBuffer {
     /// SETTINGS_MAX_FRAME_SIZE at its least, which is what nghttp2 uses for what it sends, and the frame's header.
     private static let largestFrame = (16 << 10) + 9
 
-    /// False when the kernel did not take all.
-    func write(to tcp: TCPConnection) -> Bool {
-        tcp.write(UnsafeRawBufferPointer(start: base, count: count))
-    }
+    var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: count) }
 }

@@ -251,6 +251,8 @@ public final class GRPCServer: @unchecked Sendable {
         core.now = loop.now
         // What is left is flushed in the next turn, which a job brings at once.
         if core.flushList.flush() { loop.perform {} }
+        // Most calls end long before the next tick, which would cost a turn.
+        if core.deadlines.count == 0 { deadlineTimer.stop() }
         guard !threads.isEmpty else { return }
         startDeadlineTimer()
         for thread in threads { thread.flush() }

@@ -11,11 +11,15 @@ final class IOLoop {
 
     private let reports: Mailbox<RelayReport>
     private var batch: [RelayReport] = []
+    private var isBatchDue = false
+    private var unreportedBytes = 0
+    private lazy var reportTimer = Timer(loop) { [unowned self] in postReports() }
     /// By slot. A closed session stays until it is forgotten, because its input still counts.
     private var sessions: [RelayedSession?] = []
     private var pausedSlots: Set<Int> = []
     private lazy var resetTimer = Timer(loop) { [unowned self] in closeResetConnections() }
 
+    private static let reportPatience = Interval.milliseconds(100)
     /// A paused connection is not read, so it takes polling to learn that its client has left, and its long requests need no work.
     private static let resetCheck = Interval.milliseconds(100)
 
@@ -28,7 +32,7 @@ final class IOLoop {
         orders.onBatch = { for order in $0 { self.obey(order) } }
         loop.onTurnEnd { [self] in
             if flushList.flush() { loop.perform {} }
-            postReports()
+            if isBatchDue { postReports() } else if !batch.isEmpty, !reportTimer.isActive { reportTimer.start(after: Self.reportPatience) }
         }
         loop.onStop { [self] in
             orders.onBatch = nil
@@ -38,9 +42,22 @@ final class IOLoop {
         }
     }
 
-    func report(_ body: consuming RelayReport.Body, from slot: Int) { batch.append(RelayReport(slot: slot, body: body)) }
+    func report(_ body: consuming RelayReport.Body, from slot: Int) {
+        batch.append(RelayReport(slot: slot, body: body))
+        isBatchDue = true
+    }
 
-    func postReports() { reports.post(&batch) }
+    /// That an open stream has sent a little is not worth waking the server's loop.
+    func report(_ progress: OutputProgress, ofOpenStream stream: Int32, from slot: Int) {
+        batch.append(RelayReport(slot: slot, body: .progress(progress, stream: stream, isClosed: false)))
+        unreportedBytes += progress.sent + progress.dropped
+        if unreportedBytes >= ServerCall.writableLimit / 4 { isBatchDue = true }
+    }
+
+    func postReports() {
+        (isBatchDue, unreportedBytes) = (false, 0)
+        reports.post(&batch)
+    }
 
     /// Counts recorded input, or releases it when negative.
     func spend(_ cost: Int) {

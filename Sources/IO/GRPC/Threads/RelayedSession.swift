@@ -200,7 +200,7 @@ final class RelayedSession: ServerFraming {
         if hasSettings, !exchange(&hasReportedSettings, with: true) { io.report(.hasSettings, from: slot) }
         for stream in progressed {
             if let progress = stream.progress.take() {
-                io.report(.progress(progress, stream: stream.streamID, isClosed: false), from: slot)
+                io.report(progress, ofOpenStream: stream.streamID, from: slot)
             }
         }
         progressed.removeAll(keepingCapacity: progressed.count <= 64)

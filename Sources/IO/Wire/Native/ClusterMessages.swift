@@ -50,6 +50,7 @@ extension Wire {
         public var objections: [Objection] = []
         public var obstacle = ""
         public var rivals = ""
+        public var slowMembers: [SlowMember] = []
         /// The cluster's, and the highest that this member supports; 0 from versions that do not report them.
         public var featureLevel: UInt64 = 0
         public var supportedFeatureLevel: UInt64 = 0
@@ -217,5 +218,14 @@ extension Wire {
             self.configuration = configuration
             self.message = message
         }
+    }
+}
+
+extension Wire {
+    public struct SlowMember: Equatable, Sendable {
+        public var name: String
+        public var slowness: Slowness
+
+        public init(name: String, slowness: Slowness) { (self.name, self.slowness) = (name, slowness) }
     }
 }

@@ -1,6 +1,7 @@
 import Base
 import CProto
 import CProtobufC
+import Consensus
 import Keyspace
 
 // Status, and the calls that change who the members are.
@@ -40,6 +41,7 @@ extension Wire.Codec {
         (message.pointee.feature_level, message.pointee.supported_feature_level) = (status.featureLevel, status.supportedFeatureLevel)
         (message.pointee.store_bytes, message.pointee.quota_bytes) = (status.storeBytes, status.quotaBytes)
         (message.pointee.obstacle, message.pointee.rivals) = (arena.copy(status.obstacle), arena.copy(status.rivals))
+        (message.pointee.n_slow_members, message.pointee.slow_members) = build(status.slowMembers.map(build(slow:)))
         message.pointee.archive = status.archive.map(build(archive:))
         return pack(message)
     }
@@ -109,6 +111,9 @@ extension Wire.Codec {
             }
             status.obstacle = try message.obstacle.text("obstacle", most: .max)
             status.rivals = try message.rivals.text("rivals", most: .max)
+            for number in 0..<message.n_slow_members {
+                if let slow = try message.slow_members[number]?.pointee.known { status.slowMembers.append(slow) }
+            }
             for number in 0..<message.n_objections {
                 let objection = message.objections[number]!.pointee
                 status.objections.append(
@@ -117,6 +122,13 @@ extension Wire.Codec {
             }
             return status
         }
+    }
+
+    private func build(slow: Wire.SlowMember) -> UnsafeMutablePointer<Swiftwater__V1__SlowMember>? {
+        let message = arena.make(swiftwater__v1__slow_member__init)
+        (message.pointee.name, message.pointee.cause) = (arena.copy(slow.name), arena.copy(slow.slowness.cause.rawValue))
+        message.pointee.time_ms = slow.slowness.time.milliseconds
+        return message
     }
 
     public func decodeFinalizeUpgradeRequest(_ span: RawSpan) throws(Wire.DecodeFailure) {
@@ -198,6 +210,16 @@ extension Wire.Codec {
                 status: Wire.ChangeStatus(rawValue: message.status.rawValue) ?? .unspecified,
                 leaderHint: try message.leader_hint.text("leader_hint"),
                 configuration: try message.configuration?.pointee.logged, message: try message.message.text("message", most: .max))
+        }
+    }
+}
+
+extension Swiftwater__V1__SlowMember {
+    /// Nil for a cause of a later version.
+    fileprivate var known: Wire.SlowMember? {
+        get throws(Wire.DecodeFailure) {
+            guard let cause = Slowness.Cause(rawValue: try cause.text("slow_members.cause")) else { return nil }
+            return Wire.SlowMember(name: try name.text("slow_members.name"), slowness: Slowness(cause, time: .milliseconds(time_ms)))
         }
     }
 }

@@ -32,6 +32,13 @@ extension Wire.Codec {
         request.pointee.round = body.round
         request.pointee.lost_through = body.lostThrough.index.rawValue
         request.pointee.lost_term = body.lostThrough.term.rawValue
+        request.pointee.stalled = body.isStalled ? 1 : 0
+        if let leases = body.silentLeases {
+            let list = arena.make(swiftwater__v1__silent_leases__init)
+            (list.pointee.n_ids, list.pointee.ids) = build(leases.map(\.id))
+            (list.pointee.n_silences_ms, list.pointee.silences_ms) = build(leases.map(\.silence.milliseconds))
+            request.pointee.silent_leases = list
+        }
         if let silence = body.silence {
             request.pointee.asked_case = SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED_SILENCE_MS
             request.pointee.silence_ms = silence.milliseconds
@@ -54,6 +61,11 @@ extension Wire.Codec {
                 body.silence = .milliseconds(request.silence_ms)
             }
             body.lostThrough = LogPosition(index: Index(request.lost_through), term: Term(request.lost_term))
+            body.isStalled = request.stalled != 0
+            if let list = request.silent_leases?.pointee {
+                guard list.n_ids == list.n_silences_ms, list.n_ids <= SilentLease.most else { throw .malformed("SilentLeases") }
+                body.silentLeases = (0..<list.n_ids).map { SilentLease(id: list.ids[$0], silence: .milliseconds(list.silences_ms[$0])) }
+            }
             body.entries.reserveCapacity(envelope.elements.count)
             var expected = body.prevLogIndex
             for packed in envelope.elements {
@@ -79,6 +91,8 @@ extension Wire.Codec {
             response.pointee.prev_log_index = prevLogIndex.rawValue
             response.pointee.conflict_term = conflictTerm.rawValue
             response.pointee.conflict_index = conflictIndex.rawValue
+        case .provisional(let next):
+            response.pointee.provisional_next = next.rawValue
         }
         response.pointee.last_log_index = body.lastLogIndex.rawValue
         response.pointee.round = body.round
@@ -88,24 +102,34 @@ extension Wire.Codec {
         response.pointee.disk_room = UInt64(clamping: body.diskRoom ?? 0)
         response.pointee.replaying = body.isReplaying ? 1 : 0
         response.pointee.short_of_memory = body.isShortOfMemory ? 1 : 0
+        if let speed = body.speed {
+            response.pointee.measured_case = SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED_SYNC_US
+            (response.pointee.sync_us, response.pointee.delay_us) = (speed.sync.nanoseconds / 1_000, speed.delay.nanoseconds / 1_000)
+            response.pointee.yielded = speed.hasYielded ? 1 : 0
+        }
         return pack(response)
     }
 
     public func decodeAppendEntriesReply(_ span: RawSpan) throws(Wire.DecodeFailure) -> Message {
         try unpack(swiftwater__v1__append_entries_response__unpack, "AppendEntriesResponse", span) { response in
-            let result: AppendEntriesReply.Result =
+            var result: AppendEntriesReply.Result =
                 response.success != 0
                 ? .success(matchIndex: Index(response.match_index))
                 : .conflict(
                     prevLogIndex: Index(response.prev_log_index), conflictTerm: Term(response.conflict_term),
                     conflictIndex: Index(response.conflict_index))
+            if response.provisional_next != 0 { result = .provisional(next: Index(response.provisional_next)) }
+            let isMeasured = response.measured_case == SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED_SYNC_US
+            let speed = Speed(
+                sync: .microseconds(response.sync_us), delay: .microseconds(response.delay_us), hasYielded: response.yielded != 0)
             return response.header.message(
                 .appendEntriesReply(
                     AppendEntriesReply(
                         result: result, lastLogIndex: Index(response.last_log_index), round: response.round,
                         silence: .milliseconds(response.silence_ms), isDiskFull: response.disk_full != 0,
                         cannotCall: response.cannot_call != 0, diskRoom: response.disk_room == 0 ? nil : Int(clamping: response.disk_room),
-                        isReplaying: response.replaying != 0, isShortOfMemory: response.short_of_memory != 0)))
+                        isReplaying: response.replaying != 0, isShortOfMemory: response.short_of_memory != 0,
+                        speed: isMeasured ? speed : nil)))
         }
     }
 }

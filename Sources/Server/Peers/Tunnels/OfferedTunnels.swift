@@ -22,6 +22,7 @@ final class OfferedTunnels {
     private let acceptsPlain: Bool
     private let codec = Wire.Codec()
     private var tunnels: [MemberID: [Tunnel]] = [:]
+    private(set) var refusedPlainAt: Instant?
 
     init(_ server: GRPCServer, _ engine: Engine) {
         (loop, self.engine) = (server.loop, engine)
@@ -36,8 +37,12 @@ final class OfferedTunnels {
 
     /// The caller has checked who makes the offer.
     func accept(_ offer: Wire.TunnelMessage, by call: ServerCall) {
-        let (peer, allowsPlain) = (offer.header.from, offer.acceptsPlain && acceptsPlain)
-        guard offer.acceptsTLS || allowsPlain else { return call.fail(Status(.failedPrecondition, "this member's peers must use TLS")) }
+        // Within mutual TLS, a tunnel is no plain text.
+        let (peer, allowsPlain) = (offer.header.from, offer.acceptsPlain && (acceptsPlain || call.showsCertificate))
+        guard offer.acceptsTLS || allowsPlain else {
+            refusedPlainAt = loop.now
+            return call.fail(Status(.failedPrecondition, "this member's peers must use TLS"))
+        }
         guard tunnels[peer, default: []].count < Self.mostPerPeer else {
             return call.fail(Status(.resourceExhausted, "a peer may have at most \(Self.mostPerPeer) tunnels"))
         }

@@ -92,7 +92,7 @@ extension Cluster {
     /// Gives the name of a server that runs at `address` and waits to be added; nil when its place is to be reserved instead.
     public func name(ofServerAt address: String, for call: Call, then: @escaping (String?) -> Void) {
         let hello = call.codec.encode(engine.node.hello(to: 0))
-        callOut(for: call, to: address, .hello, hello, within: hasReservations ? .milliseconds(500) : PeerConnection.helloTimeout) {
+        callOut(for: call, to: address, .hello, hello, within: call.store.options.peerTimeouts.answer / (hasReservations ? 4 : 1)) {
             [self] result in
             if hasReservations {
                 return then(

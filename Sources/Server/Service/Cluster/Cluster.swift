@@ -77,7 +77,7 @@ public final class Cluster {
         if let obstacle = engine.obstacle { return obstacle }
         if engine.node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and is waiting to recover them" }
         if engine.node.replica.isLeftBehind { return "this member's disk is full, and it has fallen behind" }
-        if engine.node.replica.lagsByHungDisk { return Self.hungDisk }
+        if hasHungDisk { return Self.hungDisk }
         if engine.input.turn.uncallable != nil { return "this member receives messages from its leader, but cannot connect to it" }
         if engine.node.replica.leader == nil { return "no leader is known" }
         if engine.node.replica.isWarmingUp { return "this member has not caught up since it started" }
@@ -95,6 +95,7 @@ public final class Cluster {
         engine.node.replica.isWarmingUp || engine.node.replica.isStalled || configuration[memberID] == nil && !isRemoved
     }
 
+    var hasHungDisk: Bool { engine.node.replica.cannotStore || engine.node.replica.lagsByHungDisk }
     static let hungDisk = "this member's disk is stalled, and it has fallen behind"
 
     public func status() -> Wire.Status {
@@ -141,6 +142,7 @@ public final class Cluster {
         }
         status.objections = engine.node.objections.map(Wire.Objection.init)
         (status.obstacle, status.rivals) = (engine.obstacle ?? "", engine.starter.start.rivals ?? "")
+        status.slowMembers = engine.node.replica.slowMembers.map { Wire.SlowMember(name: engine.name(of: $0), slowness: $1) }
         status.archive = archiveStatus()
         return status
     }

@@ -99,6 +99,7 @@ package struct ClusterPrinter: Sendable {
         for status in statuses {
             if let objection = status.objections.first(where: { $0.name == name }) { return "\(status.name) says: it \(objection.reason)" }
         }
+        if let slow = statuses.flatMap(\.slowMembers).first(where: { $0.name == name }) { return "it \(slow.slowness.text)" }
         guard let loss = statuses.flatMap(\.lostEntries).last(where: { $0.name == name }) else { return nil }
         return "its disk lost entries up to \(loss.through)\(loss.isRestored ? " (since recovered)" : ""): check it"
     }
@@ -128,12 +129,17 @@ package struct ClusterPrinter: Sendable {
             if let archive = status.archive { members.append(("archive", json(archive))) }
             if !status.obstacle.isEmpty { members.append(("obstacle", status.obstacle)) }
             if !status.rivals.isEmpty { members.append(("rivals", status.rivals)) }
+            if !status.slowMembers.isEmpty { members.append(("slow_members", status.slowMembers.map(json))) }
             if !status.lostEntries.isEmpty { members.append(("lost_entries", status.lostEntries.map(json))) }
             if !status.objections.isEmpty {
                 members.append(("objections", status.objections.map { JSONText.of([("name", $0.name), ("reason", $0.reason)]) }))
             }
         }
         return .of(members)
+    }
+
+    private static func json(_ slow: Wire.SlowMember) -> JSONText {
+        .of([("name", slow.name), ("cause", slow.slowness.cause.rawValue), ("time_ms", slow.slowness.time.milliseconds)])
     }
 
     private static func json(_ archive: Wire.ArchiveStatus) -> JSONText {

@@ -57,6 +57,7 @@ package struct LogPrinter: Sendable {
         case .auth: "auth"
         case .settings: "settings"
         case .prefixQuota: "quota"
+        case .leaseCheckpoint: "lease time"
         default: "kind \(kind.rawValue)"
         }
     }

@@ -9,7 +9,7 @@ struct EventQueue: ~Copyable {
         case faultBegins, faultEnds, flap, errand, relief
         case arrival, request, answer, timeout, watcher, watchFlow, contender, holder, past, bulk
         case calm, deadline, lastOrders, end
-        case archiveTick, archiveJob
+        case archiveTick, archiveJob, ailment
     }
 
     struct Event: Comparable {

@@ -75,6 +75,7 @@ struct Wire {
     var reorders: [UInt64] = []
     /// Whether any of these is on.
     var isTroubled = false
+    var flipsBit = false
 
     mutating func settle() {
         isTroubled = !(loss.isEmpty && duplicates.isEmpty && delays.isEmpty && reorders.isEmpty)
@@ -189,7 +190,7 @@ extension World {
     // MARK: Arriving
 
     func arrive(_ number: Int) {
-        let posted = letters.take(number)
+        var posted = letters.take(number)
         let connection = connections[posted.connection]
         if posted.epoch != connection.epoch || !connection.isUp {
             guard posted.isStray || posted.epoch == connection.epoch && posted.place <= connection[isForth: posted.isForth].cut else {
@@ -199,6 +200,7 @@ extension World {
         let receiver = members[(posted.isForth ? connection.to : connection.from) - 1]
         connections[posted.connection][isForth: posted.isForth].arrived = max(connection[isForth: posted.isForth].arrived, posted.place)
         guard receiver.isUp else { return }
+        if wires[wire(of: posted)].flipsBit, !flipBit(in: &posted, on: wire(of: posted)) { return }
         statistics.delivered += 1
         hash.fold(now, posted.connection << 1 | (posted.isForth ? 1 : 0), posted.place)
         if sink != nil { trace(posted.letter, on: posted.connection, posted.isForth, nil) }

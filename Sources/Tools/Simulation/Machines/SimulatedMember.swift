@@ -102,6 +102,9 @@ final class SimulatedMember {
     var hangsSince: UInt64 = 0
     @exclusivity(unchecked) var slowness: [Int] = []
     var isFull = 0
+    /// Added to each sync, and before each turn: see `Ailment`.
+    @exclusivity(unchecked) var syncDelay = Interval.zero
+    @exclusivity(unchecked) var processorDelay = Interval.zero
     /// What its log and its hard state are known to hold durably.
     @exclusivity(unchecked) var durable = DurableState()
     /// An older copy of the disk, with what was durable then: to be put back.

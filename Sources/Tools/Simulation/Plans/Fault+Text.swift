@@ -14,6 +14,7 @@ extension Fault: CustomStringConvertible {
             "n\(member) is cut off\(held ? ", messages held up," : "") for \(time.shown)"
         case .flap(let link, let period, let time): "\(link) flaps every \(period.shown), both ways, for \(time.shown)"
         case .breakConnection(let link): "the connection \(link) breaks"
+        case .flipBit(let link): "a bit flips on \(link)"
         case .breakClients(let member): "the clients of n\(member) lose their connections"
         case .foreignEntry(let member): "n\(member) is sent an entry of a later version"
         case .crash(let member, let effects, let power, let down):

@@ -25,6 +25,8 @@ public enum Fault: Sendable, Equatable {
     case breakClients(Int)
     /// A member hears from its leader of an entry of a kind that nobody knows: as from a later version of this program.
     case foreignEntry(Int)
+    /// One bit changes in the next message with a command.
+    case flipBit(Link)
 
     // Processes
     /// The process is killed: after so many effects of its next turn, or at once. What was not synced stays with the
@@ -136,10 +138,12 @@ public enum Fault: Sendable, Equatable {
         case crash, powerLoss, pause, drift, leap, setWallClock
         case syncFails, writeFails, full, slow, hang, wipe, putBack, damage, decay
         case addServer, removeServer, setVoting, replace, strikeChange, transfer, snapshot, fallBehind, rot
+        case flipBit
 
         public var group: FaultGroups {
             switch self {
-            case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .breakClients, .foreignEntry:
+            case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .breakClients, .foreignEntry,
+                .flipBit:
                 .network
             case .crash, .pause, .drift, .leap, .setWallClock: .process
             case .powerLoss, .syncFails, .writeFails, .full, .slow, .hang, .wipe, .putBack, .damage, .decay: .disk
@@ -160,7 +164,7 @@ public enum Fault: Sendable, Equatable {
     /// The member without whose process there is nothing to be done; nil where it does not matter who is up.
     var victim: Int? {
         switch kind {
-        case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection: nil
+        case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .flipBit: nil
         case .addServer, .removeServer, .setVoting, .strikeChange, .transfer: nil
         default: met.first
         }
@@ -177,6 +181,7 @@ public enum Fault: Sendable, Equatable {
         case .isolate(let member, _, let time): (.isolate, [member], time)
         case .flap(let link, _, let time): (.flap, link.ends, time)
         case .breakConnection(let link): (.breakConnection, link.ends, nil)
+        case .flipBit(let link): (.flipBit, link.ends, nil)
         case .breakClients(let member): (.breakClients, [member], nil)
         case .foreignEntry(let member): (.foreignEntry, [member], nil)
         case .crash(let member, _, let power, _): (power == nil ? .crash : .powerLoss, [member], nil)

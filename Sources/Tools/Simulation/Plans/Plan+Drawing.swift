@@ -55,6 +55,26 @@ extension Plan {
         }
     }
 
+    /// Bits that flip between members, and disks that fall seconds behind before their machines lose power.
+    mutating func drawSickness() {
+        var dice = SplitMix64(seed: Stream.faults.seed(of: seed, 3))
+        func add(_ fault: Fault, at: Interval) {
+            if at < storm, groups.contains(fault.kind.group) {
+                faults.insert(PlannedFault(at: at, fault: fault), at: faults.count { $0.at <= at })
+            }
+        }
+        for round in 0..<12 where members > 1 {
+            let (at, member) = (Interval.milliseconds(1_000 + dice.next(below: 110_000)), 1 + Int(dice.next(below: UInt64(members))))
+            add(.flipBit(Link(from: member, to: member % members + 1)), at: at)
+            guard round < 3 else { continue }
+            let lasting = Interval.milliseconds(1_500 + dice.next(below: 3_000))
+            add(.slow(member, times: 500 + Int(dice.next(below: 2_000)), lasting: lasting), at: at)
+            if round == 0 { add(.snapshot(member, killed: nil), at: at + lasting / 8) }
+            add(.crash(member, afterEffects: 0, power: round == 1 ? .everything : .someSectors, down: .milliseconds(300)), at: at + lasting)
+        }
+        copiesOnWrite = seed % 3 == 1
+    }
+
     /// A store that is often full, and leases that end in long entries.
     mutating func addQuotas() {
         quotas = 24 << 10...48 << 10

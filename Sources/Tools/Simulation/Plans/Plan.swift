@@ -50,6 +50,12 @@ public struct Plan: Sendable {
     var installations: [Installation.Kind] = []
     /// Whether the members write an archive, which is restored from during the run.
     var hasArchive = false
+    /// Whether a full disk also refuses to overwrite.
+    var copiesOnWrite = false
+    /// What is wrong in this run, in place of a storm.
+    var ailment: Ailment?
+    /// Whether a short run with an `Ailment` follows.
+    var followingAilment: Ailment?
 
     /// Whether slow readers and snapshots can exhaust a member's memory budget.
     var hasLittleMemory: Bool { replicaLimits.memoryBytes < .max }

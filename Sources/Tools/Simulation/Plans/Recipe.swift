@@ -62,6 +62,8 @@ public struct Recipe: Sendable, Equatable {
         plan.drawDisks()
         plan.drawDamage()
         plan.drawOldCopies()
+        plan.drawSickness()
+        if plan.groups == .all { plan.followingAilment = Ailment.allCases[Int(seed % UInt64(Ailment.allCases.count))] }
         if plan.groups.contains(.membership) { plan.installations = Installation.Kind.allCases }
         if seed.isMultiple(of: 2), !isOfAppends { plan.addQuotas() }
         if seed % 4 == 2, !isOfAppends { plan.limitMemory() }

@@ -81,6 +81,8 @@ extension Plan {
         if sabotage.isOfMemory { limitMemory() }
         if sabotage == .longEntryUndoesSnapshot { slowLongEntries = 1 }
         if [.revisionSplit, .progressPassesLarge, .fragmentsEndEarly].contains(sabotage) { replicaLimits.watch.bytesPerTurn = 200 }
+        if let ailment = sabotage.ailment { add(ailment) }
+        if [.checksumIgnored, .refusedWriteSkipped, .receivedCopyCounts].contains(sabotage) { drawSickness() }
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
         if sabotage.isOfInstallation {
@@ -130,7 +132,16 @@ extension Sabotage {
     }
 
     /// What befalls them: changes of members only where the bug is in these.
-    fileprivate var groups: FaultGroups { isOfScheduler ? .none : isOfMembership ? .all : .storm }
+    fileprivate var groups: FaultGroups { isOfScheduler || ailment != nil ? .none : isOfMembership ? .all : .storm }
+
+    fileprivate var ailment: Ailment? {
+        switch self {
+        case .leaderAwaitsOwnDisk, .slowLeaderStays: .slowLeader
+        case .slowFollowerStarved: .slowFollower
+        case .renewalKeepsCheckpoint, .checkpointIgnored: .restlessLeaders
+        default: nil
+        }
+    }
 
     fileprivate var isOfScheduler: Bool { [.noReservedShare, .firstComeFirstServed, .watchersNotByClient].contains(self) }
 
@@ -182,6 +193,7 @@ extension Sabotage {
         case .learnerRefusesVotes, .lossIgnored, .repairTrustsOwnEnd, .repairDropsCommitted, .repairIgnoresTerm, .lostVoteIgnored:
             .seconds(6)
         case _ where isOfInstallation: .milliseconds(1)
+        case _ where ailment != nil: Ailment.duration
         case .snapshotOutrun: .seconds(30)
         case _ where isOfArchive: .seconds(30)
         default: .seconds(isOfScheduler ? 8 : 120)

@@ -20,6 +20,7 @@ extension World {
             checkApplied(applied, member)
             member.snapshotsInARow = 0
         }
+        if member.record?.hasSkippedWork == true { report("skipped-work", member, "let a part rest that had work to do") }
         member.record?.removeAll()
         checkKeyspace(glance, member)
         if glance.term > member.last.term { checkTerm(glance, member) }
@@ -184,6 +185,7 @@ extension World {
     /// "At most one leader can be elected in a given term", and it has all that is committed (figure 3.2).
     private func checkLeader(_ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process) {
         statistics.elections += 1
+        patient.electedAt = now
         let term = glance.term.rawValue
         if let other = oracle.leaders[term], other != member.number {
             return report("election-safety", member, "leads term \(term), and so does n\(other)")

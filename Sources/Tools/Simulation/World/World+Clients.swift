@@ -57,6 +57,7 @@ extension World {
             clients.pending[number].result = .failed(.noLeader)
             return queue.add(.answer, at: now + 100_000, number: number)
         }
+        clients.pending[number].arrivedAt = now
         let command = history.operations[number].command
         let deadline = member.clock.instant(at: now) + plan.workload.patience.upperBound
         let body: Request.Body
@@ -76,6 +77,7 @@ extension World {
     /// A member's answer leaves for its client.
     func give(_ result: Answer.Result, to number: Int, of member: SimulatedMember) {
         check(result, to: number, of: member)
+        checkLatency(since: clients.pending[number].arrivedAt, of: number)
         guard clients.pending[number].isOpen else { return }
         clients.pending[number].result = result
         queue.add(.answer, at: now + 50_000 + clients.dice.next(below: 250_000), number: number)

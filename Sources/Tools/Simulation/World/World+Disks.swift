@@ -25,7 +25,7 @@ extension World {
             switch step {
             case .create(_, let size): time += 100_000 + UInt64(size) * 20
             case .sync, .syncDirectory:
-                time += 40_000 + member.diskRandom.next() & 0x3_ffff
+                time += 40_000 + member.diskRandom.next() & 0x3_ffff + member.syncDelay.nanoseconds
                 if let most = plan.syncsTake { time += most.nanoseconds / 2 + member.diskRandom.next(below: most.nanoseconds / 2) }
             case .read(_, _, let count): time += 20_000 + UInt64(count)
             case .write, .cut, .rename, .remove: time += 4_000
@@ -55,6 +55,7 @@ extension World {
         var result: DiskResult?
         for step in running.operation.steps {
             do throws(DiskError) {
+                if plan.copiesOnWrite, running.operation.lane == .log { try refuseIfFull(step, of: member) }
                 try member.disk.perform(step, &reads)
             } catch {
                 result = .failed(error)
@@ -67,6 +68,13 @@ extension World {
         member.input.completions.append(
             .init(operation: running.operation.id, result: result ?? .done(reads: reads, free: member.disk.free)))
         wake(member)
+    }
+
+    /// A copy-on-write file system needs new space to overwrite, and may run out of it in the middle of a write.
+    private func refuseIfFull(_ step: DiskStep, of member: SimulatedMember) throws(DiskError) {
+        guard case .write(let file, _, _) = step, member.disk.free < 8 << 10, member.diskRandom.next(below: 4) > 0 else { return }
+        try tear(step, of: member, isLog: true)
+        throw DiskError(call: "pwrite", file: file, code: 28, message: "No space", isFull: true)
     }
 
     /// What a step has made durable.

@@ -83,6 +83,7 @@ extension World {
                 if isFlapDown.remove(at: place) { cutBoth(link, false, lasting) }
             }
         case .breakConnection(let link): breakConnection(connection(of: link.from, to: link.to))
+        case .flipBit(let link): wires[connection(of: link.from, to: link.to)].flipsBit = true
         case .breakClients(let member): breakClients(of: members[member - 1])
         case .foreignEntry(let member): sendForeignEntry(to: members[member - 1])
         default: preconditionFailure("no fault of the network")

@@ -20,9 +20,11 @@ extension World {
         } else if holder.attached < holder.keys.count, !holder.hasOwnLease {
             ask(write(holder.keys.map { .setLeased(key: $0, value: .data("v"), lease: .granted(id: holder.lease)) }), for: number)
         } else if holder.beats > 0 {
+            // One holder renews too late, when only changes of leader have kept its lease, and the log has a checkpoint.
+            if plan.ailment != nil, number == 1, now < (holder.lastKept ?? 0) + holder.ttlMs * 1_400_000 { return }
             holders[number].beats -= 1
             ask(.lease(.keepAlive(holder.lease)), for: number)
-        } else if sideDice.next(below: 6) == 0 {
+        } else if sideDice.next(below: 6) == 0, plan.ailment == nil {
             holders[number].isRevoked = true
             ask(.revokeLease(holder.lease), for: number)
         }

@@ -147,7 +147,7 @@ extension World {
     func wake(_ member: SimulatedMember) {
         guard !member.isTurnScheduled, member.isUp, !member.isPaused else { return }
         member.isTurnScheduled = true
-        let delay = 5_000 + member.dice.next() & 0x3_ffff
+        let delay = 5_000 + member.dice.next() & 0x3_ffff + member.processorDelay.nanoseconds
         queue.add(.turn, at: now + delay, member: member.number, incarnation: member.incarnation)
     }
 
@@ -158,6 +158,7 @@ extension World {
         guard !member.input.isEmpty || own >= process.node.deadline else { return arm(member, process) }
         member.input.turn.now = own
         member.input.turn.wallMs = member.clock.wallMs(at: now)
+        member.input.turn.processorDelay = member.processorDelay
         statistics.steps += 1
         measureMemory(of: member, process)
         process.node.step(&member.input, into: &member.effects)
@@ -288,6 +289,7 @@ extension World {
         guard member.isUp else { return }
         hash.fold(now, 3 << 8 | member.number, UInt64(member.incarnation))
         note(member.number, turningPoint: true, power == nil ? "is killed" : "loses its power")
+        if power != nil, Int(member.last.appliedIndex.rawValue) > member.durable.count { statistics.powerCutsAheadOfLog += 1 }
         interruptDisk(member)
         end(member, resets: power == nil)
         if let power { member.disk.crash(power, &member.diskRandom) }

@@ -22,7 +22,7 @@ extension World {
         case .contender: act(contenders[number])
         case .holder:
             act(holder: number)
-            pause *= 2
+            pause = plan.ailment == nil ? pause * 2 : pause / 4
         case .bulk:
             actInBulk()
             if plan.hasLittleMemory { actOnMemory() }

@@ -45,6 +45,7 @@ final class World {
     var listeners = Slots<Listener>()
     var holders: [LeaseHolder]
     var flood: Flood?
+    var patient = Patient()
     let archive: SimulatedArchive?
     var sideDice: SplitMix64
     /// The term of the last entry that was applied, and since when entries of it have been committed without a stop.
@@ -96,7 +97,9 @@ final class World {
             }
         }
         for number in 1...capacity {
-            members.append(SimulatedMember(number: number, isNewcomer: number > plan.members, mayBeginOld: !plan.hasFlood, seed: plan.seed))
+            members.append(
+                SimulatedMember(
+                    number: number, isNewcomer: number > plan.members, mayBeginOld: !plan.hasFlood && plan.ailment == nil, seed: plan.seed))
         }
     }
 
@@ -113,6 +116,7 @@ final class World {
         queue.add(.arrival, at: 1_000_000)
         if plan.workload.hasSideClients { beginSideWork() }
         if plan.hasFlood { beginFlood() }
+        if plan.ailment != nil { queue.add(.ailment, at: Ailment.onset) }
         if plan.hasArchive { queue.add(.archiveTick, at: 0) }
         let calm = plan.storm.nanoseconds
         queue.add(.calm, at: calm)
@@ -176,6 +180,7 @@ final class World {
         case .watchFlow: flow(to: watchClients[Int(event.number)])
         case .archiveTick: if let archive { tickArchive(archive) }
         case .archiveJob: if let archive { continueArchiveJob(Int(event.number), archive) }
+        case .ailment: plan.ailment.map(follow)
         case .calm: beginCalm()
         case .lastOrders: clients.haveStopped = true
         case .deadline: demandLiveness()

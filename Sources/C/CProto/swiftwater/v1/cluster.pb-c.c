@@ -502,6 +502,51 @@ void   swiftwater__v1__objection__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__objection__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__slow_member__init
+                     (Swiftwater__V1__SlowMember         *message)
+{
+  static const Swiftwater__V1__SlowMember init_value = SWIFTWATER__V1__SLOW_MEMBER__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__slow_member__get_packed_size
+                     (const Swiftwater__V1__SlowMember *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__slow_member__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__slow_member__pack
+                     (const Swiftwater__V1__SlowMember *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__slow_member__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__slow_member__pack_to_buffer
+                     (const Swiftwater__V1__SlowMember *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__slow_member__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__SlowMember *
+       swiftwater__v1__slow_member__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__SlowMember *)
+     protobuf_c_message_unpack (&swiftwater__v1__slow_member__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__slow_member__free_unpacked
+                     (Swiftwater__V1__SlowMember *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__slow_member__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__history__init
                      (Swiftwater__V1__History         *message)
 {
@@ -2121,7 +2166,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[31] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[32] =
 {
   {
     "role",
@@ -2495,6 +2540,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "slow_members",
+    33,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__StatusResponse, n_slow_members),
+    offsetof(Swiftwater__V1__StatusResponse, slow_members),
+    &swiftwater__v1__slow_member__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -2523,6 +2580,7 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   14,   /* field[14] = revision */
   30,   /* field[30] = rivals */
   0,   /* field[0] = role */
+  31,   /* field[31] = slow_members */
   24,   /* field[24] = store_bytes */
   23,   /* field[23] = supported_feature_level */
   1,   /* field[1] = term */
@@ -2533,7 +2591,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 31 }
+  { 0, 32 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -2543,7 +2601,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  31,
+  32,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
@@ -2853,6 +2911,70 @@ const ProtobufCMessageDescriptor swiftwater__v1__objection__descriptor =
   swiftwater__v1__objection__field_indices_by_name,
   1,  swiftwater__v1__objection__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__objection__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__slow_member__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SlowMember, name),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cause",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SlowMember, cause),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "time_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__SlowMember, time_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__slow_member__field_indices_by_name[] = {
+  1,   /* field[1] = cause */
+  0,   /* field[0] = name */
+  2,   /* field[2] = time_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__slow_member__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__slow_member__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.SlowMember",
+  "SlowMember",
+  "Swiftwater__V1__SlowMember",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__SlowMember),
+  3,
+  swiftwater__v1__slow_member__field_descriptors,
+  swiftwater__v1__slow_member__field_indices_by_name,
+  1,  swiftwater__v1__slow_member__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__slow_member__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__history__field_descriptors[3] =
@@ -4846,7 +4968,7 @@ const ProtobufCEnumDescriptor swiftwater__v1__standing__descriptor =
   swiftwater__v1__standing__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[14] =
+static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[15] =
 {
   { "ENTRY_KIND_UNSPECIFIED", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_UNSPECIFIED", 0 },
   { "ENTRY_KIND_NO_OPERATION", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_NO_OPERATION", 1 },
@@ -4862,11 +4984,12 @@ static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_numbe
   { "ENTRY_KIND_AUTH", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_AUTH", 11 },
   { "ENTRY_KIND_SETTINGS", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_SETTINGS", 12 },
   { "ENTRY_KIND_PREFIX_QUOTA", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_PREFIX_QUOTA", 13 },
+  { "ENTRY_KIND_LEASE_CHECKPOINT", "SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_LEASE_CHECKPOINT", 14 },
 };
 static const ProtobufCIntRange swiftwater__v1__entry_kind__value_ranges[] = {
-{0, 0},{0, 14}
+{0, 0},{0, 15}
 };
-static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[14] =
+static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_name[15] =
 {
   { "ENTRY_KIND_AUTH", 11 },
   { "ENTRY_KIND_CLOSE_SESSION", 5 },
@@ -4876,6 +4999,7 @@ static const ProtobufCEnumValueIndex swiftwater__v1__entry_kind__enum_values_by_
   { "ENTRY_KIND_FEATURE_LEVEL", 6 },
   { "ENTRY_KIND_HISTORY_LIMITS", 8 },
   { "ENTRY_KIND_LEASE", 9 },
+  { "ENTRY_KIND_LEASE_CHECKPOINT", 14 },
   { "ENTRY_KIND_MIRROR", 10 },
   { "ENTRY_KIND_NO_OPERATION", 1 },
   { "ENTRY_KIND_OPEN_SESSION", 4 },
@@ -4890,9 +5014,9 @@ const ProtobufCEnumDescriptor swiftwater__v1__entry_kind__descriptor =
   "EntryKind",
   "Swiftwater__V1__EntryKind",
   "swiftwater.v1",
-  14,
+  15,
   swiftwater__v1__entry_kind__enum_values_by_number,
-  14,
+  15,
   swiftwater__v1__entry_kind__enum_values_by_name,
   1,
   swiftwater__v1__entry_kind__value_ranges,

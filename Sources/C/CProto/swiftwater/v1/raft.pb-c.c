@@ -277,6 +277,51 @@ void   swiftwater__v1__append_entries_request__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__append_entries_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__silent_leases__init
+                     (Swiftwater__V1__SilentLeases         *message)
+{
+  static const Swiftwater__V1__SilentLeases init_value = SWIFTWATER__V1__SILENT_LEASES__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__silent_leases__get_packed_size
+                     (const Swiftwater__V1__SilentLeases *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__silent_leases__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__silent_leases__pack
+                     (const Swiftwater__V1__SilentLeases *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__silent_leases__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__silent_leases__pack_to_buffer
+                     (const Swiftwater__V1__SilentLeases *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__silent_leases__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__SilentLeases *
+       swiftwater__v1__silent_leases__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__SilentLeases *)
+     protobuf_c_message_unpack (&swiftwater__v1__silent_leases__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__silent_leases__free_unpacked
+                     (Swiftwater__V1__SilentLeases *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__silent_leases__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__append_entries_response__init
                      (Swiftwater__V1__AppendEntriesResponse         *message)
 {
@@ -2028,7 +2073,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descript
   (ProtobufCMessageInit) swiftwater__v1__request_vote_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[12] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__field_descriptors[14] =
 {
   {
     "cluster",
@@ -2174,6 +2219,30 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_request__fi
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stalled",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesRequest, stalled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "silent_leases",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesRequest, silent_leases),
+    &swiftwater__v1__silent_leases__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster */
@@ -2186,6 +2255,8 @@ static const unsigned swiftwater__v1__append_entries_request__field_indices_by_n
   6,   /* field[6] = prev_log_term */
   8,   /* field[8] = round */
   9,   /* field[9] = silence_ms */
+  13,   /* field[13] = silent_leases */
+  12,   /* field[12] = stalled */
   4,   /* field[4] = term */
   3,   /* field[3] = to */
 };
@@ -2193,7 +2264,7 @@ static const ProtobufCIntRange swiftwater__v1__append_entries_request__number_ra
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 12 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor =
 {
@@ -2203,14 +2274,65 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descrip
   "Swiftwater__V1__AppendEntriesRequest",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesRequest),
-  12,
+  14,
   swiftwater__v1__append_entries_request__field_descriptors,
   swiftwater__v1__append_entries_request__field_indices_by_name,
   2,  swiftwater__v1__append_entries_request__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__append_entries_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[18] =
+static const ProtobufCFieldDescriptor swiftwater__v1__silent_leases__field_descriptors[2] =
+{
+  {
+    "ids",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__SilentLeases, n_ids),
+    offsetof(Swiftwater__V1__SilentLeases, ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "silences_ms",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__SilentLeases, n_silences_ms),
+    offsetof(Swiftwater__V1__SilentLeases, silences_ms),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__silent_leases__field_indices_by_name[] = {
+  0,   /* field[0] = ids */
+  1,   /* field[1] = silences_ms */
+};
+static const ProtobufCIntRange swiftwater__v1__silent_leases__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__silent_leases__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.SilentLeases",
+  "SilentLeases",
+  "Swiftwater__V1__SilentLeases",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__SilentLeases),
+  2,
+  swiftwater__v1__silent_leases__field_descriptors,
+  swiftwater__v1__silent_leases__field_indices_by_name,
+  1,  swiftwater__v1__silent_leases__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__silent_leases__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[22] =
 {
   {
     "cluster",
@@ -2428,12 +2550,61 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "provisional_next",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, provisional_next),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sync_us",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Swiftwater__V1__AppendEntriesResponse, measured_case),
+    offsetof(Swiftwater__V1__AppendEntriesResponse, sync_us),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delay_us",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, delay_us),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "yielded",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, yielded),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_response__field_indices_by_name[] = {
   14,   /* field[14] = cannot_call */
   0,   /* field[0] = cluster */
   9,   /* field[9] = conflict_index */
   8,   /* field[8] = conflict_term */
+  20,   /* field[20] = delay_us */
   13,   /* field[13] = disk_full */
   15,   /* field[15] = disk_room */
   2,   /* field[2] = from */
@@ -2441,19 +2612,22 @@ static const unsigned swiftwater__v1__append_entries_response__field_indices_by_
   10,   /* field[10] = last_log_index */
   6,   /* field[6] = match_index */
   7,   /* field[7] = prev_log_index */
+  18,   /* field[18] = provisional_next */
   16,   /* field[16] = replaying */
   11,   /* field[11] = round */
   17,   /* field[17] = short_of_memory */
   12,   /* field[12] = silence_ms */
   5,   /* field[5] = success */
+  19,   /* field[19] = sync_us */
   4,   /* field[4] = term */
   3,   /* field[3] = to */
+  21,   /* field[21] = yielded */
 };
 static const ProtobufCIntRange swiftwater__v1__append_entries_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 18 }
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descriptor =
 {
@@ -2463,7 +2637,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descri
   "Swiftwater__V1__AppendEntriesResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesResponse),
-  18,
+  22,
   swiftwater__v1__append_entries_response__field_descriptors,
   swiftwater__v1__append_entries_response__field_indices_by_name,
   2,  swiftwater__v1__append_entries_response__number_ranges,

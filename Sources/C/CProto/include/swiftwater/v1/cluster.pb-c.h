@@ -27,6 +27,7 @@ typedef struct Swiftwater__V1__RevisionAtResponse Swiftwater__V1__RevisionAtResp
 typedef struct Swiftwater__V1__FinalizeUpgradeRequest Swiftwater__V1__FinalizeUpgradeRequest;
 typedef struct Swiftwater__V1__FinalizeUpgradeResponse Swiftwater__V1__FinalizeUpgradeResponse;
 typedef struct Swiftwater__V1__Objection Swiftwater__V1__Objection;
+typedef struct Swiftwater__V1__SlowMember Swiftwater__V1__SlowMember;
 typedef struct Swiftwater__V1__History Swiftwater__V1__History;
 typedef struct Swiftwater__V1__LostEntries Swiftwater__V1__LostEntries;
 typedef struct Swiftwater__V1__RequestLogRequest Swiftwater__V1__RequestLogRequest;
@@ -162,7 +163,11 @@ typedef enum _Swiftwater__V1__EntryKind {
   /*
    * The quota of a prefix is set or removed.
    */
-  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_PREFIX_QUOTA = 13
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_PREFIX_QUOTA = 13,
+  /*
+   * What is left of leases that nobody renews.
+   */
+  SWIFTWATER__V1__ENTRY_KIND__ENTRY_KIND_LEASE_CHECKPOINT = 14
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__ENTRY_KIND)
 } Swiftwater__V1__EntryKind;
 /*
@@ -395,10 +400,15 @@ struct  Swiftwater__V1__StatusResponse
    * Names the other clusters that answer at its members' addresses. Empty if there is none.
    */
   ProtobufCBinaryData rivals;
+  /*
+   * Only the leader names them.
+   */
+  size_t n_slow_members;
+  Swiftwater__V1__SlowMember **slow_members;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL} }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL }
 
 
 /*
@@ -508,6 +518,27 @@ struct  Swiftwater__V1__Objection
 #define SWIFTWATER__V1__OBJECTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__objection__descriptor) \
     , {0,NULL}, {0,NULL} }
+
+
+/*
+ * A member that has been much slower than another for some seconds.
+ */
+struct  Swiftwater__V1__SlowMember
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData name;
+  /*
+   * "disk" or "processor". Ignore a member with a cause that you do not know.
+   */
+  ProtobufCBinaryData cause;
+  /*
+   * How long a sync takes, or how long the member waits for a processor on average.
+   */
+  uint64_t time_ms;
+};
+#define SWIFTWATER__V1__SLOW_MEMBER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__slow_member__descriptor) \
+    , {0,NULL}, {0,NULL}, 0 }
 
 
 /*
@@ -1298,6 +1329,25 @@ Swiftwater__V1__Objection *
 void   swiftwater__v1__objection__free_unpacked
                      (Swiftwater__V1__Objection *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__SlowMember methods */
+void   swiftwater__v1__slow_member__init
+                     (Swiftwater__V1__SlowMember         *message);
+size_t swiftwater__v1__slow_member__get_packed_size
+                     (const Swiftwater__V1__SlowMember   *message);
+size_t swiftwater__v1__slow_member__pack
+                     (const Swiftwater__V1__SlowMember   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__slow_member__pack_to_buffer
+                     (const Swiftwater__V1__SlowMember   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__SlowMember *
+       swiftwater__v1__slow_member__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__slow_member__free_unpacked
+                     (Swiftwater__V1__SlowMember *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__History methods */
 void   swiftwater__v1__history__init
                      (Swiftwater__V1__History         *message);
@@ -1884,6 +1934,9 @@ typedef void (*Swiftwater__V1__FinalizeUpgradeResponse_Closure)
 typedef void (*Swiftwater__V1__Objection_Closure)
                  (const Swiftwater__V1__Objection *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__SlowMember_Closure)
+                 (const Swiftwater__V1__SlowMember *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__History_Closure)
                  (const Swiftwater__V1__History *message,
                   void *closure_data);
@@ -1992,6 +2045,7 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__revision_at_response__de
 extern const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__finalize_upgrade_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__objection__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__slow_member__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__history__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__lost_entries__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_log_request__descriptor;

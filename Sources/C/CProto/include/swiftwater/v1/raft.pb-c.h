@@ -22,6 +22,7 @@ typedef struct Swiftwater__V1__HelloResponse Swiftwater__V1__HelloResponse;
 typedef struct Swiftwater__V1__RequestVoteRequest Swiftwater__V1__RequestVoteRequest;
 typedef struct Swiftwater__V1__RequestVoteResponse Swiftwater__V1__RequestVoteResponse;
 typedef struct Swiftwater__V1__AppendEntriesRequest Swiftwater__V1__AppendEntriesRequest;
+typedef struct Swiftwater__V1__SilentLeases Swiftwater__V1__SilentLeases;
 typedef struct Swiftwater__V1__AppendEntriesResponse Swiftwater__V1__AppendEntriesResponse;
 typedef struct Swiftwater__V1__InstallSnapshotRequest Swiftwater__V1__InstallSnapshotRequest;
 typedef struct Swiftwater__V1__InstallSnapshotResponse Swiftwater__V1__InstallSnapshotResponse;
@@ -312,6 +313,14 @@ struct  Swiftwater__V1__AppendEntriesRequest
    * The term of that entry. 0, from an older version: the leader's own.
    */
   uint64_t lost_term;
+  /*
+   * Neither the leader's disk nor a quorum of others finishes a write.
+   */
+  protobuf_c_boolean stalled;
+  /*
+   * Replaces what the receiver was told before.
+   */
+  Swiftwater__V1__SilentLeases *silent_leases;
   Swiftwater__V1__AppendEntriesRequest__AskedCase asked_case;
   union {
     uint64_t silence_ms;
@@ -319,8 +328,36 @@ struct  Swiftwater__V1__AppendEntriesRequest
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_request__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, NULL, SWIFTWATER__V1__APPEND_ENTRIES_REQUEST__ASKED__NOT_SET, {0} }
 
+
+/*
+ * Leases that successive leaders have seen no renewal of. It helps the next leader choose which get a checkpoint.
+ */
+struct  Swiftwater__V1__SilentLeases
+{
+  ProtobufCMessage base;
+  /*
+   * At most 4,096.
+   */
+  size_t n_ids;
+  uint64_t *ids;
+  /*
+   * One for each id.
+   */
+  size_t n_silences_ms;
+  uint64_t *silences_ms;
+};
+#define SWIFTWATER__V1__SILENT_LEASES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__silent_leases__descriptor) \
+    , 0,NULL, 0,NULL }
+
+
+typedef enum {
+  SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED__NOT_SET = 0,
+  SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED_SYNC_US = 21
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED__CASE)
+} Swiftwater__V1__AppendEntriesResponse__MeasuredCase;
 
 struct  Swiftwater__V1__AppendEntriesResponse
 {
@@ -377,10 +414,27 @@ struct  Swiftwater__V1__AppendEntriesResponse
    * The follower is close to its memory budget, and asks the leader to drop history.
    */
   protobuf_c_boolean short_of_memory;
+  /*
+   * If not 0, it takes the place of success or conflict: the follower has not stored this term yet and promises nothing, but
+   * takes entries from this index on. From feature level 21.
+   */
+  uint64_t provisional_next;
+  /*
+   * How long the follower waits for a processor, on average.
+   */
+  uint64_t delay_us;
+  /*
+   * The follower has lately given up leadership for being slow.
+   */
+  protobuf_c_boolean yielded;
+  Swiftwater__V1__AppendEntriesResponse__MeasuredCase measured_case;
+  union {
+    uint64_t sync_us;
+  };
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED__NOT_SET, {0} }
 
 
 /*
@@ -954,6 +1008,25 @@ Swiftwater__V1__AppendEntriesRequest *
 void   swiftwater__v1__append_entries_request__free_unpacked
                      (Swiftwater__V1__AppendEntriesRequest *message,
                       ProtobufCAllocator *allocator);
+/* Swiftwater__V1__SilentLeases methods */
+void   swiftwater__v1__silent_leases__init
+                     (Swiftwater__V1__SilentLeases         *message);
+size_t swiftwater__v1__silent_leases__get_packed_size
+                     (const Swiftwater__V1__SilentLeases   *message);
+size_t swiftwater__v1__silent_leases__pack
+                     (const Swiftwater__V1__SilentLeases   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__silent_leases__pack_to_buffer
+                     (const Swiftwater__V1__SilentLeases   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__SilentLeases *
+       swiftwater__v1__silent_leases__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__silent_leases__free_unpacked
+                     (Swiftwater__V1__SilentLeases *message,
+                      ProtobufCAllocator *allocator);
 /* Swiftwater__V1__AppendEntriesResponse methods */
 void   swiftwater__v1__append_entries_response__init
                      (Swiftwater__V1__AppendEntriesResponse         *message);
@@ -1335,6 +1408,9 @@ typedef void (*Swiftwater__V1__RequestVoteResponse_Closure)
 typedef void (*Swiftwater__V1__AppendEntriesRequest_Closure)
                  (const Swiftwater__V1__AppendEntriesRequest *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__SilentLeases_Closure)
+                 (const Swiftwater__V1__SilentLeases *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__AppendEntriesResponse_Closure)
                  (const Swiftwater__V1__AppendEntriesResponse *message,
                   void *closure_data);
@@ -1405,6 +1481,7 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__hello_response__descript
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_vote_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__request_vote_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_entries_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__silent_leases__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__install_snapshot_response__descriptor;

@@ -1,0 +1,82 @@
+import Base
+import Consensus
+import Node
+import Replica
+
+/// The course of an `Ailment`.
+struct Patient {
+    var member: SimulatedMember?
+    /// At the onset.
+    var term: Term = 0
+    /// When a member last became leader.
+    var electedAt: UInt64 = 0
+}
+
+extension World {
+    /// A healthy cluster needs up to 5 ms, and a slow disk at least 100.
+    private static var longestOperation: UInt64 { 15_000_000 }
+
+    /// Four times a second, from the onset to the calm.
+    func follow(_ ailment: Ailment) {
+        guard !isCalm else { return cure() }
+        queue.add(.ailment, at: now + 250_000_000)
+        guard let leader = members.first(where: { $0.last.role == .leader }) else { return }
+        guard let sick = patient.member else { return begin(ailment, under: leader) }
+        let elapsed = Interval(nanoseconds: now - Ailment.onset)
+        for member in members where elapsed > .seconds(5) {
+            let isUnready = member.process?.node.replica.cannotStore == true
+            if isUnready != (member.hangs > 0) { report("readiness", member, isUnready ? "is not ready" : "is ready with a hung disk") }
+        }
+        let named = leader.process?.node.replica.slowMembers.map(\.member) ?? []
+        if named.contains(where: { $0 != sick.id || ailment == .allDisksSlow }) { report("slow-member", leader, "blames the wrong member") }
+        switch ailment {
+        case .slowLeader, .hungLeader, .starvedLeader:
+            if leader === sick, elapsed > .seconds(15) { report("slow-member", sick, "still leads") }
+        case .slowFollower, .hungFollower, .allDisksSlow:
+            if leader.last.term != patient.term { report("slow-member", "leadership moved for nothing") }
+            if ailment != .allDisksSlow, named.isEmpty, elapsed > .seconds(7) { report("slow-member", leader, "names nobody") }
+        case .restlessLeaders:
+            if now > patient.electedAt + 1_200_000_000 { ask(leader, toHandOverTo: leader.number % members.count + 1) }
+            demandEndOfSilentLeases()
+        }
+    }
+
+    private func begin(_ ailment: Ailment, under leader: SimulatedMember) {
+        let sick = ailment == .slowFollower || ailment == .hungFollower ? members[leader.number % members.count] : leader
+        (patient.member, patient.term) = (sick, leader.last.term)
+        note(sick.number, turningPoint: true, "ailment: \(ailment)")
+        let delay = Interval.milliseconds(100 + worldRandom.next(below: 300))
+        switch ailment {
+        case .slowLeader, .slowFollower: sick.syncDelay = delay
+        case .hungLeader, .hungFollower: (sick.hangs, sick.hangsSince) = (1, now)
+        case .starvedLeader: sick.processorDelay = delay / 8
+        case .allDisksSlow: for member in members { member.syncDelay = delay / 2 }
+        case .restlessLeaders: break
+        }
+    }
+
+    private func cure() {
+        for member in members {
+            (member.syncDelay, member.processorDelay, member.hangs) = (.zero, .zero, 0)
+            releaseDisk(member)
+        }
+    }
+
+    /// A member answers, with any outcome. An operation that met a change of leader may take two heartbeats longer.
+    func checkLatency(since began: UInt64, of number: Int) {
+        guard let ailment = plan.ailment, [.slowLeader, .slowFollower, .hungLeader, .hungFollower].contains(ailment), began > Ailment.onset
+        else {
+            return
+        }
+        let grace = 2 * plan.parameters.heartbeatInterval.nanoseconds
+        guard now - began > Self.longestOperation + (began < patient.electedAt + grace ? grace : 0) else { return }
+        report("latency", "operation \(number) took \((now - began) / 1_000_000) ms, although a quorum is healthy")
+    }
+
+    private func demandEndOfSilentLeases() {
+        for holder in holders where holder.attached > 0 && !holder.isAsking {
+            guard let lastKept = holder.lastKept, now > lastKept + 3 * holder.ttlMs * 1_000_000 + 2_000_000_000 else { continue }
+            report("lease-keys", "lease \(holder.lease) outlives its leaders, although nobody renews it")
+        }
+    }
+}
