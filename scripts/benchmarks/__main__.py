@@ -20,9 +20,11 @@ from . import (
     pages,
     reads,
     requests,
+    sick_member,
     size,
     threads,
     tls,
+    turn_cost,
     watch,
 )
 from .rig.base import ROOT, Failure, note
@@ -31,7 +33,7 @@ from .rig.session import Rig
 BENCHMARKS = {
     "apiserver": apiserver, "kubernetes": kubernetes, "load": load, "size": size, "threads": threads,
     "requests": requests, "reads": reads, "json": json_api, "tls": tls, "watch": watch, "history": history, "big-state": big_state,
-    "pages": pages, "archive": archive, "hot-functions": hot_functions,
+    "pages": pages, "archive": archive, "hot-functions": hot_functions, "sick-member": sick_member, "turn-cost": turn_cost,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {

@@ -1,11 +1,11 @@
 """Writes packaging/hot-functions.txt: the functions that the linker places together.
 
-Three members run under callgrind, with TLS. They serve each kind of single-key request through both APIs, then the Kubernetes workload.
+Three members run under callgrind, with TLS. They serve the lone updates of `turn-cost`, each kind of single-key request through both APIs,
+and then the Kubernetes workload.
 """
 
 import collections
 import re
-import subprocess
 from argparse import ArgumentParser, Namespace
 from pathlib import Path
 
@@ -15,8 +15,9 @@ from .rig.cluster import Member, Swiftwater
 from .rig.h2load import H2Load
 from .rig.session import Rig
 from .rig.workload import Workload
+from .turn_cost import prepare_for_valgrind, profile_updates
 
-REQUESTS = 500
+REQUESTS, UPDATES = 500, 40
 
 
 def add_options(parser: ArgumentParser) -> None:
@@ -34,22 +35,25 @@ class Traced(Swiftwater):
     def called(self, times: float) -> list[str]:
         """The functions that some member has called so often since `control("--zero")`."""
         self.control("--dump")
-        found = set()
-        for dump in self.directory.glob("calls.*.*"):
-            counts: collections.Counter[str] = collections.Counter()
-            for name, count in re.findall(r"^cfn=([$_a-zA-Z][$.\w]*)\ncalls=(\d+)", dump.read_text(), re.M):
-                counts[name] += int(count)
-            found |= {name for name, count in counts.items() if count >= times}
-            dump.unlink()
-        require(found, "callgrind recorded no calls")
-        return sorted(found)
+        return frequent_functions(list(self.directory.glob("calls.*.*")), times)
+
+
+def frequent_functions(dumps: list[Path], times: float) -> list[str]:
+    """Also deletes the dumps."""
+    found = set()
+    for dump in dumps:
+        counts: collections.Counter[str] = collections.Counter()
+        for name, count in re.findall(r"^cfn=([$_a-zA-Z][$.\w]*)\ncalls=(\d+)", dump.read_text(), re.M):
+            counts[name] += int(count)
+        found |= {name for name, count in counts.items() if count >= times}
+        dump.unlink()
+    require(found, "callgrind recorded no calls")
+    return sorted(found)
 
 
 def run(rig: Rig, options: Namespace) -> object:
-    subprocess.run([ROOT / "scripts/setup", "profile"], check=True)
-    # Debian's valgrind cannot read DWARF 5.
-    rig.spawn("strip", ["strip", "--strip-debug", "-o", rig.data / "swiftwaterd", rig.programs / "swiftwaterd"]).result()
-    names = []
+    prepare_for_valgrind(rig)
+    names = frequent_functions(profile_updates(rig, UPDATES), UPDATES / 2)
     with Traced(rig, tls="server", flags=["--election-timeout", "3s"]) as cluster:
         value, token = single_key.prepare(cluster, 256), cluster.enable_authentication()
         for kind in ("reads", "writes", "transactions"):

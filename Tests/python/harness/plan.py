@@ -49,6 +49,7 @@ EXTRAS = {
     "long-simulate": "scripts/simulate 400 BIN SEED",
     "library": "scripts/test-library all BIN",
     "upgrade": "scripts/upgrade-test",
+    "turn-cost": "scripts/bench turn-cost --programs BIN",
     "patroni": "scripts/patroni BIN",
 }
 # Each compares its times with limits.

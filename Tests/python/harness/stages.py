@@ -34,6 +34,7 @@ STAGES = {stage.name: stage for stage in [
           [*(name for name, suite in SUITES.items() if suite.long_run), "long-simulate"],
           environment={"SWIFTWATER_LONG_RUN": "1", "PYTEST_TIMEOUT": "3600"}, timeout=3 * 3600),
     Stage("upgrade", "upgrading from an earlier release, and rolling back", ["upgrade"]),
+    Stage("counts", "limits on the instructions and system calls of one update", ["turn-cost"]),
     Stage("debug", "short suites in a build that checks for overlapping access", ["edges", *plan.QUICK_SUITES], plan.DEBUG),
     # The pure modules have one thread.
     Stage("thread", "ThreadSanitizer", ["edges", *SANITIZED_SUITES], plan.sanitized("thread")),

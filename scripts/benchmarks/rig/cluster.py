@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
@@ -46,6 +46,8 @@ class Cluster(abc.ABC):
 
     def __init__(self, rig: Rig, size: int = 3, tls: Security = "none", flags: Sequence[object] = ()) -> None:
         self.rig, self.tls, self.flags = rig, tls, list(flags)
+        # A command that runs the member.
+        self.wrapper: Callable[[Member], list[object]] = lambda _: []
         self.directory = Path(tempfile.mkdtemp(dir=rig.data))
         self.members = [self.new_member(f"n{number + 1}") for number in range(size)]
 
@@ -68,7 +70,7 @@ class Cluster(abc.ABC):
         return Member(self.rig, self.directory / name, self.tls != "none")
 
     def start(self, member: Member, joins: bool = False) -> None:
-        command = [*self.command(member, joins), "--name", member.name, "--data-dir", member.directory, *self.flags]
+        command = [*self.wrapper(member), *self.command(member, joins), "--name", member.name, "--data-dir", member.directory, *self.flags]
         member.process = self.rig.spawn(f"{type(self).__name__.lower()}-{member.name}", command)
 
     def add(self, member: Member) -> None:
