@@ -164,4 +164,5 @@ def run(rig: Rig, options: Namespace) -> object:
     for name, limit in limits.items():
         if name != "instructions" or platform.machine() == "x86_64":
             rig.expect(0 < counts[name] <= limit, f"{counts[name]:,.1f} {name}; the limit in {LIMITS.relative_to(ROOT)} is {limit:,}")
+    print(f"{len(limits) - len(rig.problems)} passed, {len(rig.problems)} failed")
     return {"machine": rig.machine, "counts": counts}

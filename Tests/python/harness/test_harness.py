@@ -138,12 +138,12 @@ def test_ci_runs_each_test_once_and_reports_skips(repository):
 
 def test_all_runs_every_stage_and_the_benchmarks_last(repository, monkeypatch):
     monkeypatch.delenv("SWIFTWATER_LONG_RUN", raising=False)
-    for name in ("test-library", "upgrade-test", "patroni", "python", "unshare"):
+    for name in ("test-library", "upgrade-test", "bench", "patroni", "python", "unshare"):
         write(f"scripts/{name}", "#!/bin/sh\necho 1000 passed, 0 failed\n")
     write("Tests/python/subject/test_slow.py", "import os, pytest\npytestmark = pytest.mark.suite(slow=True, long_run=True, sanitized=True)"
           "\ndef test(): print(os.getenv('SWIFTWATER_LONG_RUN'), os.environ['SWIFTWATER_BIN_DIR'].split('/')[-2], file=open('ran', 'a'))")
     result, output = run("--all")
-    assert result == (0, "8480 passed, 0 failed") and "Left out" not in output
+    assert result == (0, "9480 passed, 0 failed") and "Left out" not in output
     assert Path("ran").read_text().splitlines() == ["None .build", "1 .build", "None .build-thread", "None .build-address"]
     assert re.findall(r"^(\S+) .* CPU$", output, re.M)[-5:] == [f"timing/{name}" for name in plan.BENCHMARKS]
     assert "slow/manifests" in output and "build --build-tests" in Path("swift.calls").read_text().splitlines()
@@ -172,6 +172,19 @@ def test_only_cold_modules_lose_the_optimizer(tmp_path, module, flags, is_optimi
                                      env=os.environ | {"SWIFTWATER_BUILD_LOG": str(tmp_path / "log")})
     assert passed.splitlines() == words + ["-Onone"] * (not is_optimized)
     assert (tmp_path / "log").read_text() == f"{module}\n"
+
+
+@pytest.mark.parametrize("changed, is_passed_on", [("Storage", True), ("Keyspace", True), ("Wire", False)])
+def test_a_changed_import_rebuilds_the_modules_further_up(tmp_path, changed, is_passed_on):
+    driver, modules = shutil.copy("/bin/sh", tmp_path / "swift-driver"), tmp_path / "release/Modules"
+    write(tmp_path / "swift-frontend", "#!/bin/sh")
+    write(tmp_path / "a file.swift", "@_spi(Sabotage) public import Storage\nimport enum Keyspace.Operation\n")
+    for name in ("Node", changed):
+        write(modules / f"{name}.swiftmodule", "")
+    os.utime(modules / "Node.swiftmodule", (1, 1))
+    subprocess.check_call([driver, "-c", '"$0" "$@"; exit', ROOT / "scripts/compile-module", "-frontend", "-c", tmp_path / "a file.swift",
+                           "-module-name", "Node"], env=os.environ | {"SWIFTWATER_BUILD_LOG": str(tmp_path / "log")})
+    assert ((modules / "Node.swiftmodule").stat().st_mtime > 1) == is_passed_on
 
 
 def test_long_simulations_have_fresh_seeds_and_print_them(repository):
