@@ -26,6 +26,8 @@ extension Replica {
         core.input.repliesProvisionally = core.keyspace.featureLevel >= .provisionalReplies
         screen.filter(&room, snapshotter, &core, into: &effects)
         let (transferTarget, configurations) = (core.input.transferTo, core.raft.configurationChanges)
+        // The next mark can be proposed only once Raft knows of this snapshot.
+        if case .some = core.input.tookSnapshot { upkeep.isDirty = true }
         core.raft.step(&core.input, into: &core.raftEffects)
         core.input.removeAll()
         // Only a simulator lives to see this.
