@@ -29,6 +29,8 @@ FAULTS = {
     "stalled": "All disks stalled",
 }
 TIMEOUT = 3.0
+# A kind of request, and whether its clients use the member at which the fault begins.
+VIEWS = {"Writes at the others": ("write", False), "Writes at the sick member": ("write", True), "Reads at the sick member": ("read", True)}
 
 
 class Sample(NamedTuple):
@@ -41,11 +43,15 @@ class Sample(NamedTuple):
 
 class Outcome(NamedTuple):
     samples: list[Sample]
+    sick: str
     kept_lease: bool
 
-    def p99(self, kind: str, start: float, end: float) -> float:
-        """At the worst member."""
-        chosen = [sample for sample in self.samples if sample.kind == kind and start <= sample.began < end]
+    def select(self, view: str) -> list[Sample]:
+        return [sample for sample in self.samples if (sample.kind, sample.member == self.sick) == VIEWS[view]]
+
+    def p99(self, view: str, start: float, end: float) -> float:
+        """At the worst of the view's members."""
+        chosen = [sample for sample in self.select(view) if start <= sample.began < end]
         times = [sorted(sample.ms for sample in chosen if sample.member == name) for name in {sample.member for sample in chosen}]
         return max((own[len(own) * 99 // 100] for own in times), default=TIMEOUT * 1e3)
 
@@ -63,8 +69,7 @@ def sync_setting(member: Member) -> Path:
     return member.directory.with_suffix(".sync")
 
 
-def inflict(fault: str, cluster: Cluster, until: float) -> None:
-    leader = cluster.leader()
+def inflict(fault: str, cluster: Cluster, leader: Member, until: float) -> None:
     if fault != "starved":
         for member in cluster.members if fault == "stalled" else [leader]:
             sync_setting(member).write_text("0.4" if fault == "slow" else "inf")
@@ -107,14 +112,15 @@ def measure(rig: Rig, store: str, fault: str, options: Namespace) -> Outcome:
         requests = {"write": etcd_request("KV/Put", key=b"k", value=bytes(options.value_size)), "read": etcd_request("KV/Range", key=b"k")}
         clients = [pool.submit(load, member, kind, request) for member in cluster.members for kind, request in requests.items()]
         time.sleep(options.seconds / 3)
-        inflict(fault, cluster, end + TIMEOUT)
+        sick = cluster.leader()
+        inflict(fault, cluster, sick, end + TIMEOUT)
         for client in clients:
             client.result()
         for member in cluster.members:
             sync_setting(member).write_text("0")
         time.sleep(2)
         cluster.require_running()
-        return Outcome(samples, bool(wait_for("a read", lambda: [cluster.leader().etcd("KV/Range", key=b"leased")])[0].kvs))
+        return Outcome(samples, sick.name, bool(wait_for("a read", lambda: [cluster.leader().etcd("KV/Range", key=b"leased")])[0].kvs))
 
 
 def draw(outcomes: dict[tuple[str, str], Outcome], names: dict[str, str], options: Namespace) -> None:
@@ -123,23 +129,24 @@ def draw(outcomes: dict[tuple[str, str], Outcome], names: dict[str, str], option
     from matplotlib.figure import Figure  # type: ignore[import-not-found,unused-ignore]
 
     matplotlib.rcParams.update({"svg.fonttype": "none", "font.size": 9, "axes.spines.top": False, "axes.spines.right": False})
-    figure = Figure(figsize=(11, 4.4), layout="constrained")
-    grid = figure.subplots(2, len(options.faults), sharex=True, sharey=True, squeeze=False)
-    starts = range(-int(options.seconds / 3), int(options.seconds))
-    for row, kind in zip(grid, ("write", "read"), strict=True):
-        row[0].set_ylabel(f"Slowest {kind} in each second")
+    figure = Figure(figsize=(11, 5.6), layout="constrained")
+    grid = figure.subplots(len(VIEWS), len(options.faults), sharex=True, sharey=True, squeeze=False)
+    starts = range(-int(options.seconds / 3), int(options.seconds) + 1)
+    for row, view in zip(grid, VIEWS, strict=True):
+        row[0].set_ylabel(view.replace(" at", "\nat"))
         for axes, fault in zip(row, options.faults, strict=True):
             axes.axvspan(0, options.seconds, color="0.94")
             for store in options.stores:
-                own = [sample for sample in outcomes[fault, store].samples if sample.kind == kind]
+                own = outcomes[fault, store].select(view)
                 worst = [max((one.ms for one in own if start - one.ms / 1e3 <= one.began < start + 1), default=None) for start in starts]
                 color, style = ("#d55e00", "--") if store == "etcd" else ("#0072b2", "-")
+                worst[-1] = worst[-2]
                 axes.step(starts, worst, style, where="post", color=color, label=names[store], zorder=3 if store == "etcd" else 2)
             axes.set_yscale("log")
             axes.set_yticks([1, 10, 100, 1000, TIMEOUT * 1e3], ["1 ms", "10 ms", "100 ms", "1 s", "failed"])
             axes.minorticks_off()
-            axes.set_title(FAULTS[fault] if kind == "write" else "", fontsize=9)
-    figure.supxlabel("Seconds since the fault began", fontsize=9)
+            axes.set_title(FAULTS[fault] if view == next(iter(VIEWS)) else "", fontsize=9)
+    figure.supxlabel("Seconds since the fault began at the leader. Lines show the slowest request of each second.", fontsize=9)
     figure.legend(*grid[0][0].get_legend_handles_labels(), loc="outside upper center", ncols=2, frameon=False)
     figure.savefig(options.plot)
 
@@ -147,12 +154,13 @@ def draw(outcomes: dict[tuple[str, str], Outcome], names: dict[str, str], option
 def run(rig: Rig, options: Namespace) -> object:
     outcomes = {(fault, store): measure(rig, store, fault, options) for fault in options.faults for store in options.stores}
     names, length = {"etcd": f"etcd {rig.etcd_version}", "swiftwater": "Swiftwater"}, options.seconds
-    titles = ["Fault", "Store", "Write p99 before, ms", "During, ms", "Read p99 before, ms", "During, ms", "Lease"]
+    titles = ["Fault", "Store", *VIEWS, "Lease"]
     rows: list[list[object]] = []
     for (fault, store), outcome in outcomes.items():
-        times = [outcome.p99(kind, *period) for kind in ("write", "read") for period in ((-length, -0.1), (length / 2, length))]
-        shown = ["failed" if ms >= TIMEOUT * 1e3 else ms for ms in times]
+        times = [(outcome.p99(view, -length, -0.1), outcome.p99(view, length / 2, length)) for view in VIEWS]
+        shown = [" → ".join("failed" if ms >= TIMEOUT * 1e3 else f"{ms:,.1f}" for ms in pair) for pair in times]
         rows.append([FAULTS[fault], names[store], *shown, "kept" if outcome.kept_lease else "lost"])
+    print("\np99 latency in ms, before → during the fault:")
     print_table(titles, rows, labels=2)
     if options.plot:
         draw(outcomes, names, options)
