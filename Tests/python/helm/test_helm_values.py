@@ -1,5 +1,6 @@
 """What the chart renders, and what it refuses."""
 
+import functools
 import json
 import re
 import sys
@@ -136,3 +137,22 @@ def test_the_alerts_are_the_packaged_ones_and_fire_for_this_release_alone(rig):
     test = {"interval": "1m", "input_series": series, "promql_expr_test": [firing]}
     (rig.directory / "test.yml").write_text(yaml.dump({"rule_files": ["rules.yml"], "tests": [test]}))
     promtool(rig, "test", "rules", "test.yml")
+
+
+def blanked(values):
+    return {name: blanked(value) if value else None for name, value in values.items() if value in ("", []) or isinstance(value, dict)}
+
+
+@pytest.mark.parametrize("settings", [
+    "replicaCount=3", "metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true,service.type=NodePort",
+    "auth.client.secureTransport=true,auth.client.certManager.issuerRef.name=ca,archive.url=s3://b/p,networkPolicy.allowExternal=false",
+    "auth.client.secureTransport=true,auth.client.existingSecret=a,auth.peer.existingSecret=b,archive.existingClaim=c"])
+def test_a_blank_entry_renders_as_its_empty_default(rig, settings):
+    def rendered(values):
+        (rig.directory / "on.json").write_text(json.dumps(turned_on))
+        return {name: each for name, each in render(rig, "--values=on.json", values=values).items() if name[0] != "Secret"}
+    turned_on = {}
+    for setting in settings.split(","):
+        *sections, name, value = re.split("[.=]", setting)
+        functools.reduce(lambda node, section: node.setdefault(section, {}), sections, turned_on)[name] = yaml.safe_load(value)
+    assert rendered(blanked(yaml.safe_load((CHART / "values.yaml").read_text()))) == rendered({})

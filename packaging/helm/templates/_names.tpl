@@ -37,8 +37,8 @@ app.kubernetes.io/component: {{ quote . }}
 metadata:
   name: {{ .name | default (print (include "swiftwater.fullname" .top) (.suffix | default "")) | quote }}
   namespace: {{ .namespace | default .top.Release.Namespace | quote }}
-  labels: {{ merge (dict) (.labels | default dict) $labels .top.Values.commonLabels | toJson }}
-  {{- with merge (dict) (.annotations | default dict) .top.Values.commonAnnotations }}
+  labels: {{ merge (dict) (.labels | default dict) $labels (.top.Values.commonLabels | default dict) | toJson }}
+  {{- with merge (dict) (.annotations | default dict) (.top.Values.commonAnnotations | default dict) }}
   annotations: {{ toJson . }}
   {{- end }}
 {{- end -}}
@@ -50,7 +50,7 @@ metadata:
 {{/* Empty without authentication. */}}
 {{- define "swiftwater.rootSecret" -}}
 {{- if or .Values.auth.rbac.create .Values.auth.rbac.enabled -}}
-{{- tpl .Values.auth.rbac.existingSecret . | default (include "swiftwater.fullname" .) -}}
+{{- tpl (.Values.auth.rbac.existingSecret | default "") . | default (include "swiftwater.fullname" .) -}}
 {{- end -}}
 {{- end -}}
 
@@ -61,10 +61,10 @@ metadata:
 {{/* The clients' scheme and TLS files, as YAML. */}}
 {{- define "swiftwater.clientTLS" -}}
 {{- $client := .Values.auth.client -}}
-{{- $isIssued := not (empty $client.certManager.issuerRef) -}}
+{{- $isIssued := not (empty ($client.certManager).issuerRef) -}}
 scheme: {{ $client.secureTransport | ternary "https" "http" }}
 {{- if $client.secureTransport }}
-secret: {{ $isIssued | ternary (print (include "swiftwater.fullname" .) "-tls") (tpl $client.existingSecret .) | quote }}
+secret: {{ $isIssued | ternary (print (include "swiftwater.fullname" .) "-tls") (tpl ($client.existingSecret | default "") .) | quote }}
 cert: /etc/swiftwater/client/{{ $isIssued | ternary "tls.crt" $client.certFilename }}
 key: /etc/swiftwater/client/{{ $isIssued | ternary "tls.key" $client.certKeyFilename }}
 ca: /etc/swiftwater/client/{{ $client.caFilename | default "ca.crt" }}

@@ -5,7 +5,7 @@ automountServiceAccountToken: false
 {{- /* The links would be variables named ETCD_… or SWIFTWATER_…, like the member's settings. */}}
 enableServiceLinks: false
 securityContext: {{ mergeOverwrite (dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault")) $given | toJson }}
-{{- with concat ((.Values.global).imagePullSecrets | default list) .Values.image.pullSecrets }}
+{{- with concat ((.Values.global).imagePullSecrets | default list) (.Values.image.pullSecrets | default list) }}
 imagePullSecrets:
   {{- range . }}
   - {{ kindIs "map" . | ternary . (dict "name" .) | toJson }}
@@ -52,7 +52,7 @@ securityContext: {{ mergeOverwrite $restricted $given | toJson }}
 {{/* These keep a pod out of the members' selector, and let it through the network policy. */}}
 {{- define "swiftwater.commandLabels" -}}
 {{- $name := include "swiftwater.fullname" . -}}
-{{- merge (dict "app.kubernetes.io/name" "swiftwater-command" (print $name "-client") "true") .Values.preUpgradeJob.podLabels .Values.commonLabels | toJson -}}
+{{- merge (dict "app.kubernetes.io/name" "swiftwater-command" (print $name "-client") "true") ((.Values.preUpgradeJob).podLabels | default dict) (.Values.commonLabels | default dict) | toJson -}}
 {{- end -}}
 
 {{/* A pod that runs one command. Takes `top`, `endpoints` and `args`. Its secrets are optional: a hook runs before an upgrade creates them. */}}

@@ -1,4 +1,4 @@
-{{- $manager := .Values.auth.client.certManager -}}
+{{- $manager := .Values.auth.client.certManager | default dict -}}
 {{- if $manager.issuerRef -}}
 {{- $name := include "swiftwater.fullname" . -}}
 apiVersion: cert-manager.io/v1

@@ -3,7 +3,7 @@
 {{- $auth := .Values.auth -}}
 {{- $archive := .Values.archive -}}
 
-{{- if or (eq (base .Values.image.repository) "etcd") (regexMatch "^v?3\\.[4-9]\\." .Values.image.tag) -}}
+{{- if or (eq (base .Values.image.repository) "etcd") (regexMatch "^v?3\\.[4-9]\\." (toString .Values.image.tag)) -}}
 {{- fail "image names etcd, probably from a parent chart's defaults: set image.registry, image.repository and image.tag to Swiftwater's" -}}
 {{- end -}}
 {{- if gt (len $name) 52 -}}
@@ -15,15 +15,15 @@
 {{- fail "auth.rbac asks for a password, but authentication is off: set auth.rbac.create=true" -}}
 {{- end -}}
 {{- end -}}
-{{- if gt (len $auth.rbac.rootPassword) 72 -}}
+{{- if gt (len ($auth.rbac.rootPassword | default "")) 72 -}}
 {{- fail "auth.rbac.rootPassword is over the limit of 72 bytes" -}}
 {{- end -}}
 
 {{- if $auth.client.secureTransport -}}
-{{- if eq (empty $auth.client.existingSecret) (empty $auth.client.certManager.issuerRef) -}}
-{{- fail "auth.client.secureTransport needs either auth.client.existingSecret or auth.client.certManager.issuerRef" -}}
+{{- if eq (empty $auth.client.existingSecret) (empty ($auth.client.certManager).issuerRef) -}}
+{{- fail "auth.client.secureTransport needs either auth.client.existingSecret or (auth.client.certManager).issuerRef" -}}
 {{- end -}}
-{{- else if or ($auth.tls).enabled $auth.client.existingSecret $auth.client.certManager.issuerRef $auth.client.enableAuthentication $auth.client.caFilename -}}
+{{- else if or ($auth.tls).enabled $auth.client.existingSecret ($auth.client.certManager).issuerRef $auth.client.enableAuthentication $auth.client.caFilename -}}
 {{- fail "auth.client or auth.tls asks for TLS, but it is off: set auth.client.secureTransport=true" -}}
 {{- end -}}
 {{- if and (not $auth.peer.secureTransport) (or $auth.peer.existingSecret $auth.peer.enableAuthentication $auth.peer.useAutoTLS) -}}

@@ -6,7 +6,7 @@ spec:
   {{- if .Values.pdb.minAvailable }}
   minAvailable: {{ .Values.pdb.minAvailable }}
   {{- else }}
-  maxUnavailable: {{ toString .Values.pdb.maxUnavailable | default 1 }}
+  maxUnavailable: {{ dig "maxUnavailable" 1 .Values.pdb | toString | default 1 }}
   {{- end }}
   selector:
     matchLabels: {{- include "swiftwater.selector" . | nindent 6 }}

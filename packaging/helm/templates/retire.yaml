@@ -30,7 +30,7 @@ spec:
   template:
     metadata:
       labels: {{ include "swiftwater.commandLabels" $ }}
-      annotations: {{ toJson $.Values.preUpgradeJob.podAnnotations }}
+      annotations: {{ toJson (($.Values.preUpgradeJob).podAnnotations | default dict) }}
     spec:
       {{- include "swiftwater.commandPod" (dict "top" $ "endpoints" (join "," $staying) "args" $args) | nindent 6 }}
 {{- end }}

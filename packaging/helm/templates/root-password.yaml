@@ -8,5 +8,5 @@ type: Opaque
 # The cluster keeps its first password. A tool that renders another one gets an error, and the one in force is not lost.
 immutable: true
 data:
-  etcd-root-password: {{ .Values.auth.rbac.rootPassword | b64enc | default $stored | default (randAlphaNum 32 | b64enc) | quote }}
+  etcd-root-password: {{ .Values.auth.rbac.rootPassword | default "" | b64enc | default $stored | default (randAlphaNum 32 | b64enc) | quote }}
 {{- end }}

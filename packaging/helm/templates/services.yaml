@@ -14,7 +14,7 @@ spec:
     - name: client
       port: 2379
       targetPort: client
-      {{- if and $service.nodePorts.client (ne $service.type "ClusterIP") }}
+      {{- if and ($service.nodePorts).client (ne $service.type "ClusterIP") }}
       nodePort: {{ int $service.nodePorts.client }}
       {{- end }}
 ---

@@ -20,8 +20,8 @@ spec:
     rollingUpdate: {partition: 0}
   template:
     metadata:
-      labels: {{ merge (dict) $selector.matchLabels .Values.podLabels .Values.commonLabels | toJson }}
-      {{- with merge (dict) .Values.podAnnotations $scrape }}
+      labels: {{ merge (dict) $selector.matchLabels (.Values.podLabels | default dict) (.Values.commonLabels | default dict) | toJson }}
+      {{- with merge (dict) (.Values.podAnnotations | default dict) $scrape }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:

@@ -1,5 +1,5 @@
 {{- $url := printf "%s://%s:2379" (include "swiftwater.clientTLS" . | fromYaml).scheme (include "swiftwater.serviceHost" .) -}}
-{{- $hook := merge (dict "helm.sh/hook" "test") .Values.preUpgradeJob.podAnnotations -}}
+{{- $hook := merge (dict "helm.sh/hook" "test") ((.Values.preUpgradeJob).podAnnotations | default dict) -}}
 # Signs in through the service, and makes a read that needs a quorum.
 apiVersion: v1
 kind: Pod
