@@ -243,7 +243,11 @@ struct Command: ParsableCommand {
         options.isQuotaDefault = settings.isEtcdDefault("quota")
         options.releaseFreeMemory = releaseFreeMemory
         let unknown = settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" }
-        return (merged, options, unknown + [options.memoryWarning, options.exposureWarning].compactMap { $0 })
+        let password = options.rootPassword.flatMap { strayWhiteSpace(in: $0, from: merged.rootPasswordFile ?? "") }
+        return (
+            merged, options,
+            unknown + [options.memoryWarning, options.exposureWarning, password, options.listeners.peerSecret?.warning].compactMap { $0 }
+        )
     }
 
     private func memberOptions() throws(StartFailure) -> MemberOptions {

@@ -27,6 +27,8 @@ struct MemoryTests {
         write("b", 0..<20)
     }
 
+    private let bounds = MemoryBounds(budget: budget)
+    private var isPaced: Bool { leader.replica!.replica.memory.pace.bytesPerSecond != nil }
     private var status: MemoryStatus { leader.replica!.replica.memoryStatus }
 
     private func result(_ body: Request.Body) -> Answer.Result? { cluster.answer(to: cluster.ask(leader.number, body), at: leader.number) }
@@ -73,28 +75,75 @@ struct MemoryTests {
         #expect(leader.replica!.replica.retainedRecordBytes(of: reader) == 2 + 5_000 + 192)
     }
 
-    @Test("Only the reader that retains the most is ended")
+    @Test("Only the stalled reader that retains the most is ended")
     func slowestReader() {
         let (slow, unaffected) = (freeze("a"), freeze("b"))
         write("a", 0..<15)
         let recent = freeze("a")
         write("a", 15..<20)
+        cluster.run(for: leader.limits.readerPatience)
         measure(Self.budget / 2)
         #expect(leader.endedReaders.isEmpty)
         measure(MemoryBounds(budget: Self.budget).readers + 1_000)
         #expect(leader.endedReaders == [slow] && ![recent, unaffected].contains(slow))
     }
 
-    @Test("A follower's shortage makes every member drop the same history")
-    func history() {
+    @Test("A follower's shortage makes every member drop the same history, the recent last", arguments: [false, true])
+    func history(isCritical: Bool) {
         _ = result(.setHistory(HistoryChange(bytes: 1 << 30)))
         write("a", 0..<20)
         let revision = leader.replica!.replica.revision
         cluster.run(for: .seconds(1))
         #expect(leader.replica!.replica.compactedRevision == revision - 20)
-        measure(MemoryBounds(budget: Self.budget).history, at: cluster[leader.number % 3 + 1])
+        measure(isCritical ? Self.budget : bounds.readers, at: cluster[leader.number % 3 + 1])
         cluster.run(for: .seconds(1))
+        if !isCritical {
+            #expect(leader.replica!.replica.compactedRevision == revision - 20 && isPaced)
+            cluster.run(for: .seconds(9))
+        }
+        #expect(!isPaced)
         #expect(cluster.members.map { $0.replica!.replica.compactedRevision } == [revision, revision, revision])
+    }
+
+    enum Ending: CaseIterable { case stall, time, memory }
+
+    @Test("Writers are slowed for a reader, until it stalls, takes too long or memory runs out", arguments: Ending.allCases)
+    func pacing(ending: Ending) {
+        let reader = freeze("a")
+        func read(seconds: Int) {
+            for _ in 0..<seconds {
+                leader.replica!.replica.noteProgress(ofVersion: reader, at: cluster.now)
+                cluster.run(for: .seconds(1))
+            }
+        }
+        write("a", 0..<20)
+        measure(bounds.writers)
+        read(seconds: 10)
+        write("b", [0])
+        let waiting = (0..<20).map { set("b\($0)") }
+        cluster.run(for: .milliseconds(500))
+        #expect(waiting.allSatisfy { leader.answers[$0] == nil })
+        read(seconds: 1)
+        #expect(waiting.allSatisfy { leader.answers[$0]?.outcome != nil } && leader.endedReaders.isEmpty)
+        switch ending {
+        case .stall: cluster.run(for: .seconds(5))
+        case .time: read(seconds: 110)
+        case .memory: measure(bounds.critical + 1_000)
+        }
+        cluster.run(for: .milliseconds(200))
+        #expect(leader.endedReaders == [reader] && !isPaced)
+    }
+
+    @Test("Counts that the measurement refutes end no reader")
+    func overcount() {
+        for _ in 0..<12 {
+            for _ in 0..<20 { _ = freeze("a") }
+            for number in 0..<20 {
+                write("b", [number])
+                measure(Self.budget / 4)
+            }
+        }
+        #expect(leader.endedReaders.isEmpty && !status.isShort)
     }
 
     @Test("Writes wait for a snapshot, but not for one that hangs", arguments: [false, true])

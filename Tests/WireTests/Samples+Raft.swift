@@ -108,7 +108,8 @@ extension Random {
                 ? .success(matchIndex: Index(a))
                 : .conflict(prevLogIndex: Index(a), conflictTerm: Term(b), conflictIndex: Index(c)),
             lastLogIndex: Index(number()), round: number(), silence: .milliseconds(UInt64(below(1 << 40))),
-            isDiskFull: bool(), isShortOfMemory: success)
+            isDiskFull: bool(), isShortOfMemory: success,
+            backpressure: success ? Backpressure(bytesPerSecond: 77, sparesRecentHistory: bool()) : nil)
         let outcome =
             success
             ? ["success": true, "match_index": json(a)]
@@ -120,7 +121,8 @@ extension Random {
                 [
                     "last_log_index": json(body.lastLogIndex.rawValue), "round": json(body.round),
                     "silence_ms": json(body.silence.milliseconds), "disk_full": body.isDiskFull,
-                    "short_of_memory": body.isShortOfMemory,
+                    "short_of_memory": body.isShortOfMemory, "write_pace": Int(body.backpressure?.bytesPerSecond ?? 0),
+                    "spares_recent_history": body.backpressure?.sparesRecentHistory == true,
                 ])
         )
     }

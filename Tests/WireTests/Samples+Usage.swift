@@ -12,17 +12,21 @@ extension Random {
             "name": json(folder.name), "folder": folder.isFolder, "keys": count(folder.size.keys), "bytes": count(folder.size.bytes),
         ]
         let report = FolderReport(rows: [folder], rowCount: limit, total: total, revision: number())
-        let quota = PrefixQuota(key(), bytes: bool() ? nil : size().bytes, keys: bool() ? nil : size().keys, isForEach: bool())
+        var quota = PrefixQuota(key(), bytes: bool() ? nil : size().bytes, keys: bool() ? nil : size().keys, isForEach: bool())
+        quota.requests = limit
         let rule = merged(
-            ["prefix": json(quota.prefix), "each": quota.isForEach], quota.bytes.map { ["bytes": count($0)] },
+            ["prefix": json(quota.prefix), "each": quota.isForEach, "requests": count(limit)], quota.bytes.map { ["bytes": count($0)] },
             quota.keys.map { ["keys": count($0)] })
-        let uses = [QuotaUse(quota, used: total, folders: [folder])]
-        let use: [String: Any] = ["quota": rule, "used_keys": count(total.keys), "used_bytes": count(total.bytes), "folders": [row]]
+        var uses = [QuotaUse(quota, used: total, folders: [folder])]
+        uses[0].baseline = 77
+        let use: [String: Any] = [
+            "quota": rule, "used_keys": count(total.keys), "used_bytes": count(total.bytes), "folders": [row], "baseline_bytes": count(77),
+        ]
         return [
             Sample(
                 "UsageRequest", codec.encodeUsageRequest(prefix: quota.prefix, limit: limit),
                 ["prefix": json(quota.prefix), "limit": count(limit)]
-            ) {
+            ) { [quota] in
                 try decoding($0, codec.decodeUsageRequest) == (quota.prefix, limit)
             },
             Sample(
@@ -32,8 +36,11 @@ extension Random {
                     "revision": json(report.revision),
                 ]
             ) { try decoding($0, codec.decodeFolderReport) == report },
-            Sample("SetQuotaRequest", codec.encode(quota), ["quota": rule]) { try decoding($0, codec.decodePrefixQuota) == quota },
-            Sample("ListQuotasResponse", codec.encode(quotas: uses), ["quotas": [use]]) { try decoding($0, codec.decodeQuotas) == uses },
+            Sample("SetQuotaRequest", codec.encode(quota), ["quota": rule]) { [quota] in try decoding($0, codec.decodePrefixQuota) == quota
+            },
+            Sample("ListQuotasResponse", codec.encode(quotas: uses), ["quotas": [use]]) { [uses] in
+                try decoding($0, codec.decodeQuotas) == uses
+            },
         ]
     }
 

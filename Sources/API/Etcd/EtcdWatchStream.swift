@@ -97,7 +97,7 @@ final class EtcdWatchStream {
         guard wanted.from >= 0 else { return refuse(EtcdStatus.compacted.message) }
         guard let keys = wanted.keys else { return refuse("mvcc: watcher range is empty") }
         if let refusal = store.gate.refusal(ofWatching: keys, on: call) { return refuse(Status(etcd: refusal).etcdReason) }
-        guard store.gate.countRequest(on: call) == nil else { return refuse(EtcdStatus.tooManyRequests.message) }
+        if let dismissal = store.gate.countWatch(of: keys, on: call) { return refuse(dismissal.status(in: .etcd).message) }
         guard wanted.id == 0 || watches[wanted.id] == nil else { return refuse("mvcc: duplicate watch ID provided on the WatchStream") }
         guard store.featureLevel >= .history else { return refuse(Failure.pastUnknown.message) }
         let watch = EtcdWatch(self, id: wanted.id == 0 ? freeID() : wanted.id, keys, wanted)

@@ -32,8 +32,9 @@ final class Responder {
         }
         store.gate.judge(visit) { [self] dismissal in
             if let dismissal {
+                if let name = route.name { store.load.count(dismissal, of: visit, route: name) }
                 if asked.path == "/", dismissal.failure.code == .unauthenticated { return exchange.respond(PageFile.certificateRequired) }
-                let reply: Reply = route.style.isEtcd ? .etcdError(Status(etcd: dismissal.failure)) : .refusal(dismissal.failure)
+                let reply: Reply = route.style.isEtcd ? .etcdError(dismissal.status(in: .etcd)) : .refusal(dismissal.failure)
                 return exchange.respond(dismissal.retryAfter.map { reply.setting("Retry-After", "\($0)") } ?? reply)
             }
             if ![.probe, .signIn, .page].contains(visit.clearance) { exchange.http.vouchForConnection() }

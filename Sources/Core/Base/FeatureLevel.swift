@@ -58,6 +58,8 @@ public struct FeatureLevel: Number {
     public static let leaseCheckpoints = rootResets
     /// A follower that cannot store a new term still tells the leader where to send entries from.
     public static let provisionalReplies = rootResets
+    /// A prefix's quota may have a rate, and no rule limits Kubernetes' leases unless it names them.
+    public static let prefixRates = rootResets
     /// The highest level that an existing cluster reaches without `swiftwater upgrade finalize`.
     public static let lastAutomatic = allowances
     /// What this program can.
@@ -84,6 +86,7 @@ extension Entry {
         case (.settings, ...1), (.mirror, 2): .quotas
         case (.auth, 2): .reservations
         case (.prefixQuota, ...1): .prefixQuotas
+        case (.prefixQuota, 2): .prefixRates
         case (.auth, 3): .rootResets
         case (.leaseCheckpoint, ...1): .leaseCheckpoints
         default: nil

@@ -52,7 +52,7 @@ extension Sabotage {
         case .backUpTooFew, .heartbeatUnanswered: 37
         case .fullDiskDecidesApply, .fullDiskCompacts, .ownQuotaDecidesApply, .shortMemoryCompacts: 38
         case .quotasNotInSnapshot, .quotaOnlyBeforeLog: 38
-        case .slowReaderKept, .deletionNotCounted: 48
+        case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted: 48
         case .forwardRetried, .forwardsNotSplit: 39
         case .campaignsDoNotWait: 42
         case .changeWithoutQuorum, .changeWithoutTrial: 43
@@ -227,6 +227,7 @@ extension Sabotage {
         case .longEntryUndoesSnapshot: "a long entry's copy replaces a newer store that a snapshot has brought meanwhile"
         case .quotasNotInSnapshot: "a snapshot leaves out the quotas of prefixes"
         case .quotaOnlyBeforeLog: "only the leader checks the quota of a prefix, before the writes ahead in its log are applied"
+        case .stalledReaderSpared: "a reader that has stalled keeps its version while writers are slowed for memory"
         case .slowReaderKept: "a slow list keeps its version of the store when memory is short"
         case .deletionNotCounted: "the keys of a mass deletion do not count as retained by the versions that still hold them"
         case .shortMemoryCompacts: "a member that is short of memory drops history on its own, not through the log"
@@ -326,7 +327,7 @@ extension Sabotage {
         case .uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: "Swiftwater itself"
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: "Swiftwater itself"
         case .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten, .longEntryUndoesSnapshot, .ownWriteUnseen: "Swiftwater itself"
-        case .slowReaderKept, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
+        case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
         case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
         case .quotasNotInSnapshot, .quotaOnlyBeforeLog: "Swiftwater itself"
         case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"

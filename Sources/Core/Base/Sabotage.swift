@@ -163,6 +163,7 @@
 
     // Memory
     case slowReaderKept = "slow-reader-kept"
+    case stalledReaderSpared = "stalled-reader-spared"
     case deletionNotCounted = "deletion-not-counted"
     case shortMemoryCompacts = "short-memory-compacts"
 

@@ -52,6 +52,7 @@ public struct Input: Sendable {
     public var isReplaying = false
     /// This member is close to its memory budget, and dropping history would help.
     public var isShortOfMemory = false
+    public var backpressure: Backpressure?
     /// See `Speed.delay`. It keeps its value between turns, as does the next.
     public var processorDelay = Interval.zero
     /// Every member understands `AppendEntriesReply.Result.provisional`.
@@ -92,6 +93,7 @@ public struct Input: Sendable {
         diskRoom = nil
         isReplaying = false
         isShortOfMemory = false
+        backpressure = nil
         uncallable = nil
         electionTimerExpires = false
         transferTo = nil

@@ -55,6 +55,7 @@ public struct Progress: Sendable {
     var replayingSince: Instant?
     var isReplaying: Bool { replayingSince != nil }
     var isShortOfMemory = false
+    var backpressure: Backpressure?
     /// Entries that are being read from disk for it.
     var load: Load?
     /// The disk could not give them; they are asked for again at the next tick of the heartbeat.

@@ -19,6 +19,8 @@ extension Replica {
     /// Whether the lease has ended and keys of it are left.
     public func isEnding(lease id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) == 0 }
     public var space: StoreSpace { core.keyspace.space }
+    public var prefixRates: PrefixRates? { core.keyspace.prefixRates }
+    public var hasRateLimits: Bool { core.keyspace.hasRateLimits }
     public var quotaSurvey: QuotaSurvey { core.keyspace.quotaSurvey }
     public var isApplyingLongEntry: Bool { applier.longEntry != nil }
     /// The quota that this member would have alone.

@@ -62,8 +62,16 @@ public struct ReplicaLimits: Sendable {
     public var logPerSnapshot = 4
     /// The member's memory budget; see `MemoryGuard`.
     public var memoryBytes = Int.max
-    /// What slow readers may retain beside the slowest one, however much memory is free.
+    /// What stalled readers may retain beside the largest one, once half of the memory is in use.
     public var retainedBytes = 512 << 20
+    /// A reader that takes nothing for this long has stalled.
+    public var readerPatience = Interval.seconds(5)
+    /// Writers are paced for one reader for this long at most.
+    public var longestPacing = Interval.seconds(120)
+    /// The history that is worth slowing writers for.
+    public var recentHistory = Interval.seconds(10)
+    /// Paced writes are proposed at least this often.
+    public var longestWritePause = Interval.seconds(1)
     /// How long writes wait for a snapshot that makes no progress, before that snapshot is abandoned.
     public var snapshotPatience = Interval.seconds(2)
     /// How many entries stay in the log behind a snapshot at most, for followers a little behind; and of how many bytes: a

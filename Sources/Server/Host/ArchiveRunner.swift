@@ -117,7 +117,10 @@ final class ArchiveRunner: @unchecked Sendable {
         let objection = Objection()
         if job.isBase { baseObjection = objection }
         _ = ThreadTask(name: "archive") { [self, archive] in
-            let done = job.run(on: archive) { objection.reason.withLock { $0 } }
+            let done = job.run(on: archive) {
+                if lane == .base { loop.perform { [self] in if let version { versions.noteProgress(of: version) } } }
+                return objection.reason.withLock { $0 }
+            }
             loop.perform { [self] in
                 if lane == .base { baseObjection = nil }
                 archiver.finish(lane, with: done, at: moment)

@@ -95,10 +95,11 @@ final class GRPCFrontend {
         if store.gate.isOpen(to: call.caller, call.clearance) { return true }
         let visit = Visit(call)
         call.context = visit
-        store.gate.judge(visit) { dismissal in
+        store.gate.judge(visit) { [load = store.load] dismissal in
             if let dismissal {
+                load.count(dismissal, of: visit, route: call.method.description)
                 let dialect = methods.all[call.method.description]?.dialect ?? .native
-                return call.fail(dialect.status(of: dismissal.failure, hasToken: visit.hasToken), trailers: dismissal.trailers)
+                return call.fail(dismissal.status(in: dialect, hasToken: visit.hasToken), trailers: dismissal.trailers)
             }
             if visit.clearance.right != nil { call.vouchForConnection() }
             call.admit()

@@ -25,6 +25,7 @@ final class Requests {
     /// The requests of clients that are counted and timed.
     enum Kind { case read, write, lease }
 
+    let throttle: Throttle
     private let engine: Engine
     private var pending = Slots<(waiter: Waiter, kind: Kind?)>()
     /// Pending requests that count toward the clients' waiting time.
@@ -39,7 +40,7 @@ final class Requests {
     /// The work whose answers are being given: a turn, or a long entry.
     var step = Instant.zero..<Instant.zero
 
-    init(_ engine: Engine) { self.engine = engine }
+    init(_ engine: Engine) { (self.engine, throttle) = (engine, Throttle(engine)) }
 
     var count: Int { pending.count }
 
@@ -58,8 +59,19 @@ final class Requests {
         var request = Request(id: expect(waiter, kind: kind), deadline: call.deadline, caller: call.caller, body: body)
         request.flow = call.flow
         adjust(&request)
+        if let visit = call.visit, visit.awaitsThrottle, let dismissal = throttle.judge(request, of: visit) {
+            return refuse(request.id, of: call, dismissal)
+        }
         if let traceparent = call.traceparent { traceparents[request.id] = traceparent }
         engine.input.turn.requests.append(request)
+    }
+
+    /// As any answer, it comes after the submitter has returned.
+    private func refuse(_ id: RequestID, of call: Call, _ dismissal: Dismissal) {
+        call.postpone { [self] in
+            call.fail(dismissal)
+            give(Answer(id: id, result: .failed(dismissal.failure)))
+        }
     }
 
     /// Submits a request with the member's own rights. One that is made for a client takes that client's turns.
@@ -89,7 +101,10 @@ final class Requests {
         guard let (waiter, kind) = pending.take(answer.id.rawValue) else { preconditionFailure("an answer to no request") }
         if let kind { note(answer.result, of: kind) }
         if !traceparents.isEmpty { traceparents[answer.id] = nil }
-        if let reason = RefusalReason(answer.result) { refusals[reason, default: 0] += 1 }
+        if let reason = RefusalReason(answer.result) {
+            refusals[reason, default: 0] += 1
+            if reason == .prefixQuota, case .failure(let failure) = answer.result.applied() { throttle.unlogged.note(failure.message) }
+        }
         switch waiter {
         case .answer(let call, let then):
             call?.noteAnswered(answer.id)

@@ -1,5 +1,6 @@
 import Base
 import Keyspace
+import Node
 import Replica
 
 // The sizes and quotas of prefixes.
@@ -9,22 +10,27 @@ extension Store {
 
     public func setQuota(_ call: Call, _ quota: PrefixQuota, then: @escaping () -> Void) {
         if let refusal = quota.refusal { return call.fail(refusal) }
-        let limits = [quota.bytes.map { "\($0) bytes" }, quota.keys.map { "\($0) keys" }].compactMap { $0 }.joined(separator: " and ")
+        let limits = [quota.bytes.map { "\($0) bytes" }, quota.keys.map { "\($0) keys" }, quota.requests.map { "\($0) requests a second" }]
+            .compactMap { $0 }.joined(separator: " and ")
         let subject = "\(quota.isForEach ? "each folder of " : "")\(quota.prefix.brief)"
         call.visit?.note(quota.isRemoval ? "remove the quota of \(subject)" : "limit \(subject) to \(limits)")
         ask(call, .setQuota(quota)) { _ in then() }
     }
 
-    /// Names of keys can be secret. So a user sees the rules whose keys it may read, and an administrator the others without folders.
+    /// Names of keys can be secret. So a user sees the rules that can refuse it, and only the folders that it may read.
     public func quotas(_ call: Call, then: @escaping ([QuotaUse]) -> Void) {
         scan(call, .signedIn) {
             $0.quotaSurvey.measure()
-        } then: { [gate] uses in
-            let administers = gate.refusal(of: .administer, to: call) == nil
+        } then: { [gate, engine] uses in
+            let (administers, auth) = (gate.refusal(of: .administer, to: call) == nil, engine.node.replica.auth)
+            func mayRead(_ prefix: Bytes) -> Bool { gate.refusal(of: .read(.prefix(prefix)), to: call) == nil }
             then(
                 uses.compactMap { use in
-                    gate.refusal(of: .read(.prefix(use.quota.prefix)), to: call) == nil
-                        ? use : administers ? QuotaUse(use.quota, used: use.used) : nil
+                    guard !mayRead(use.quota.prefix) else { return use }
+                    guard administers || auth.permitsAnyKey(under: use.quota.prefix, to: call.caller) else { return nil }
+                    var shown = use
+                    shown.folders.removeAll { !mayRead($0.name) }
+                    return shown
                 })
         }
     }

@@ -29,6 +29,8 @@ enum RefusalReason: String, CaseIterable {
         switch failure.reason {
         case .noLeader: self = .noLeader
         case .behind: self = .behind
+        // `Throttle` counts these.
+        case .rateLimited: return nil
         case _ where failure.isOverload: self = .overloaded
         case .diskFull: self = .diskFull
         case .noSpace: self = .noSpace

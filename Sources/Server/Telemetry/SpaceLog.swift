@@ -34,6 +34,7 @@ struct SpaceLog {
                 metadata: ["store_bytes": "\(space.usedBytes)", "quota_bytes": "\(current)", "refused": "\(refused - refusals.count)"])
             refusals = (refused, now + Self.pause)
         }
+        store.requests.throttle.unlogged.write(to: log, at: now)
         if now >= memory.due { note(store.engine.node.replica.memoryStatus, budget: budget, now: now) }
     }
 

@@ -90,6 +90,7 @@ public final class Telemetry {
     {
         guard exchange(&record.isOpen, with: false), !record.isStream else { return }
         record.counts[.bytesOut] = sent
+        if code == .resourceExhausted { record.counts[.refused] = 1 }
         store.load.count(record, time: time.upperBound - time.lowerBound)
         if slow.isSlow(record, time: time.upperBound - time.lowerBound) { slow.note(record, from: address(), code, time) }
     }
@@ -111,7 +112,9 @@ public final class Telemetry {
 
     public func measurements() -> Measurements {
         let (counters, memory) = (store.gate.counters, engine.node.replica.memoryStatus)
-        let ofCallers = [("unauthenticated", counters.unauthenticated), ("denied", counters.denied), ("quota", counters.overQuota)]
+        let ofCallers = [
+            ("unauthenticated", counters.unauthenticated), ("denied", counters.denied), ("quota", store.requests.throttle.refusalCount),
+        ]
         return Measurements(
             methods: server.clientStatistics, routes: routes, pendingWrites: store.requests.pendingWrites,
             unserved: store.requests.unserved,
@@ -134,7 +137,8 @@ public final class Telemetry {
         let now = loop.now
         var report = MemberReport(status: store.cluster.status(), counters: .init(damages: damages))
         (report.counters.reads, report.counters.writes, report.counters.answered) = store.requests.counts
-        (report.counters.unauthenticated, report.counters.denied, report.counters.overQuota) = store.gate.counters
+        (report.counters.unauthenticated, report.counters.denied) = store.gate.counters
+        report.counters.overQuota = store.requests.throttle.refusalCount
         report.counters.leaderChanges = store.cluster.leaderChanges
         report.tlsFailures = TLSLedger.shared(on: loop).failures
         let view = engine.node.replica.view

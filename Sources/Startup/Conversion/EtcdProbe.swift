@@ -9,10 +9,17 @@ import TLS
 enum EtcdProbe {
     private static let maxResponseBytes = 4096
 
-    static func ask(_ endpoint: String, by member: MemberOptions, on loop: Loop, then: @escaping (_ isEtcd: Bool) -> Void) {
+    /// `onlyConnects`: any listener counts.
+    static func ask(
+        _ endpoint: String, by member: MemberOptions, on loop: Loop, onlyConnects: Bool = false, then: @escaping (_ isEtcd: Bool) -> Void
+    ) {
         let (route, patience) = (member.route(toPeerAt: endpoint), member.peerTimeouts.connect)
         func connected(_ result: Result<TCPConnection, NetworkError>) {
             guard case .success(let tcp) = result else { return then(false) }
+            guard !onlyConnects else {
+                tcp.close()
+                return then(true)
+            }
             var response: [UInt8] = []
             let deadline = EventLoop.Timer(loop) { tcp.close() }
             deadline.start(after: patience)

@@ -1,4 +1,5 @@
 import Base
+import Disk
 import EtcdFiles
 import EventLoop
 import GRPC
@@ -11,8 +12,9 @@ import Wire
 
 /// Where a dry run finds etcd's data. It only reads.
 public enum EtcdSource: Sendable {
-    /// A snapshot, or the database of a stopped member.
+    /// A snapshot, or a database.
     case file(String)
+    case stopped(EtcdFolder)
     /// A member's client URL.
     case running(ListenURL, Access)
 
@@ -26,121 +28,48 @@ public enum EtcdSource: Sendable {
         public init() {}
     }
 
-    /// The database in `directory`, unless there is none or etcd has it open.
-    public static func stopped(in directory: String) throws(StartFailure) -> EtcdSource? {
-        let folder = EtcdFolder(at: directory + "/member")
+    public enum DirectoryState { case withoutEtcd, switched, running, stopped(EtcdSource) }
+
+    public struct Findings {
+        public let survey: EtcdSurvey
+        /// Of reading the database.
+        public let time: Interval
+        /// Empty for a file.
+        public let members: [EtcdMembership.Member]
+        /// The member that a stopped directory belongs to.
+        public let own: MemberID?
+    }
+
+    public static func state(of directory: String) throws(StartFailure) -> DirectoryState {
+        let survey = DirectorySurvey(directory)
         do {
-            guard try folder.hasLog(), try folder.lock() else { return nil }
+            guard try survey.etcd.hasLog() else { return survey.etcdGuard.path.isFolder ? .switched : .withoutEtcd }
+            return try survey.etcd.lock() ? .stopped(.stopped(survey.etcd)) : .running
         } catch {
             throw .usage("\(error)")
         }
-        return .file(folder.databasePath)
     }
 
-    /// Blocks. Also returns how long reading the database took.
-    public func survey() throws(StartFailure) -> (survey: EtcdSurvey, time: Interval) {
-        do throws(EtcdFileError) {
-            let file =
-                switch self {
-                case .file(let path): try BoltFile(path)
-                case .running(let url, let access): try SnapshotDownload(url, access).run()
-                }
+    /// Blocks.
+    public func survey(_ options: MemberOptions) throws(StartFailure) -> Findings {
+        func read(_ file: borrowing BoltFile, _ membership: EtcdMembership?, own: MemberID? = nil) throws(EtcdFileError) -> Findings {
             _ = try EtcdFile.verify(file) { _ in }
+            if membership != nil { try file.checkAlarms() }
             let start = Loop.now
-            return (try EtcdSurvey(file), Loop.now - start)
+            return Findings(survey: try EtcdSurvey(file), time: Loop.now - start, members: membership?.members ?? [], own: own)
+        }
+        do throws(EtcdFileError) {
+            switch self {
+            case .file(let path): return try read(BoltFile(path), nil)
+            case .stopped(let folder):
+                let etcd = try StoppedEtcd(folder, maxLearners: options.membership.maxLearners)
+                return try read(BoltFile(etcd.databasePath), etcd.membership, own: etcd.log.member)
+            case .running(let url, let access):
+                let download = SnapshotDownload(url, access)
+                return try read(download.run(), EtcdMembership(listed: download.memberList))
+            }
         } catch {
             throw .usage("\(error)")
-        }
-    }
-}
-
-/// etcd's Snapshot call, on a loop of its own. The caller's thread waits meanwhile.
-private final class SnapshotDownload: @unchecked Sendable {
-    /// etcd sends a piece every few milliseconds.
-    private static let patience = Interval.seconds(10)
-
-    private let url: ListenURL
-    private let access: EtcdSource.Access
-    private let thread = LoopThread(name: "download")
-    private let codec = Wire.Codec()
-    private let done = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
-    private var descriptor: Int32 = -1
-    private var failure: String?
-    private var channel: Channel?
-
-    init(_ url: ListenURL, _ access: EtcdSource.Access) {
-        (self.url, self.access) = (url, access)
-        sem_init(done, 0, 0)
-    }
-
-    deinit { done.deallocate() }
-
-    func run() throws(EtcdFileError) -> BoltFile {
-        let path = "\(access.temporaryFolder)/.etcd-snapshot-\(UInt64.random(in: 0 ... .max))"
-        descriptor = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw EtcdFileError("open", on: path) }
-        unlink(path)
-        thread.start()
-        thread.loop.perform { [self] in signIn(on: connect()) }
-        while sem_wait(done) != 0 {}
-        thread.stop()
-        if let failure { throw EtcdFileError("cannot take a snapshot from \(url): \(failure)", code: .diskError) }
-        return try BoltFile(descriptor, name: "the snapshot from \(url)")
-    }
-
-    private func connect() -> Channel {
-        var route = PeerRoute(target: url.address ?? HostPort(host: "localhost", port: 0))
-        route.options.socketPath = url.socketPath
-        if url.isSecure { route.options.credentials = { [access] in access.credentials?.current ?? PeerRoute.systemTrust } }
-        let channel = route.channel(on: thread.loop)
-        self.channel = channel
-        return channel
-    }
-
-    private func signIn(on channel: Channel) {
-        guard let (user, password) = access.login else { return download(on: channel, Metadata()) }
-        let message = codec.encodeSignIn(user: user, password: password)
-        channel.unary(MethodPath("/etcdserverpb.Auth/Authenticate"), message: message, timeout: Self.patience) { [self] result in
-            switch result.decoded({ (span) throws(Wire.DecodeFailure) in try codec.decodeEtcdToken(span) }) {
-            case .success(let token):
-                var metadata = Metadata()
-                _ = metadata.add("token", token)
-                download(on: channel, metadata)
-            // Authentication is off, so no token is needed.
-            case .failure where result.status.code == .failedPrecondition: download(on: channel, Metadata())
-            case .failure(let error): finish(error.reason)
-            }
-        }
-    }
-
-    private func download(on channel: Channel, _ metadata: Metadata) {
-        let stream = channel.stream(MethodPath("/etcdserverpb.Maintenance/Snapshot"), metadata: metadata)
-        let silence = EventLoop.Timer(thread.loop) { stream.cancel(with: Status(.deadlineExceeded, "it does not answer")) }
-        silence.start(after: Self.patience)
-        stream.onMessage = { [self, unowned stream] span in
-            silence.start(after: Self.patience)
-            if let problem = append(span) { stream.cancel(with: Status(.cancelled, problem)) }
-        }
-        stream.onEnd = { [self] status, _ in
-            silence.close()
-            finish(status.isOK ? nil : status.message)
-        }
-        stream.send(codec.encodeEtcdSnapshotRequest())
-        stream.finishSending()
-    }
-
-    private func append(_ message: RawSpan) -> String? {
-        guard let piece = try? codec.decodeEtcdSnapshot(message).piece else { return "its response is malformed" }
-        let written = piece.withUnsafeBytes { write(descriptor, $0.baseAddress, $0.count) }
-        return written == piece.count ? nil : "\(access.temporaryFolder) has no room for it: set TMPDIR"
-    }
-
-    private func finish(_ failure: String?) {
-        self.failure = failure
-        // Not from within one of the channel's own handlers.
-        thread.loop.perform { [self] in
-            channel.take()?.close()
-            sem_post(done)
         }
     }
 }

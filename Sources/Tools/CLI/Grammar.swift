@@ -24,6 +24,8 @@ package struct Grammar: Sendable {
         package var user: String?
         package var password: String?
         package var token: String?
+        /// Whether the password of `ETCDCTL_USER` may be the first line of piped input.
+        package var mayReadPassword = true
         /// `--etcdctl-endpoints`
         var takesEtcdctlEndpoints = false
     }

@@ -123,8 +123,6 @@ package struct Program: Sendable {
 
     private func prompt(_ given: Grammar.Connection) throws(UsageError) -> Printed {
         var connection = given
-        // Asked for once, however often the prompt connects.
-        if let login = try given.login() { (connection.user, connection.password) = (login.user, login.password) }
         if let failure = try signIn(&connection) { return failure }
         var prompt = Prompt(client: try client(connection), style: connection.output == .json ? .json : .prompt)
         prompt.hint = etcdctl.hint(for: connection)
@@ -175,8 +173,7 @@ package struct Program: Sendable {
     /// With `others`, it calls the connection's endpoints and those, and learns no more.
     package func client(_ connection: Grammar.Connection, andOnly others: [Endpoint]? = nil) throws(UsageError) -> Client {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
-        options.credentials = try credentials(connection)
-        options.token = try token(connection)
+        try authenticate(&options, for: connection)
         options.learnsEndpoints = others == nil
         return Client(endpoints: try cluster(connection, options) + (others ?? []), options: options)
     }
@@ -200,15 +197,24 @@ package struct Program: Sendable {
         }
     }
 
+    private func authorities(_ connection: Grammar.Connection) throws(UsageError) -> String? {
+        let borrowed = try etcdctl.file("CACERT", for: connection)
+        return connection.authorities ?? environment("SWIFTWATER_CA") ?? borrowed
+    }
+
+    /// The endpoints need TLS, and nothing says whom to trust.
+    package func lacksAuthority(_ connection: Grammar.Connection) throws(UsageError) -> Bool {
+        let needsTLS = connection.endpoints == nil ? try environmentEndpoints()?.needsTLS == true : connection.needsTLS
+        return try authorities(connection) == nil && needsTLS
+    }
+
     /// Nil: without TLS.
     package func credentials(_ connection: Grammar.Connection) throws(UsageError) -> CredentialStore? {
         var certificate = connection.certificate ?? environment("SWIFTWATER_CERT")
         var key = connection.key ?? environment("SWIFTWATER_KEY")
-        let borrowed = try etcdctl.file("CACERT", for: connection)
-        guard let authorities = connection.authorities ?? environment("SWIFTWATER_CA") ?? borrowed else {
+        guard let authorities = try authorities(connection) else {
             guard certificate == nil else { throw UsageError("--cert requires --ca to verify the server") }
-            let needsTLS = connection.endpoints == nil ? try environmentEndpoints()?.needsTLS == true : connection.needsTLS
-            guard !needsTLS else {
+            guard try !lacksAuthority(connection) else {
                 throw UsageError(
                     "https:// needs --ca: the authority that signed the members' certificates", hint: etcdctl.hint(for: connection))
             }

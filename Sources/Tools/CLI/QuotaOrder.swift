@@ -12,15 +12,17 @@ enum QuotaOrder: Equatable, Sendable {
     static let actions: [Bytes] = ["list", "remove", "set"]
 
     static let reference = CommandReference(
-        name: "quota", chapter: .cluster, synopsis: ["set PREFIX [--bytes SIZE] [--keys N] [--each]", "list", "remove PREFIX"],
-        summary: "limit the size of a prefix",
+        name: "quota", chapter: .cluster,
+        synopsis: ["set PREFIX [--bytes SIZE] [--keys N] [--requests N] [--each]", "list", "remove PREFIX"],
+        summary: "limit the size or the rate of a prefix",
         details: [
-            "A write that would exceed a quota fails with an error that names the prefix. Deletions always work.",
+            "A write that would exceed a quota fails with an error that names the prefix. No size limits deletions.",
             "Sizes count keys and current values, as in du. Setting a prefix's quota again replaces all its limits.",
         ],
         options: [
             .init(name: "--bytes", value: "SIZE", meaning: "most bytes, such as 100MiB"),
             .init(name: "--keys", value: "N", meaning: "most keys"),
+            .init(name: "--requests", value: "N", meaning: "most reads and writes a second, at each member"),
             .init(name: "--each", value: nil, meaning: "limit each folder below PREFIX separately, including future ones"),
         ], arguments: [.quotaAction, .key])
 
@@ -33,12 +35,15 @@ enum QuotaOrder: Equatable, Sendable {
         case ("remove", 2): self = .remove(arguments.words[1])
         default: throw Grammar.wrongCount("quota", "expected set PREFIX, list or remove PREFIX")
         }
-        guard arguments.values.isEmpty, arguments.flags.isEmpty else { throw UsageError("--bytes, --keys and --each are for quota set") }
+        guard arguments.values.isEmpty, arguments.flags.isEmpty else {
+            throw UsageError("--bytes, --keys, --requests and --each are for quota set")
+        }
     }
 
     private static func quota(_ arguments: Arguments) throws(UsageError) -> PrefixQuota {
         var quota = PrefixQuota(arguments.words[1], isForEach: arguments.flags.contains("--each"))
         quota.keys = try arguments.number("--keys", from: 0).map { Int(clamping: $0) }
+        quota.requests = try arguments.number("--requests", from: 1).map { Int(clamping: $0) }
         if let text = arguments.values["--bytes"] {
             // Kubernetes writes 100Mi.
             guard let bytes = Sizes.parse(text.keyword) ?? Sizes.parse(text.keyword + "b") else {
@@ -46,7 +51,7 @@ enum QuotaOrder: Equatable, Sendable {
             }
             quota.bytes = Int(clamping: bytes)
         }
-        guard !quota.isRemoval else { throw UsageError("quota set needs --bytes, --keys or both") }
+        guard !quota.isRemoval else { throw UsageError("quota set needs --bytes, --keys or --requests") }
         guard quota.prefix.array.last != UInt8(ascii: "*") else {
             throw UsageError("quota set takes a prefix, not a pattern", hint: "leave out the *, and add --each to limit each folder")
         }
@@ -62,12 +67,7 @@ extension Runner {
             let uses = try await client.quotas()
             return style == .json
                 ? Printed(line: JSONText.of([("quotas", uses)]).text) : Printed(lines: uses.isEmpty ? ["no quotas"] : uses.lines)
-        case .set(let quota):
-            try await client.setQuota(quota)
-            // The use shows at once if the prefix is mistyped, or already over the quota. The quota is set even if this fails.
-            let uses = ((try? await client.quotas()) ?? []).filter { $0.quota == quota }
-            return style == .json
-                ? Printed(line: JSONText.of([("quotas", uses)]).text) : Printed(lines: ["OK"] + (uses.isEmpty ? [] : uses.lines))
+        case .set(let quota): return try await set(quota)
         case .remove(let prefix):
             guard try await client.quotas().contains(where: { $0.quota.prefix == prefix }) else {
                 return Printed(errors: "no quota is set for \(Quoting.word(prefix)); see swiftwater quota list\n", code: .noSuchKey)
@@ -76,13 +76,28 @@ extension Runner {
             return Printed(line: style == .json ? "{}" : "OK")
         }
     }
+
+    private func set(_ quota: PrefixQuota) async throws(ClientError) -> Printed {
+        let old = try await client.quotas().first { $0.quota.prefix == quota.prefix }?.quota
+        try await client.setQuota(quota)
+        // The use shows at once if the prefix is mistyped, or already over the quota. The quota is set even if this fails.
+        let uses = ((try? await client.quotas()) ?? []).filter { $0.quota == quota }
+        var printed =
+            style == .json ? Printed(line: JSONText.of([("quotas", uses)]).text) : Printed(lines: ["OK"] + (uses.isEmpty ? [] : uses.lines))
+        for case (let flag, let limit?, nil) in [
+            ("--bytes", old?.bytes, quota.bytes), ("--keys", old?.keys, quota.keys), ("--requests", old?.requests, quota.requests),
+        ] {
+            printed.errors += "the new quota replaces the old one: \(flag) \(limit) no longer applies\n"
+        }
+        return printed
+    }
 }
 
 extension QuotaUse: JSONValue {
     package var json: JSONText {
         .of([
             ("prefix", ResultPrinter.json(quota.prefix)), ("bytes", quota.bytes), ("keys", quota.keys), ("each", quota.isForEach),
-            ("used_bytes", used.bytes), ("used_keys", used.keys), ("folders", folders),
+            ("used_bytes", used.bytes), ("used_keys", used.keys), ("folders", folders), ("requests", quota.requests),
         ])
     }
 }
@@ -100,7 +115,8 @@ extension [QuotaUse] {
                 note: label)
         }
         for use in self {
-            add(use.used, use.quota, (use.quota.isForEach ? "each folder of " : "") + Quoting.word(use.quota.prefix))
+            let rate = use.quota.requests.map { ", at most \(grouped(UInt64($0))) request\($0 == 1 ? "" : "s") a second" } ?? ""
+            add(use.used, use.quota, (use.quota.isForEach ? "each folder of " : "") + Quoting.word(use.quota.prefix) + rate)
             for folder in use.folders { add(folder.size, use.quota, "  " + Quoting.word(folder.name)) }
         }
         return table.lines

@@ -32,6 +32,13 @@ extension Client {
             let (messages, end) = await next(of: reader)
             if let end {
                 watch.close()
+                do throws(ClientError) {
+                    if try await renews(watch.token, refusedWith: end.status, at: Self.watchPath) { continue }
+                } catch {
+                    // A watch outlasts an outage.
+                    guard error.kind == .noAnswer || Task.isCancelled else { throw error }
+                    continue
+                }
                 try judge(end)
                 // All who have lost the same member come to the others.
                 if watch.endpoint == nil { await pause(backoff(after: 1)) }
@@ -70,7 +77,7 @@ extension Client {
         watch.unasked = unasked
         let codec = codec
         let call = channel(to: endpoint).stream(Self.watchPath)
-        watch.endpoint = endpoint
+        (watch.endpoint, watch.token) = (endpoint, etcdToken)
         watch.reader = StreamReader(
             call, on: loop, limit: Self.watchBuffer, patience: options.timeout, decode: { [try codec.decodeWatchResponse($0)] })
         call.send(codec.encode(watch.request))
@@ -139,6 +146,8 @@ final class Watch: @unchecked Sendable {
     fileprivate var reader: StreamReader<Wire.WatchMessage>?
     /// The member that is asked and has not answered.
     fileprivate var endpoint: Endpoint?
+    /// The renewed token that its stream was opened with.
+    fileprivate var token: String?
     /// Members to be asked in this round, nil before the first one; and how many rounds were in vain.
     fileprivate var unasked: [Endpoint]?
     fileprivate var rounds = 0

@@ -62,7 +62,7 @@ extension Client {
             codec.decodeRevisionAtResponse)
         for member in await statusOfAll() where (try? member.answer.get()) != nil {
             let request = codec.encodeRevisionAtRequest(timeMs: timeMs)
-            let result = await attempt(member.endpoint, Self.revisionAtPath, request, timeout: options.statusTimeout)
+            let result = await attemptSignedIn(member.endpoint, Self.revisionAtPath, request, timeout: options.statusTimeout)
             if result.isOK { revision = max(revision, try read(result.message, isWrite: false, codec.decodeRevisionAtResponse)) }
         }
         return revision == 0 ? nil : revision
@@ -83,7 +83,7 @@ extension Client {
         let deadline = loop.now + min(options.statusTimeout, options.timeout)
         for _ in 0..<2 {
             let began = loop.now
-            let result = await attempt(endpoint, Self.statusPath, request, timeout: deadline - began)
+            let result = await attemptSignedIn(endpoint, Self.statusPath, request, timeout: deadline - began)
             roundTrip = loop.now - began
             guard result.isOK else {
                 var attempts: [ClientError.Attempt] = []
@@ -168,7 +168,7 @@ extension Client {
         var attempts: [ClientError.Attempt] = []
         let deadline = began + options.timeout
         while loop.now < deadline {
-            let result = await attempt(
+            let result = await attemptSignedIn(
                 endpoint, Self.statusPath, codec.encodeStatusRequest(), timeout: deadline - loop.now)
             if result.isOK {
                 return try read(result.message, isWrite: false, codec.decodeStatus)

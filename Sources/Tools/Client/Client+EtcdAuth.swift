@@ -13,7 +13,9 @@ public struct EtcdLogin: Sendable {
 extension Client {
     /// Signs in with `options.etcdLogin` if `status` calls for it. True: repeat the call, which was sent with `token`.
     func renews(_ token: String?, refusedWith status: Status, at path: MethodPath) async throws(ClientError) -> Bool {
-        guard let login = options.etcdLogin, path != Self.authenticatePath, status.wantsToken || token == nil && status.isDenial else {
+        guard let login = options.etcdLogin, path != Self.authenticatePath,
+            status.wantsToken || token ?? options.token == nil && status.isDenial
+        else {
             return false
         }
         guard token == etcdToken else { return true }
@@ -22,6 +24,21 @@ extension Client {
         etcdSignIn = signIn
         if let failure = await signIn.value { throw failure }
         return true
+    }
+
+    /// Sends a request to one member, and again if the token had to be renewed.
+    func attemptSignedIn(_ endpoint: Endpoint, _ path: MethodPath, _ message: Bytes, timeout: Interval) async -> UnaryResult {
+        let token = etcdToken
+        let result = await attempt(endpoint, path, message, timeout: timeout)
+        // If the sign-in fails, the first refusal stands.
+        guard (try? await renews(token, refusedWith: result.status, at: path)) == true else { return result }
+        return await attempt(endpoint, path, message, timeout: timeout)
+    }
+
+    /// A token that a member has just accepted, for requests that do not go through this client.
+    package func validToken() async throws(ClientError) -> String? {
+        _ = try await status()
+        return etcdToken ?? options.token
     }
 
     private func authenticate(_ login: EtcdLogin) async -> ClientError? {

@@ -64,7 +64,7 @@ extension Client {
     ) async throws(ClientError) -> Bytes {
         let began = loop.now
         let patience = timeout ?? min(options.statusTimeout, options.timeout)
-        let result = await attempt(member, MethodPath(path), message, timeout: patience)
+        let result = await attemptSignedIn(member, MethodPath(path), message, timeout: patience)
         let verdict = Verdict(
             result.status, neverSent: result.neverSent, trailers: result.trailers, isSafe: !isWrite)
         var attempts: [ClientError.Attempt] = []

@@ -20,8 +20,15 @@ extension Client {
 
     /// Replaces the quota of a prefix. One without limits removes it.
     public func setQuota(_ quota: PrefixQuota) async throws(ClientError) {
+        // An earlier release would ignore the rate, and might take the rest for a removal.
+        if quota.requests != nil, try await !hasRateLimits() {
+            throw ClientError(.rejected(Status(.failedPrecondition, Failure.needsFinalizing("a rate for a prefix").message)), attempts: [])
+        }
         _ = try await call(MethodPath(Wire.Path.clusterSetQuota), codec.encode(quota), isSafe: false)
     }
+
+    /// Whether every member limits prefixes, and clients that have not signed in.
+    package func hasRateLimits() async throws(ClientError) -> Bool { try await status().featureLevel >= FeatureLevel.prefixRates.rawValue }
 
     public func quotas() async throws(ClientError) -> [QuotaUse] {
         try read(try await call(MethodPath(Wire.Path.clusterListQuotas), Bytes(), isSafe: true), isWrite: false, codec.decodeQuotas)
@@ -29,7 +36,7 @@ extension Client {
 
     /// The load of the last `seconds` on one member.
     public func load(at member: Endpoint, seconds: UInt64) async throws(ClientError) -> LoadReport {
-        let result = await attempt(
+        let result = await attemptSignedIn(
             member, MethodPath(Wire.Path.clusterTop), codec.encodeTopRequest(seconds: seconds), timeout: options.timeout)
         guard !result.isOK else { return try read(result.message, isWrite: false, codec.decodeLoadReport) }
         var attempts: [ClientError.Attempt] = []

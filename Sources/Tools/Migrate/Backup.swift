@@ -68,14 +68,14 @@ extension BackupArguments: Tool {
         // The member waits for a leader before it sends anything.
         var options = ClientOptions(timeout: connection.timeout ?? .seconds(10))
         options.readAttempt = .seconds(5)
-        (options.credentials, options.token) = (try program.credentials(connection), try program.token(connection))
+        try program.authenticate(&options, for: connection)
         return Client(endpoints: try program.endpoints(connection), options: options)
     }
 
     /// Has a member send it; nil when all came.
     private func fetch(_ client: Client, into target: BackupTarget, _ connection: Grammar.Connection) -> Printed? {
+        defer { blocking { await client.close() } }
         let failure = blocking { [allowStale] () -> ClientError? in
-            defer { blocking { await client.close() } }
             do throws(ClientError) {
                 if allowStale {
                     try await client.eachEtcdSnapshotPiece { pieces in

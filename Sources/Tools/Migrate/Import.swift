@@ -58,8 +58,12 @@ extension ImportArguments: Tool {
                 throw UsageError(
                     "--file writes to a running cluster and cannot be combined with --from-etcd or its options", hint: Self.forms)
             }
-            let client = try program.client(connection)
-            return KeyImport(path: file, leased: leased ?? .keep, isDryRun: dryRun, isJSON: connection.output == .json).run(client)
+            let keys = KeyImport(path: file, leased: leased ?? .keep, isDryRun: dryRun, isJSON: connection.output == .json)
+            guard dryRun else { return keys.run(try program.client(connection)) }
+            if try program.lacksAuthority(connection) { return keys.checkFileAlone(because: "https:// needs --ca") }
+            var connection = connection
+            connection.mayReadPassword = false
+            return keys.run(try program.client(connection))
         }
         guard !dryRun, leased == nil else { throw UsageError("--dry-run and --leased require --file", hint: Self.forms) }
         guard let fromEtcd, let dataDir else { throw UsageError("import requires --file, or --from-etcd and --data-dir", hint: Self.forms) }

@@ -22,15 +22,16 @@ struct DryRun {
     mutating func run(from source: String?) -> Bool {
         print("Dry run of a switch to Swiftwater \(softwareVersion). Nothing is changed.")
         var options = MemberOptions()
-        (options.memory, options.dataDirectory) = (memory, etcd["data-dir"]?.text ?? etcd.text("name") + ".etcd")
+        (options.memory, options.dataDirectory) = (memory, etcd.dataDirectory)
         checkSettings(&options)
         checkCertificates(options)
         report.begin("Data")
         do {
-            let (survey, time) = try find(source, options).survey()
-            checkMemory(survey, options)
-            checkDisk(survey, options)
-            checkPause(survey, readIn: time, options)
+            let found = try find(source, options).survey(options)
+            checkMemory(found.survey, options)
+            checkDisk(found.survey, options)
+            checkMembers(found, options, hasSource: source != nil)
+            checkPause(found.survey, readIn: found.time, options)
         } catch {
             report.add(.problem, "\(error)")
             report.add(.note, "name a snapshot file or a client URL with --dry-run-from; ETCDCTL_CACERT, _CERT, _KEY and _USER apply")
@@ -71,11 +72,12 @@ struct DryRun {
     }
 
     private mutating func find(_ source: String?, _ options: MemberOptions) throws -> EtcdSource {
+        let own = try checkDirectory(options.dataDirectory, hasSource: source != nil)
         if let source, !source.contains("://") {
             report.add(.fine, "reading \(source)")
-            return try EtcdSource.stopped(in: source) ?? .file(source)
+            return if case .stopped(let stopped) = try EtcdSource.state(of: source) { stopped } else { .file(source) }
         }
-        if source == nil, let stopped = try EtcdSource.stopped(in: options.dataDirectory) {
+        if source == nil, case .stopped(let stopped) = own {
             report.add(.fine, "reading \(options.dataDirectory)")
             return stopped
         }
@@ -83,6 +85,55 @@ struct DryRun {
         guard let url = ListenURL(text) else { throw StartFailure.usage("\(text.quoted) is not a client URL") }
         report.add(.fine, "reading a snapshot from \(url)")
         return .running(url, try access(options))
+    }
+
+    /// With another source, the dry run may be on a machine that has no member.
+    private mutating func checkDirectory(_ path: String, hasSource: Bool) throws -> EtcdSource.DirectoryState {
+        let state = hasSource ? (try? EtcdSource.state(of: path)) ?? .withoutEtcd : try EtcdSource.state(of: path)
+        switch state {
+        case .withoutEtcd where hasSource: report.skip("the data directory, since \(path) has no readable etcd data")
+        case .withoutEtcd:
+            report.add(
+                .problem,
+                "\(path) has no etcd log in member/wal, so the member would not find its data: check --data-dir and the working directory")
+        case .switched: report.add(.note, "\(path) has been switched already")
+        case .running, .stopped:
+            if Glibc.access(path + "/member", W_OK) != 0 {
+                report.skip("writing to \(path), which this process may not do and the member must")
+            }
+        }
+        return state
+    }
+
+    /// A conversion compares the copies of all voters, so one that is down would turn the switch into an outage.
+    private mutating func checkMembers(_ found: EtcdSource.Findings, _ options: MemberOptions, hasSource: Bool) {
+        report.begin("Members")
+        guard !found.members.isEmpty else { return report.skip("whether every voter runs, since a file does not tell") }
+        if let own = found.own, !found.members.contains(where: { $0.id == own }) {
+            report.add(.problem, "this member was removed from its cluster")
+        }
+        let entries = EtcdRollCall(found.members, by: options, isElsewhere: hasSource).entries
+        for entry in entries {
+            let name =
+                "\(entry.member.name.isEmpty ? "\(entry.member.id)" : entry.member.name) at \(entry.member.peerURLs.joined(separator: ","))"
+            if entry.member.id == found.own {
+                let isStale = entry.isRunning && !hasSource
+                report.add(
+                    isStale ? .problem : .fine,
+                    isStale ? "\(name) runs on another directory than \(options.dataDirectory)" : "\(name) is this member")
+            } else if entry.isRunning {
+                report.add(.fine, "\(name) answers")
+            } else if !entry.isAwaited || etcd.isOn("force-new-cluster") {
+                report.add(.note, "\(name) does not answer, but the switch does not wait for it")
+            } else if found.own != nil, !entries.contains(where: \.isRunning) {
+                report.skip("whether \(name) will start, since etcd is stopped; the switch waits for it")
+            } else {
+                report.add(
+                    .problem,
+                    "\(name) does not answer as an etcd, and the switch waits for every voter: start it, or run etcdctl member remove \(entry.member.id)"
+                )
+            }
+        }
     }
 
     /// As etcdctl would connect; without its variables, with the member's own certificate.
@@ -149,34 +200,5 @@ struct DryRun {
         } else if let shortest = survey.leaseSeconds.min() {
             report.add(.fine, "the shortest lease lasts \(shortest) s; its holder may give it up if the whole pause is longer")
         }
-    }
-}
-
-/// Prints the findings as they come.
-private struct DryRunReport {
-    enum Verdict: String {
-        case fine = "ok     "
-        case note = "note   "
-        case problem = "PROBLEM"
-    }
-
-    private var problems = 0
-
-    var hasProblems: Bool { problems > 0 }
-
-    func begin(_ section: String) { print("\n\(section)") }
-
-    mutating func add(_ verdict: Verdict, _ text: String) {
-        if verdict == .problem { problems += 1 }
-        // Paths, and a server's messages, must not control the terminal.
-        let plain = Translation.flagNames.applied(to: text).unicodeScalars.map { $0.properties.generalCategory == .control ? " " : $0 }
-        print("  \(verdict.rawValue)  \(String(String.UnicodeScalarView(plain)))")
-    }
-
-    /// Returns whether all is well.
-    func finish() -> Bool {
-        let count = problems == 1 ? "1 problem" : "\(problems) problems"
-        print(hasProblems ? "\nNot ready: \(count)." : "\nThis member is ready. Repeat the dry run where each of the others runs.")
-        return !hasProblems
     }
 }

@@ -61,6 +61,10 @@ struct EtcdConfigFile {
 
     private mutating func read(_ entry: SettingsFile.Entry, as flag: EtcdFlag?) throws(EtcdFailure) {
         guard let flag, flag.isSetting else { return try skip(entry) }
+        // etcd 3.6 rejects the flag, and overlooks the key.
+        guard flag.name != "enable-v2" || entry.value == .text("false") else {
+            return warnings.append("\(path):\(entry.line): enable-v2 is ignored: only the v3 API is served")
+        }
         let takesList = flag.kind == .list || flag.kind == .urls
         let text: String
         switch entry.value {

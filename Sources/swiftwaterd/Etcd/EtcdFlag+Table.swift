@@ -18,6 +18,7 @@ extension EtcdFlag {
     private static let cluster = [
         copy("name", .text, "name", "Member name, unique in the cluster.", "default"),
         convert("data-dir", .text, ["data-dir"], "Data directory. Default: NAME.etcd"),
+        convert("wal-dir", .text, [], "Accepted inside --data-dir, where Swiftwater keeps its log. etcd's log must be in member/wal."),
         convert(
             "initial-cluster", .list, ["initial-peer-urls"], "All members at the first start, as NAME=URL. Default: this member alone."),
         convert(
@@ -166,7 +167,6 @@ extension EtcdFlag {
         refuse(
             "Swiftwater has no discovery; list the members in --initial-cluster",
             ["discovery": .text, "discovery-srv": .text, "discovery-endpoints": .list]),
-        refuse("Swiftwater keeps its log in --data-dir; move any existing log to member/wal there, and unset this", ["wal-dir": .text]),
         refuse("Swiftwater serves only the v3 API; unset this if no client needs v2", ["enable-v2": .bool]),
         refuse("Swiftwater has no proxy mode; point clients at the members", ["proxy": .text], unless: "off"),
     ]

@@ -32,6 +32,7 @@ struct EtcdSettings {
     /// Sorted and without duplicates, as etcd lists them.
     func urls(_ name: String) -> [String] { Set(text(name).listItems).sorted() }
     func origin(_ name: String) -> String { self[name]?.origin ?? "--\(name)" }
+    var dataDirectory: String { self["data-dir"]?.text ?? text("name") + ".etcd" }
 
     /// Takes out the values that would prevent a start, so that the rest can be checked.
     mutating func removeRefused() -> [EtcdValue] {

@@ -37,6 +37,7 @@ struct Translation {
         }
         for flag in EtcdFlag.all { try copy(flag) }
         for name in Self.alwaysOn { set(name, true) }
+        if let notice = try etcd.checkLogFolder() { notices.append(notice) }
         try checkListeners()
         convertCluster()
         try convertTiming()
@@ -94,7 +95,7 @@ struct Translation {
 
     private mutating func convertCluster() {
         let name = etcd.text("name")
-        set("data-dir", etcd["data-dir"]?.text ?? "\(name).etcd")
+        set("data-dir", etcd.dataDirectory)
         var members = etcd.text("initial-cluster").listItems
         // etcd cannot tell this value from its default, and templates leave it in when they change the name.
         if members == ["default=http://localhost:2380"] { members = [] }

@@ -8,13 +8,14 @@ from expect import equal
 from sized import Sized
 
 pytestmark = pytest.mark.suite(seconds=10)
+MARKED = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 
 
 class Registry(Sized):
-    def put(self, path, uid, owner=None, **metadata):
+    def put(self, path, uid, owner=None, spec=None, **metadata):
         references = [{"uid": owner, "controller": True}] if owner else []
         body = {"data": {f'"uid\\{n}': "}]," for n in range(100)}, "metadata": {"uid": uid, "ownerReferences": references, **metadata}}
-        return self.stores[0].put(f"registry/{path}".encode(), json.dumps(body).encode())
+        return self.stores[0].put(f"registry/{path}".encode(), json.dumps(body | {"spec": spec}).encode())
 
     def objects(self):
         """Their UIDs, in the order of creation."""
@@ -75,8 +76,50 @@ def test_an_encrypted_object_is_told_from_another_by_its_creation(registry):
 
 
 def test_a_namespace_that_would_be_deleted_again_is_refused(registry):
-    marked = registry.put("namespaces/shop", "ns", deletionTimestamp="2026-01-01T00:00:00Z")
+    marked = registry.put("namespaces/shop", "newer", **MARKED)
     for revision, reason in [(1, "did not exist"), (marked, "already being deleted"), (marked - 1, "still deleting")]:
         assert reason in registry.try_cli("revert", "--kubernetes-namespace", "shop", "--to", revision, "--yes", status=2).stderr
     for words in (["--kubernetes-namespace", ""], ["--kubernetes-namespace", "shop", "/a/"], []):
         registry.cli("revert", "--to", 2, *words, status=64)
+
+
+def test_a_deletion_is_stopped_first_and_a_claim_that_stays_marked_is_a_failure(registry):
+    registry.put("configmaps/shop/gone", "gone")
+    revision = registry.put("persistentvolumeclaims/shop/data", "claim")
+    registry.cli("del", "/registry/configmaps/shop/gone")
+    for path, uid in ("persistentvolumeclaims/shop/data", "claim"), ("persistentvolumeclaims/shop/new", "new"), ("namespaces/shop", "ns"):
+        registry.put(path, uid, **MARKED)
+    equal(registry.revert(revision, status=2)["volume_claims_being_deleted"], ["/registry/persistentvolumeclaims/shop/new"])
+    pairs = registry.stores[0].kv.Range(rpc.RangeRequest(**registry.stores[0].all(), sort_target="MOD"), timeout=60).kvs
+    equal([(pair.key.split(b"/")[-1], b"deletionT" in pair.value) for pair in pairs],
+          [(b"new", True), (b"shop", False), (b"data", False), (b"gone", False)])
+
+
+@pytest.mark.parametrize("path", ["namespaces/shop", "pods/shop/a"])
+@pytest.mark.parametrize("owner, status", [({"uid": "node"}, 0), ({"uid": "node"} | MARKED, 2), ({"uid": "other"}, 2), (None, 2)])
+def test_an_object_returns_only_if_its_outside_owner_stays(registry, path, owner, status):
+    revision = registry.put(path, "dependent", ownerReferences=[{"uid": "node", "kind": "Node", "name": "worker"}])
+    registry.cli("del", "--prefix", "/registry/")
+    if owner:
+        registry.put("minions/worker", **owner)
+    for word in "--dry-run", "--yes":
+        done = registry.try_cli("revert", "--kubernetes-namespace", "shop", "--to", revision, word, status=status)
+        equal("Node worker" in done.stderr, status == 2)
+    equal("dependent" in registry.objects(), status == 0)
+    registry.revert(revision, "--skip-cluster-checks")
+    assert "dependent" in registry.objects()
+
+
+@pytest.mark.parametrize("old, other, status", [
+    ({"clusterIP": "10.0.0.1"}, {"clusterIP": "10.0.0.1"}, 2), ({"clusterIPs": ["10.0.0.1", "fd::1"]}, {"clusterIP": "fd::1"}, 2),
+    ({"ports": [{"nodePort": 30080}]}, {"healthCheckNodePort": 30080}, 2), ({"clusterIP": "None"}, {"clusterIP": "None"}, 0),
+    ({"clusterIP": "10.0.0.1", "ports": [{"port": 80}]}, {"clusterIP": "10.0.0.2", "ports": [{"port": 80}]}, 0)])
+def test_no_two_services_get_one_address(registry, old, other, status):
+    revision = registry.put("services/specs/shop/web", "web", spec=old)
+    registry.cli("del", "/registry/services/specs/shop/web")
+    registry.put("services/specs/shop/heir", "heir", spec=other)
+    registry.revert(revision, status=status)
+    equal("web" in registry.objects(), status == 0)
+    # A prefix's revert deletes the newer service, which frees the address.
+    registry.cli("revert", "/registry/services/", "--to", revision, "--yes")
+    equal(registry.objects(), ["ns", "web"])

@@ -1,7 +1,13 @@
-"""etcdctl's variables, and `connect` at the prompt."""
+"""etcdctl's variables, passwords, tokens that end, and `connect` at the prompt."""
 
+import os
+import pty
+import re
+import select
+
+import httpx
 import pytest
-from expect import equal
+from expect import equal, eventually
 from members import Cluster
 from rig import free_address
 from tls import SecureCluster
@@ -50,3 +56,60 @@ def test_connect_switches_and_a_script_stops_where_it_cannot():
         one.cli("--timeout", "1s", input=f"connect {free_address()}\nset k wrong\n", status=3)
         one.cli(input="connect\nset k wrong\n", status=64)
         equal([one.cli("get", "k"), other.cli("get", "k")], ["one\n", "other\n"])
+
+
+@pytest.mark.cluster(members=1)
+def test_piped_input_is_a_password_only_if_one_is_needed(cluster):
+    variables, record = {"ETCDCTL_ENDPOINTS": cluster[0].endpoint, "ETCDCTL_USER": "root"}, '{"key":"c","value":"3"}\n'
+    for words, text in [("", "set a 1\n"), ("transaction", "set b 2\n"), ("import --file -", record), ("set d -", "4\n"),
+                        ("user add root", "secret\n"), ("user grant root root", ""), ("auth enable", "")]:
+        cluster.cli(*words.split(), input=text, env=variables)
+    equal(cluster.cli("keys", input="secret\n", env=variables).split(), list("abcd"))
+    for endpoint, env in (cluster[0].endpoint, {}), (cluster[0].endpoint, variables), (f"https://{cluster[0].endpoint}", {}):
+        words = ["--endpoints", endpoint, "import", "--file", "-", "--dry-run"]
+        done = cluster.swiftwater(*words, input=record, env=env, status=0)
+        assert "1 key" in done.stdout and "were not checked" in done.stderr
+        cluster.swiftwater(*words, input=record[:-3], env=env, status=65)
+
+
+@pytest.mark.parametrize("form, finding", [
+    ("{}\r\n", None), ("a {}", None), ("{} \n", "ends with"), ("\t{}", "starts with"), ("{}\u00a0", "ends with"),
+    ("{}\n# b", "line break")])
+def test_stray_white_space_in_a_secret_is_reported(rig, form, finding):
+    (rig.directory / "secret").write_text(form.format("s" * 40))
+    listeners = ["--listen-client", f"http://{free_address()}", "--listen-peer", f"https://{free_address()}"]
+    for flags in ["--root-password-file"], [*listeners, "--peer-secret-file"]:
+        errors = rig.run(rig.binaries / "swiftwaterd", "--data-dir", "d", "--check-config", *flags, "secret", status=0).stderr
+        assert finding in errors if finding else "part of the secret" not in errors
+
+
+@pytest.mark.cluster(members=1)
+def test_a_piped_password_keeps_its_white_space_with_a_warning(cluster):
+    assert "ends with white space" in cluster.try_cli("user", "add", "root", input="secret \n", status=0).stderr
+    for line in "user grant root root", "auth enable":
+        cluster.cli(*line.split())
+    cluster.cli("--user", "root:secret ", "whoami")
+
+
+@pytest.mark.cluster(members=1)
+@pytest.mark.parametrize("words, env", [(["--user", "root:secret"], {}), ([], {"ETCDCTL_USER": "root:secret"})])
+def test_commands_that_run_for_long_sign_in_again(cluster, words, env):
+    def start(*more, **options):
+        return cluster.spawn(more[0], cluster.binaries / "swiftwater", "--endpoints", cluster[0].endpoint, *words, *more,
+                             env=env | {"ETCDCTL_ENDPOINTS": cluster[0].endpoint}, **options)
+
+    def top_shows(text):
+        return select.select([screen], [], [], 1)[0] and text in os.read(screen, 1 << 16)
+    for line in "set before 1", "user add root", "user grant root root", "auth enable":
+        cluster.cli(*line.split(), input="secret\n")
+    screen, terminal = pty.openpty()
+    cluster.callback(os.close, screen)
+    cluster.callback(os.close, terminal)
+    page, watch, _ = start("dashboard"), start("watch", "--from", "2"), start("top", "--by", "prefix", stdout=terminal)
+    url = eventually(lambda: re.search(r"(http://\S+)\n", page.log()), "the page has an address")[1]
+    eventually(lambda: "before" in watch.log() and top_shows(b"before"), "all have signed in")
+    # That ends all of root's tokens.
+    cluster.cli("--user", "root:secret", "user", "passwd", "root", input="secret\n")
+    cluster.cli("--user", "root:secret", "set", "after", "2")
+    equal(httpx.post(f"{url}v1/kv/get", json={"key": "after"}, timeout=60).status_code, 200)
+    eventually(lambda: watch.assert_running() or "after" in watch.log() and top_shows(b"after"), "both go on")

@@ -124,3 +124,15 @@ def test_under_the_name_etcd_the_join_command_works_and_ids_are_etcdctls(browser
     files = {"ca.crt": ca.crt, "server.crt": server.crt, "server.key": server.key, "peer.crt": peer.crt, "peer.key": peer.key}
     joiner = etcd.spawn("joiner", etcd.binaries / "swiftwaterd", *(files.get(word, word) for word in shlex.split(command)[1:]))
     eventually(lambda: joiner.assert_running() or "ready to serve" in joiner.log(), "it joins")
+
+
+def test_a_read_only_page_has_no_button_that_writes(page, secure):
+    for value in "12":
+        secure.cli("set", "seen/a", value, "--ttl", "1h")
+    writing = re.compile("^(Set|Delete|Append|New key|Restore|Revoke|Remove|Add|Make leader|Submit)")
+    for view, hidden in [("cluster", "Make leader"), ("keys?prefix=seen/&key=seen/a", "Restore"), ("leases", "Revoke"),
+                         ("members", "Remove")]:
+        page.page.goto(f"{secure.url}#{view}")
+        expect(page.page.locator("button", has_text=hidden).first).to_be_attached()
+        expect(page.page.locator("button:visible", has_text=writing)).to_have_count(0)
+    expect(page.page.locator('nav a[href="#console"]')).to_be_hidden()

@@ -190,3 +190,9 @@ def test_a_link_a_copy_and_the_subcommand_are_the_same_program(etcd):
         assert re.fullmatch(r"etcd Version: 3\.6\.\d+\nSwiftwater Version: \S+\n", output(etcd.run(*command, "-version")))
         proxy = etcd.run(*command, "grpc-proxy", "start")
         assert proxy.returncode == 1 and "not supported" in proxy.stderr
+
+
+@pytest.mark.parametrize("line, code", [
+    ("enable-v2: true", 0), ("wal-dir: d/wal", 0), ("wal-dir: ./d//member/wal/", 0), ("wal-dir: d-wal", 1), ("wal-dir: d/../wal", 1)])
+def test_leftovers_of_old_guides_in_a_file(etcd, line, code):
+    assert attempt(etcd, f"data-dir: d/\n{line}\n").returncode == code

@@ -48,7 +48,8 @@ def test_the_memory_that_a_dry_run_names_is_just_enough(etcd):
     before, least = files(member), needed(running)
     for words in ["--dry-run"], ["--dry-run-from=saved.db"]:
         assert needed(dry_run(etcd, member, *words, memory=f"{least - 1}MiB", status=1)) == least
-        assert "This member is ready" in dry_run(etcd, member, *words, memory=f"{least}MiB")
+        verdict = "This member is ready" if words == ["--dry-run"] else "No problem was found, but"
+        assert verdict in dry_run(etcd, member, *words, memory=f"{least}MiB")
     member.env = {"SWIFTWATER_MEMORY": f"{least - 1}MiB"}
     assert member.start(wait=False).wait_for_exit() == 1
     assert needed(member.log().rpartition("would fill the quota")[2]) == least
@@ -94,6 +95,32 @@ def test_a_dry_run_names_a_source_that_it_cannot_read(etcd, source):
     (etcd.directory / "text").write_text("not a snapshot\n" * 1000)
     source = source.format(port=etcd.port())
     assert re.search(rf"PROBLEM .*{re.escape(source)}", dry_run(etcd, etcd.member(), f"--dry-run-from={source}", status=1))
+
+
+@pytest.mark.parametrize("scheme, flags", [("http", {}), ("https", {"peer-auto-tls": "true"})])
+def test_a_dry_run_needs_the_members_directory_and_every_voter(etcd, scheme, flags):
+    first, _, last = members = etcd.founders(flags=flags, peer_scheme=scheme)
+    etcd.start(members, real=True)
+    assert "This member is ready" in dry_run(etcd, first, "--dry-run")
+    assert re.search("PROBLEM +mistyped", dry_run(etcd, first, "--dry-run", "--data-dir=mistyped", status=1))
+    last.stop()
+    for word in "--dry-run", f"--dry-run-from={first.client_url}":
+        assert re.findall(r"PROBLEM +(\w+)", dry_run(etcd, first, word, status=1)) == [last.name]
+    assert "This member is ready" in dry_run(etcd, last, "--dry-run")
+    kill(members[:2])
+    assert f"not checked: whether {last.name}" in dry_run(etcd, first, "--dry-run")
+
+
+def test_a_log_in_another_folder_is_refused_until_it_is_moved(etcd):
+    member = etcd.member()
+    log = member.flags["wal-dir"] = member.data / "wal"
+    member.start(real=True).ctl("put", "a", "logged")
+    assert "member/wal" in dry_run(etcd, member, "--dry-run", status=1)
+    member.kill()
+    assert member.start(wait=False).wait_for_exit() == 1 and "member/wal" in member.log()
+    log.rename(member.data / "member/wal")
+    dry_run(etcd, member, "--dry-run")
+    assert "logged" in member.start().ctl("get", "a")
 
 
 def test_no_member_converts_while_one_voter_is_too_small(etcd):

@@ -3,7 +3,10 @@
 SWIFTWATER_SCALE multiplies the number of objects.
 """
 
+import concurrent.futures
 import os
+import threading
+import time
 
 import pytest
 from expect import equal, eventually
@@ -93,3 +96,54 @@ def test_a_namespace_returns_with_its_objects_and_no_extra_pods(plane, name):
     eventually(has_settled, "two pods belong to the one replica set", pause=0.2)
     equal(uids(*kinds), before)
     assert name == "half-restored" or uids("pods") == pods
+
+
+def test_a_rate_slows_one_namespace_and_nothing_else(plane):
+    api, prefix, is_over = plane.api(), "/registry/configmaps/noisy/", threading.Event()
+
+    def run_away():
+        own, made, errors = plane.api(), 0, []
+        while not is_over.is_set() or len(errors) < COUNT:
+            try:
+                made += bool(own("POST", path("noisy", "configmaps"), {"metadata": {"generateName": "c"}}))
+            except Refused as error:
+                errors.append(str(error))
+            assert made <= 2 * (time.monotonic() - began + 2)
+        return made, errors
+    api("POST", "/api/v1/namespaces", {"metadata": {"name": "noisy"}})
+    plane.cluster.cli("quota", "set", prefix, "--requests", "2")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        began = time.monotonic()
+        runaway = pool.submit(run_away)
+        try:
+            for _ in range(3 * COUNT):
+                api("POST", path("default", "configmaps"), {"metadata": {"generateName": "c"}})
+                assert plane.is_ready()
+            assert len(api("GET", "/api/v1/configmaps")["items"]) >= 3 * COUNT
+        finally:
+            is_over.set()
+    made, errors = runaway.result()
+    print(f"{made} made and {len(errors)} refused in {time.monotonic() - began:.1f} s: {errors[0]}")
+    assert all(prefix in error for error in errors)
+    plane.cluster.cli("quota", "remove", prefix)
+
+
+def test_a_deletion_under_way_is_stopped_and_a_taken_port_is_named(plane):
+    api, claims, ports = plane.api(), path("stopping", "persistentvolumeclaims"), [{"port": 80, "nodePort": 30080}]
+    api("POST", "/api/v1/namespaces", {"metadata": {"name": "stopping"}})
+    claim = api("POST", claims, {"metadata": {"name": "data", "finalizers": ["example.com/in-use"]}, "spec": {
+        "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})["metadata"]
+    for _ in range(COUNT):
+        api("POST", path("stopping", "reports"), REPORT | {"metadata": {"generateName": "r"}})
+    api("POST", path("stopping", "services"), {"metadata": {"name": "web"}, "spec": {"type": "NodePort", "ports": ports}})
+    revision = plane.cluster[0].status().revision
+    api("DELETE", path("stopping", "services/web"))
+    api("POST", path("default", "services"), {"metadata": {"name": "heir"}, "spec": {"type": "NodePort", "ports": ports}})
+    api("DELETE", "/api/v1/namespaces/stopping")
+    eventually(lambda: "deletionTimestamp" in api("GET", f"{claims}/data")["metadata"], "the claim is marked")
+    done = plane.cluster.try_cli("revert", "--kubernetes-namespace", "stopping", "--to", revision, "--yes", status=2)
+    assert "default/heir has" in done.stderr
+    now = api("GET", f"{claims}/data")["metadata"]
+    equal((now["uid"], now.get("deletionTimestamp")), (claim["uid"], None))
+    equal(api("GET", "/api/v1/namespaces/stopping")["status"]["phase"], "Active")
+    equal([len(api("GET", path("stopping", kind))["items"]) for kind in ("reports", "services")], [COUNT, 0])

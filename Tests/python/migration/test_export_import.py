@@ -173,7 +173,8 @@ def test_a_dry_run_knows_the_permissions(cluster):
                  "user grant app app", "auth enable"):
         cluster.cli(*line.split(), input="secret\n")
     app, root, records = ("--user", "app:secret"), ("--user", "root:secret"), numbered(5, "v")
-    assert_dry_run_agrees(cluster, records, 2, reader=root)
+    assert b"were not checked" in cluster.try_cli("import", "--file", "-", "--dry-run", input=lines(records), text=False, status=0).stderr
+    cluster.try_cli("import", "--file", "-", input=lines(records), text=False, status=2)
     assert_dry_run_agrees(cluster, records, 0, *app, reader=root)
     assert b"line 6" in assert_dry_run_agrees(cluster, [*records, record("other", ""), *records], 2, *app, reader=root)
 

@@ -1,5 +1,7 @@
 """Quotas for prefixes, through the command line and both APIs."""
 
+import json
+
 import grpc
 import httpx
 import pytest
@@ -44,9 +46,9 @@ def test_a_full_prefix_refuses_writes_before_the_log_and_affects_nothing_else():
 
 
 @pytest.mark.parametrize("words, message", [
-    ("", "expected set PREFIX"), ("set a/", "needs --bytes, --keys or both"), ("set a/ --bytes 1.5GB", "a size like"),
+    ("", "expected set PREFIX"), ("set a/", "needs --bytes, --keys or --requests"), ("set a/ --bytes 1.5GB", "a size like"),
     ("set a/ --keys -1", "at least 0"), ("set a/* --keys 1", "not a pattern"), ("remove a/ --keys 1", "are for quota set"),
-    ("set a/ --bytes 9999TiB", "must be from 0")])
+    ("set a/ --requests 0", "at least 1"), ("set a/ --bytes 9999TiB", "must be from 0")])
 def test_mistakes_are_usage_errors(rig, words, message):
     assert message in rig.swiftwater("--endpoints", free_address(), "quota", *words.split(), status=64).stderr
 
@@ -89,3 +91,15 @@ def test_du_sends_any_number_of_rows_and_no_values():
         fill(cluster.stores[0], b"a/", 20_000, size=500)
         equal([row["name"] for row in cluster.json("du", "/a/", "--limit", "0")["entries"]], [f"/a/{n:07}" for n in range(20_000)])
         assert cluster.json("top", "--window", "15m")["total"]["bytes_out"] < 20_000 * 50
+
+
+@pytest.mark.cluster(members=1)
+@pytest.mark.parametrize("rule, keys, status", [
+    ("t/ --keys 3", "t/a/1 t/a/2 t/a/3", 0), ("t/ --keys 3", "t/a/3 t/a/3 u", 0), ("t/ --keys 3", "t/a/3 t/b/1", 2),
+    ("t/ --each --keys 2", "t/a/1 t/b/1 t/b/2", 0), ("t/ --each --keys 2", "t/b/1 t/a/3", 2),
+    ("t/ --bytes 100", "t/a/1 t/a/2", 0), ("t/ --bytes 100", "t/a/3", 2)])
+def test_a_dry_run_foresees_what_a_quota_does_to_an_import(cluster, rule, keys, status):
+    cluster.cli(input=f"set t/a/1 {'x' * 1000}\nset t/a/2 {'x' * 1000}\nquota set {rule}")
+    records = "".join(json.dumps({"key": key, "value": "y" * 1010}) + "\n" for key in keys.split())
+    for words in ["--dry-run"], []:
+        cluster.cli("import", "--file", "-", *words, input=records, status=status)

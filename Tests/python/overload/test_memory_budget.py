@@ -167,6 +167,12 @@ def test_full_members_stay_within_their_budget(memory, size):
                        *(store.kv.RangeStream(everything, timeout=900) for store in (first, second, third))]
             with concurrent.futures.ThreadPoolExecutor(len(readers)) as pool:
                 check(f"slow readers that finished: {list(pool.map(read_slowly, readers, [load] * len(readers)))}")
+            # Readers that keep reading all finish.
+            for store in cluster.stores:
+                saved = sum(len(part.blob) for part in store.maintenance.Snapshot(rpc.SnapshotRequest(), timeout=900))
+                true(saved > load.keys * size, "a whole backup")
+                equal(sum(len(part.range_response.kvs) for part in store.kv.RangeStream(everything, timeout=900)), load.keys)
+            check("backups and lists")
             replace_a_follower(cluster)
             check("replaced")
         for member in cluster.members:

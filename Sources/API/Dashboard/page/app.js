@@ -37,7 +37,7 @@ const views = {
   log: may.administers && may.readsAll && new LogView(history, feed, api),
   keys: new KeysView(history, api, clock, may.roots),
   leases: new LeasesView(api),
-  console: new ConsoleView(history, feed, api),
+  console: !relay?.read_only && new ConsoleView(history, feed, api),
   lab: may.administers && !relay && new LabView(history, feed, api),
   members: may.administers && new MembersView(api),
   users: may.isRoot && new UsersView(api),
@@ -50,6 +50,7 @@ for (const [name, view] of Object.entries(views)) {
   $(`nav a[href="#${name}"]`).hidden = true;
 }
 document.body.classList.toggle('looks-on', !may.administers || Boolean(relay?.read_only));
+document.body.classList.toggle('read-only', Boolean(relay?.read_only));
 
 let chosen;
 

@@ -2,6 +2,7 @@
 
 import { $, confirmed, note, number, text } from './dom.js';
 import { preview } from './preview.js';
+import { relay } from './relay.js';
 import { isSecret, revealButton } from './secret.js';
 import { FORMATS, describe, formatOf, isSame, shown, typed } from './value.js';
 
@@ -107,7 +108,7 @@ export class Editor {
     const { key, value, suffix } = this.fields;
     if (!this.at && this.isEdited) this.draft = { base: this.base, name: key.value, format: this.format, content: value.value };
     this.at = at;
-    value.readOnly = at > 0;
+    value.readOnly = at > 0 || Boolean(relay?.read_only);
     for (const control of [suffix, $('#new-key'), ...this.form.querySelectorAll('button:not([value=get])')]) control.disabled = at > 0;
     if (at || !this.draft) return this.read(key.value ? typed(key.value) : null);
     const { base, name, format, content } = this.draft;

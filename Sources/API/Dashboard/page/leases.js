@@ -105,7 +105,7 @@ export class LeasesView {
       h('th', { scope: 'row' }, h('a', { href: link('leases', { id: name }) }, name)),
       h('td', {}, h('code', {}, BigInt(name).toString(16).padStart(16, '0'))), h('td'),
       h('td', {}, h('span', { class: 'left' }), h('progress', { 'aria-label': 'Time remaining' })), h('td', {}, h('div', { class: 'links' })),
-      h('td', {}, h('button', { class: 'small danger', 'aria-label': `Revoke lease ${name}`, onclick: () => this.revoke(row) }, 'Revoke'))));
+      h('td', {}, h('button', { class: 'small danger', 'data-writes': true, 'aria-label': `Revoke lease ${name}`, onclick: () => this.revoke(row) }, 'Revoke'))));
     return row;
   }
 

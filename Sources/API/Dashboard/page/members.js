@@ -64,7 +64,7 @@ export class MembersView {
     const cells = [
       h('span', { class: 'badge', 'data-tone': tone }, role), address, h('code', {}, this.ids.get(name) ?? '–'), voter ? 'yes' : 'no',
       state?.http_address && pageOf(state) ? h('a', { href: `${pageOf(state)}/` }, state.http_address) : '–', last?.version ?? '–', h('span', { class: 'uptime' }),
-      h('button', { class: 'small danger', disabled: !isRemovable, onclick: () => this.remove(member) }, 'Remove')];
+      h('button', { class: 'small danger', 'data-writes': true, disabled: !isRemovable, onclick: () => this.remove(member) }, 'Remove')];
     return labelCells($('#configuration'), h('tr', { class: state ? null : 'gone' }, h('th', { scope: 'row' }, name), cells.map((cell) => h('td', {}, cell))));
   }
 

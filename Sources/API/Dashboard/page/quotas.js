@@ -25,7 +25,7 @@ export class Quotas {
     note($('#quotas-note'), error?.message ?? (quotas.length ? '' : 'No prefix has a quota. To limit one, use swiftwater quota set.'), error ? 'bad' : '');
     $('#quotas thead').hidden = !quotas.length;
     $('#quotas tbody').replaceChildren(...quotas.flatMap((quota) => [
-      row(`${quota.each ? 'each folder of ' : ''}${shown(quota.prefix) || 'the whole store'}`, { bytes: quota.used_bytes, keys: quota.used_keys }, quota),
+      row(`${quota.each ? 'each folder of ' : ''}${shown(quota.prefix) || 'the whole store'}${quota.requests ? `, at most ${number(quota.requests)} requests a second` : ''}`, { bytes: quota.used_bytes, keys: quota.used_keys }, quota),
       ...quota.folders.map((folder) => row(shown(folder.name), folder, quota, true))]));
   }
 }

@@ -16,7 +16,7 @@ const bytes = (rate) => size(Math.ceil(rate));
 const COLUMNS = {
   requests: ['Requests', amount], bytes_in: ['Received', bytes], bytes_out: ['Sent', bytes], keys_examined: ['Keys examined', amount],
   failed_comparisons: ['Failed comparisons', amount], watch_bytes: ['Watch traffic', bytes], leases_granted: ['Leases granted', amount],
-  time_us: ['Waiting', (rate) => seconds(rate / 1e6)],
+  time_us: ['Waiting', (rate) => seconds(rate / 1e6)], refused: ['Refused', amount],
 };
 const FIELDS = Object.keys(COLUMNS);
 
@@ -77,7 +77,9 @@ export class TopView {
   list(reports) {
     const rates = (pick) => Object.fromEntries(FIELDS.map((field) => [field, rate(reports, pick, field)]));
     const total = rates(whole);
-    const rank = (row) => (this.order ? row[this.order] : Math.max(...FIELDS.map((field) => row[field] / (total[field] || 1))));
+    // A column that is tiny beside all bytes or requests does not decide the order.
+    const floor = (field) => (field.includes('bytes') ? total.bytes_in + total.bytes_out + total.watch_bytes : total.requests) / 10;
+    const rank = (row) => (this.order ? row[this.order] : Math.max(...FIELDS.map((field) => row[field] / (Math.max(total[field], floor(field)) || 1))));
     const names = new Map(reports.flatMap(({ rows }) => rows.map(({ name }) => [label(name), name])));
     const all = [...names.values()].map((name) => ({ name, ...rates(named(name)) })).sort((a, b) => rank(b) - rank(a));
     const rows = all.slice(0, ROWS);

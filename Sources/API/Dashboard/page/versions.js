@@ -142,7 +142,7 @@ export class Versions {
     // Of the oldest that is kept, nobody knows what it changed.
     const old = before ? before.value : created === revision ? undefined : value;
     const restore = h('button', {
-      type: 'button', class: 'small subtle', 'aria-label': `Restore revision ${revision}`, onclick: () => this.restore(version),
+      type: 'button', 'data-writes': true, class: 'small subtle', 'aria-label': `Restore revision ${revision}`, onclick: () => this.restore(version),
     }, 'Restore');
     return h('li', {}, h('div', { class: 'line' }, ...head, restore),
       masked([old, value].some((one) => isSecret(this.key, one?.data)), () => drawDifference(old, value) ?? ''));

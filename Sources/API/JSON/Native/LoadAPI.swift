@@ -36,10 +36,12 @@ enum LoadAPI {
 
     static func setQuota(_ call: Call, _ body: Bytes) {
         call.decode(body) { json in
-            let fields = try Fields(json, ["prefix", "bytes", "keys", "each"])
+            let fields = try Fields(json, ["prefix", "bytes", "keys", "each", "requests"])
             func limit(_ name: String) throws -> Int? { try fields.find(name, as: UInt64.self).map { Int(clamping: $0) } }
-            return try PrefixQuota(
+            var quota = try PrefixQuota(
                 fields.get("prefix"), bytes: limit("bytes"), keys: limit("keys"), isForEach: fields.find("each") ?? false)
+            quota.requests = try limit("requests")
+            return quota
         } then: { quota in
             call.store.setQuota(call, quota) { call.respond([:]) }
         }
@@ -61,7 +63,7 @@ extension QuotaUse: JSONWritable {
         let folders: [JSONObject] = folders.map { ["name": $0.name, "keys": $0.size.keys, "bytes": $0.size.bytes] }
         return .object([
             "prefix": quota.prefix, "bytes": quota.bytes, "keys": quota.keys, "each": quota.isForEach, "used_bytes": used.bytes,
-            "used_keys": used.keys, "folders": folders,
+            "used_keys": used.keys, "folders": folders, "requests": quota.requests,
         ])
     }
 }

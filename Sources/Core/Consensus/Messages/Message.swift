@@ -139,12 +139,14 @@ public struct AppendEntriesReply: Sendable, Equatable {
     public var isReplaying: Bool
     /// See `Input.isShortOfMemory`.
     public var isShortOfMemory: Bool
+    public var backpressure: Backpressure?
     /// Nil from a member of an older version.
     public var speed: Speed?
 
     public init(
         result: Result, lastLogIndex: Index, round: UInt64, silence: Interval = .zero, isDiskFull: Bool = false, cannotCall: Bool = false,
-        diskRoom: Int? = nil, isReplaying: Bool = false, isShortOfMemory: Bool = false, speed: Speed? = nil
+        diskRoom: Int? = nil, isReplaying: Bool = false, isShortOfMemory: Bool = false, speed: Speed? = nil,
+        backpressure: Backpressure? = nil
     ) {
         self.result = result
         self.lastLogIndex = lastLogIndex
@@ -155,6 +157,7 @@ public struct AppendEntriesReply: Sendable, Equatable {
         self.diskRoom = diskRoom
         self.isReplaying = isReplaying
         self.isShortOfMemory = isShortOfMemory
+        self.backpressure = backpressure
         self.speed = speed
     }
 }

@@ -194,7 +194,8 @@ extension Raft {
         following.repliedAt = now
         var reply = AppendEntriesReply(
             result: result, lastLogIndex: log.lastIndex, round: round, silence: following.silence, isDiskFull: isDiskFull,
-            cannotCall: uncallable == leader, diskRoom: diskRoom, isReplaying: isReplaying, isShortOfMemory: isShortOfMemory, speed: speed)
+            cannotCall: uncallable == leader, diskRoom: diskRoom, isReplaying: isReplaying, isShortOfMemory: isShortOfMemory, speed: speed,
+            backpressure: backpressure)
         if let provisional = provisionalResult {
             (reply.result, reply.round) = (provisional, 0)
             return send(.appendEntriesReply(reply), to: leader, into: &effects)

@@ -9,12 +9,13 @@ extension Raft {
         role == .leader && peers.contains { $0.isDiskFull && now - $0.lastContact <= parameters.electionTimeout.upperBound }
     }
 
-    /// A leader has heard lately that some voter is short of memory. Learners do not count, as for the quota.
-    public var hearsOfShortMemory: Bool {
-        role == .leader
-            && peers.contains {
-                $0.isShortOfMemory && electorate.includes($0.id) && now - $0.lastContact <= parameters.electionTimeout.upperBound
-            }
+    /// The voters that have lately told a leader that they are short of memory. Learners do not count, as for the quota.
+    public var memoryShortages: [(wantsCompaction: Bool, backpressure: Backpressure?)] {
+        guard role == .leader else { return [] }
+        return peers.filter {
+            ($0.isShortOfMemory || $0.backpressure != nil) && electorate.includes($0.id)
+                && now - $0.lastContact <= parameters.electionTimeout.upperBound
+        }.map { ($0.isShortOfMemory, $0.backpressure) }
     }
 
     /// A leader has heard lately that some member replays its log and lacks only time: it has the entries that the leader has applied.

@@ -222,6 +222,7 @@ extension Raft {
         peers[place].diskRoom = reply.diskRoom
         peers[place].cannotCall = reply.cannotCall
         peers[place].isShortOfMemory = reply.isShortOfMemory
+        peers[place].backpressure = reply.backpressure
         peers[place].replayingSince = reply.isReplaying ? peers[place].replayingSince ?? now : nil
         peers[place].hasAnswered = true
         // Whatever it says of the log, it says it to the leader of its term (6.4).

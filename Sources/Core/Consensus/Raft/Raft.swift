@@ -52,6 +52,7 @@ public struct Raft: ~Copyable {
     var diskRoom: Int?
     var isReplaying = false
     var isShortOfMemory = false
+    var backpressure: Backpressure?
     var processorDelay = Interval.zero
     var repliesProvisionally = false
     /// See `Speed.hasYielded`.
@@ -140,6 +141,7 @@ public struct Raft: ~Copyable {
         diskRoom = input.diskRoom
         isReplaying = input.isReplaying
         isShortOfMemory = input.isShortOfMemory
+        backpressure = input.backpressure
         uncallable = input.uncallable
         (processorDelay, repliesProvisionally) = (input.processorDelay, input.repliesProvisionally)
         if let token = input.durable { completeWrites(through: token, into: &effects) }

@@ -137,6 +137,7 @@ extension AuthTable {
         for user in users { usersByID[Caller(name: user.name)] = user }
         for role in roles { rolesByName[role.name] = role }
         tokens = TokenTable(given)
+        noteLimits()
     }
 }
 

@@ -6,6 +6,7 @@ extension AuthTable {
         self.init()
         (self.isOn, self.revision, generation) = (isOn, min(max(revision, 1), MirrorBatch.ceiling), 1)
         for user in users { usersByID[Caller(name: user.name)] = user }
+        noteLimits()
         for role in roles { rolesByName[role.name] = role }
     }
 
@@ -22,6 +23,7 @@ extension AuthTable {
             role.administers = old[role: role.name]?.administers ?? false
             return role
         }
+        noteLimits()
         tokens.removeAll { source.usersByID[$0.user]?.passwordHash != old.usersByID[$0.user]?.passwordHash }
     }
 }

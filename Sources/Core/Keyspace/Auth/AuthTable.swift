@@ -15,6 +15,8 @@ public struct AuthTable: Equatable, Sendable {
     var tokens = TokenTable()
     /// Digests of the tags that have reset root's password, oldest first.
     var rootResets: [Caller] = []
+    /// Whether some user has a rate limit.
+    public private(set) var hasLimits = false
 
     // They decide what an entry does, so another value needs another feature level.
     static let mostUsers = 10_000
@@ -34,9 +36,18 @@ public struct AuthTable: Equatable, Sendable {
     /// The user that a certificate names, or that a token was given to.
     public subscript(caller: Caller) -> User? { usersByID[userID(of: caller)] }
 
+    /// Whether some role of the caller has a permission for any key under the prefix.
+    public func permitsAnyKey(under prefix: Bytes, to caller: Caller) -> Bool {
+        (self[caller]?.roles ?? []).contains { name in
+            rolesByName[name].map { $0.readable.overlaps(prefix: prefix) || $0.writable.overlaps(prefix: prefix) } ?? false
+        }
+    }
+
     public func hasToken(_ caller: Caller) -> Bool { tokens[caller.credential] != nil }
 
     public func userID(of caller: Caller) -> Caller { tokens[caller.credential]?.user ?? caller.credential }
+
+    mutating func noteLimits() { hasLimits = usersByID.values.contains { $0.quota != Quota() } }
 
     mutating func expireTokens(at timeMs: UInt64) {
         guard timeMs > tokens.nextExpiryMs else { return }
@@ -79,6 +90,7 @@ public struct AuthTable: Equatable, Sendable {
         case .user(let name, let change):
             if case .grant(let role) = change, self[user: name]?.roles.contains(role) == true { return }
             try apply(change, toUser: name, at: level)
+            if hasLimits || self[user: name]?.quota != Quota() { noteLimits() }
             revision += 1
         case .role(let name, let change):
             try apply(change, toRole: name, at: level)

@@ -54,6 +54,11 @@ struct KeySpans: Equatable, Sendable {
         }
     }
 
+    func overlaps(prefix: Bytes) -> Bool {
+        let after = spans.partitionPoint { $0.start > prefix }
+        return span(containing: prefix) != nil || after < spans.count && spans[after].start.hasPrefix(prefix)
+    }
+
     /// O(log spans).
     func span(containing key: Bytes) -> Span? {
         let after = spans.partitionPoint { $0.start > key }

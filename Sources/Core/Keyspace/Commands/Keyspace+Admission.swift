@@ -20,7 +20,7 @@ extension Keyspace {
             case .compaction: _ = try Compaction.decode(entry.data)
             case .historyLimits: _ = try HistoryChange(decoding: entry.data)
             case .leaseCheckpoint: _ = try LeaseCheckpoint(decoding: entry.data)
-            case .prefixQuota: _ = try PrefixQuota(decoding: entry.data)
+            case .prefixQuota: _ = try PrefixQuota(decoding: entry.data, version: entry.version)
             case .settings: _ = try StoreSettings(decoding: entry.data)
             case .featureLevel: return try FeatureLevel(decoding: entry.data) <= level ? nil : unknown
             default: break

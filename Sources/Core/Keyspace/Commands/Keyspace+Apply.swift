@@ -155,7 +155,7 @@ extension KeyspaceContents {
     fileprivate mutating func applyPlainSet(_ entry: Entry, wantsResult: Bool) -> Outcome? {
         entry.data.withUnsafeBytes { bytes in
             guard let set = PlainSet(bytes, version: entry.version) else { return nil }
-            guard quotas.isEmpty || quotas.scopes(of: entry.data[set.key]).isEmpty else { return nil }
+            guard quotas.isEmpty || quotas.scopes(of: entry.data[set.key], at: featureLevel).isEmpty else { return nil }
             if let condition = set.condition, !Self.holds(entry.data[condition], for: map.record(for: entry.data[set.key])) { return nil }
             enter(entry)
             revision += 1

@@ -280,6 +280,12 @@ extension History {
     /// The revision that half of the pieces end with.
     var middle: UInt64 { first < pieces.count ? pieces[(first + pieces.count) / 2].revision : compacted }
 
+    /// The revision that the pieces end with whose last change is old, by its time in the log.
+    func end(ofOld isOld: (_ timeMs: UInt64) -> Bool) -> UInt64 {
+        let recent = pieces.partitionPoint { !isOld($0.timeMs) }
+        return recent > first ? pieces[recent - 1].revision : compacted
+    }
+
     /// Whether there is memory to be given back.
     var hasWaste: Bool { first > swept }
     var wastedPieces: Int { first - swept }

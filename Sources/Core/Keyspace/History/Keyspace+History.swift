@@ -14,6 +14,9 @@ extension Keyspace {
 
     /// Forgetting what was before it halves the past.
     public var middleOfPast: UInt64 { contents.history.middle }
+
+    /// Compacting to it drops only changes that are old, by their time in the log.
+    public func endOfHistory(ofOld isOld: (_ timeMs: UInt64) -> Bool) -> UInt64 { contents.history.end(ofOld: isOld) }
 }
 
 extension OrderedMap {

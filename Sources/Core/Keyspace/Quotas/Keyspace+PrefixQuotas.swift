@@ -29,7 +29,7 @@ extension KeyspaceContents {
         var isUncounted: [Bytes: Bool] = [:]
         for change in changes where change.run == nil && isUncounted.updateValue(true, forKey: change.key) == nil {
             guard let record = map.record(for: change.key) else { continue }
-            for scope in quotas.scopes(of: change.key) {
+            for scope in quotas.scopes(of: change.key, at: featureLevel) {
                 if growth.updateValue(growth[scope, default: KeySize()] + KeySize(record), forKey: scope) == nil { order.append(scope) }
             }
         }
@@ -37,7 +37,9 @@ extension KeyspaceContents {
         changes.forEachKey { change in
             guard isUncounted[change.key] != false else { return }
             isUncounted[change.key]? = false
-            for scope in quotas.scopes(of: change.key) { growth[scope] = growth[scope].map { $0 - KeySize(change.previous) } }
+            for scope in quotas.scopes(of: change.key, at: featureLevel) {
+                growth[scope] = growth[scope].map { $0 - KeySize(change.previous) }
+            }
         }
         for scope in order {
             guard let growth = growth[scope], growth.keys > 0 || growth.bytes > 0 else { continue }
@@ -57,7 +59,7 @@ extension Keyspace {
         let growth = KeySize(keys: 1, bytes: key.count + set.data.count) - KeySize(contents.map.record(for: key))
         guard growth.bytes > 0 else { return nil }
         if let condition = set.condition, !KeyspaceContents.holds(command[condition], for: contents.map.record(for: key)) { return nil }
-        for scope in contents.quotas.scopes(of: key) {
+        for scope in contents.quotas.scopes(of: key, at: contents.featureLevel) {
             let size = contents.map.size(under: scope.prefix) + growth
             if let excess = contents.quotas.rules[scope.rule].excess(of: size, grownBy: growth, under: scope.prefix) {
                 return excess.failure

@@ -18,13 +18,26 @@ struct QuotaTable: Equatable, Sendable {
         let prefix: Bytes
     }
 
+    /// A folder's own rule replaces an inherited one only in the kinds of limit that it sets.
+    enum Kind {
+        case size, rate
+
+        fileprivate func isSet(in quota: PrefixQuota) -> Bool { self == .size ? quota.limitsSize : quota.requests != nil }
+    }
+
     /// Nodes and API servers stop working without their leases, so only a rule that names these folders limits them.
     private static let exemptFolders: [Bytes] = ["/registry/leases/", "/registry/masterleases/"]
 
     /// Invariant: prefixes ascend.
     private(set) var rules: [Rule] = []
+    private(set) var hasRates = false
 
     init() {}
+
+    init(_ uses: [QuotaUse]) {
+        rules = uses.map { Rule($0.quota, baseline: $0.baseline) }.sorted { $0.quota.prefix < $1.quota.prefix }
+        link()
+    }
 
     var isEmpty: Bool { rules.isEmpty }
 
@@ -38,22 +51,31 @@ struct QuotaTable: Equatable, Sendable {
     }
 
     /// O(log rules + nested rules).
-    func scopes(of key: Bytes) -> [Scope] {
+    func scopes(of key: Bytes, _ kind: Kind = .size, at level: FeatureLevel) -> [Scope] {
         var (scopes, next) = ([Scope](), innermost(containing: key, from: last(upTo: key)))
-        while let place = next {
+        // A rule names a folder with or without the last slash.
+        let shortest = next != nil && level >= .prefixRates ? Self.exemptFolder(of: key).map { $0.count - 1 } ?? 0 : 0
+        while let place = next, rules[place].quota.prefix.count >= shortest {
             let quota = rules[place].quota
+            next = rules[place].parent
+            guard kind.isSet(in: quota) else { continue }
             if !quota.isForEach {
                 scopes.append(Scope(rule: place, prefix: quota.prefix))
-            } else if let end = key.withUnsafeBytes({ Folders.resourceLength(of: $0, below: quota.prefix.count) }), inherits(key[0..<end]) {
+            } else if let end = key.withUnsafeBytes({ Folders.resourceLength(of: $0, below: quota.prefix.count) }),
+                inherits(key[0..<end], kind)
+            {
                 scopes.append(Scope(rule: place, prefix: key[0..<end]))
             }
-            next = rules[place].parent
         }
         return scopes
     }
 
-    /// Whether a rule for each folder applies to this one. A folder's own rule replaces it.
-    func inherits(_ folder: Bytes) -> Bool { self[folder]?.quota.isForEach != false && !Self.exemptFolders.contains(folder) }
+    /// Whether a rule for each folder applies to this one.
+    func inherits(_ folder: Bytes, _ kind: Kind = .size) -> Bool {
+        (self[folder].map { $0.quota.isForEach || !kind.isSet(in: $0.quota) } ?? true) && !Self.exemptFolders.contains(folder)
+    }
+
+    static func exemptFolder(of key: Bytes) -> Bytes? { exemptFolders.first { key.hasPrefix($0) } }
 
     private func last(upTo key: Bytes) -> Int? {
         var (low, high) = (0, rules.count)
@@ -71,6 +93,7 @@ struct QuotaTable: Equatable, Sendable {
     }
 
     private mutating func link() {
+        hasRates = rules.contains { $0.quota.requests != nil }
         for place in rules.indices {
             rules[place].parent = innermost(containing: rules[place].quota.prefix, from: place > 0 ? place - 1 : nil)
         }

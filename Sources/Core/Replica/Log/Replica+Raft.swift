@@ -6,13 +6,15 @@ import Storage
 // One step of Raft, and obedience to its effects, in their order (house law: the order is part of the algorithm).
 extension Replica {
     var proposesAt: Instant {
-        memory.delaysProposals(core) ? .never : max(catchUp.writableAt, logWriter.isSynced ? .zero : core.raft.proposesUnsyncedAt)
+        memory.delaysProposals(core)
+            ? .never : max(catchUp.writableAt, memory.pace.writableAt, logWriter.isSynced ? .zero : core.raft.proposesUnsyncedAt)
     }
 
     mutating func advanceRaft(into effects: inout ReplicaEffects) {
         reads.beginRound(&core)
         let proposing = core.now >= proposesAt ? writes.propose(&core) : 0
         catchUp.noteProposals(core)
+        if proposing > 0 { memory.pace.noteProposals(isLast: proposing == writes.gatheredCount, core) }
         if upkeep.isAwake { proposeUpkeep(into: &effects) }
         let ending = leases.proposeEnds(reads, &core)
         leases.prepareCheckpoints(&core)
@@ -21,6 +23,7 @@ extension Replica {
         core.input.applied = core.keyspace.appliedIndex
         core.input.isReplaying = applier.isReplaying(core)
         core.input.isShortOfMemory = memory.wantsCompaction(core)
+        core.input.backpressure = memory.backpressure
         core.input.isDiskFull = room.isDiskFull(core)
         core.input.diskRoom = core.storage.diskRoomBytes
         core.input.repliesProvisionally = core.keyspace.featureLevel >= .provisionalReplies

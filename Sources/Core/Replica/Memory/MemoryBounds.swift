@@ -1,11 +1,13 @@
 /// The memory in use at which a `MemoryGuard` takes each of its steps (docs/operate/sizing.md).
 public struct MemoryBounds {
-    /// History is dropped, the store is repacked, and a snapshot hurries.
+    /// Older history is dropped, the store is repacked, a snapshot hurries, and writers are paced.
     public let history: Int
-    /// The slowest reader is ended.
-    let readers: Int
-    /// Writes wait for the snapshot. The rest of the budget is for what is under way by then.
+    /// Stalled readers are ended, even if there is older history left to drop.
+    public let readers: Int
+    /// Writes wait for the snapshot, and the pace is at its lowest.
     let writers: Int
+    /// Any reader is ended, and any history dropped. The rest of the budget is for what is under way by then.
+    let critical: Int
     /// No step is taken to gain less than this.
     let leastGain: Int
     /// How much may be written between two reviews.
@@ -14,8 +16,12 @@ public struct MemoryBounds {
     public init(budget: Int) {
         writers = budget - min(budget / 8, max(budget / 16, 24 << 20))
         (readers, history) = (writers - budget / 32, writers - budget / 16)
+        critical = writers + (budget - writers) / 4
         (leastGain, stride) = (budget / 64, min(budget / 512, 4 << 20))
     }
+
+    /// Writers may fill a quarter of the remaining room in a second.
+    func writePace(inUse: Int) -> UInt32 { UInt32(clamping: max((writers - inUse) / 4, leastGain / 16, 1)) }
 
     /// How much may be written while a snapshot keeps alive what those writes replace.
     static func pinnableBytes(budget: Int, inUse: Int) -> Int { max((budget - inUse) / 4, budget / 64) }
@@ -32,6 +38,7 @@ public struct MemoryStatus: Sendable, Equatable {
     public var compactions = 0
     public var repacks = 0
     public var endedReaders = 0
+    public var pacings = 0
     public var delays = 0
     public var abandonedSnapshots = 0
 
@@ -39,7 +46,7 @@ public struct MemoryStatus: Sendable, Equatable {
 
     public var steps: [(name: String, count: Int)] {
         [
-            ("compaction", compactions), ("repack", repacks), ("ended_read", endedReaders), ("delay", delays),
+            ("compaction", compactions), ("repack", repacks), ("ended_read", endedReaders), ("pace", pacings), ("delay", delays),
             ("abandoned_snapshot", abandonedSnapshots),
         ]
     }

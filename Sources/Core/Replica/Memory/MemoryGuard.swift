@@ -5,9 +5,8 @@ import Storage
 
 /// Keeps a member within its memory budget while frozen versions retain what the store replaces (docs/internals/decisions/keyspace.md).
 ///
-/// As memory fills, it drops history, repacks the store, hurries the snapshot, ends the slowest readers, and finally delays writes. The process's measured
-/// size decides when, because it includes buffers and the allocator's rounding. The counts in `pins` decide who, and bridge the time
-/// between two measurements.
+/// As memory fills, it takes the steps in `MemoryBounds`. The process's measured size decides when, because it includes buffers and the
+/// allocator's rounding. The counts in `pins` decide who, and bridge the time between two measurements.
 struct MemoryGuard: ~Copyable {
     /// Writes that wait for a snapshot.
     private struct Delay {
@@ -25,12 +24,16 @@ struct MemoryGuard: ~Copyable {
     private static let reviewPause = Interval.milliseconds(10)
 
     var pins = Pins()
+    var pace = WritePace()
+    private(set) var backpressure: Backpressure?
     private(set) var status = MemoryStatus()
     private(set) var deadline = Instant.never
     private let bounds: MemoryBounds
     /// What the process used beyond the counted bytes, when it was last measured. Small keys count more than they take, but it is never
     /// negative: deleting them needs that difference.
     private var overhead = 0
+    /// By how much the counts in `pins`, which are upper bounds, exceeded the last measurement.
+    private var overcount = 0
     private var reviewedGrowth = 0
     /// The snapshots that have a pin.
     private var snapshots: (encoding: Index, marked: Index) = (0, 0)
@@ -44,7 +47,8 @@ struct MemoryGuard: ~Copyable {
     init(budget: Int) { bounds = MemoryBounds(budget: budget) }
 
     private func growth(_ core: borrowing ReplicaCore) -> Int { core.keyspace.bytesWritten + pins.growth }
-    private func countedBytes(_ core: borrowing ReplicaCore) -> Int { fixedBytes(core) + pins.totalBytes }
+    private func countedBytes(_ core: borrowing ReplicaCore) -> Int { fixedBytes(core) + retainedBytes }
+    private var retainedBytes: Int { max(0, pins.totalBytes - overcount) }
 
     /// The store, and the entries that wait for a slow disk.
     private func fixedBytes(_ core: borrowing ReplicaCore) -> Int { core.keyspace.space.storeBytes + core.raft.unsyncedBytes }
@@ -59,7 +63,7 @@ struct MemoryGuard: ~Copyable {
     func delaysProposals(_ core: borrowing ReplicaCore) -> Bool { delay != nil && core.keyspace.appliedIndex < core.raft.lastIndex }
 
     /// Whether this member asks for history to be dropped.
-    func wantsCompaction(_ core: borrowing ReplicaCore) -> Bool { status.isShort && core.keyspace.pastBytes > bounds.leastGain }
+    func wantsCompaction(_ core: borrowing ReplicaCore) -> Bool { backpressure != nil && core.keyspace.pastBytes > bounds.leastGain }
 
     // MARK: Reviews
 
@@ -67,7 +71,10 @@ struct MemoryGuard: ~Copyable {
     mutating func step(measured: Int?, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {
         guard measured != nil || delay != nil || core.now >= deadline else { return }
         follow(snapshotter, &core)
-        if let measured { overhead = max(0, measured - countedBytes(core)) }
+        if let measured {
+            let (pinned, rest) = (pins.totalBytes, max(0, measured - fixedBytes(core)))
+            (overhead, overcount) = (max(0, rest - pinned), max(0, pinned - rest))
+        }
         review(&snapshotter, &core, into: &effects)
         guard measured != nil else { return }
         repacker.note(overhead: overhead, isShort: status.isShort, leastGain: 2 * bounds.leastGain)
@@ -115,13 +122,14 @@ struct MemoryGuard: ~Copyable {
             snapshotter.dropMark()
             follow(snapshotter, &core)
         }
-        paceWrites(&snapshotter, &core)
-        status.retainedBytes = pins.totalBytes
+        delayForSnapshot(&snapshotter, &core)
+        status.retainedBytes = retainedBytes
         status.bytesInUse = fixedBytes(core) + status.retainedBytes + overhead
         status.isShort = status.bytesInUse >= bounds.history
         (core.memoryInUse, core.isShortOfMemory) = (status.bytesInUse, status.isShort)
+        reviewBackpressure(core)
         reviewedGrowth = growth(core)
-        deadline = status.isShort && (!pins.isEmpty || wantsCompaction(core)) ? core.now + Self.reviewPause : .never
+        deadline = backpressure != nil || status.isShort && !pins.isEmpty ? core.now + Self.reviewPause : .never
     }
 
     /// Gives a pin to each version that the snapshotter holds. It must be called before an entry changes a version that was just frozen.
@@ -143,41 +151,82 @@ struct MemoryGuard: ~Copyable {
 
     mutating func repack(_ core: inout ReplicaCore) { repacker.step(&core.keyspace) }
 
-    /// Halves the history through the log, so that all members keep the same.
-    mutating func proposeCompaction(_ core: inout ReplicaCore) {
+    /// Slower writers help only if history or an active reader is going to release memory.
+    private mutating func reviewBackpressure(_ core: borrowing ReplicaCore) {
+        guard status.isShort else { return backpressure = nil }
+        let (active, now) = (pins.readers.filter { $0.progress.isActive(core) }, core.now)
+        let awaitsReaders = active.reduce(0) { $0 + $1.bytes } >= bounds.leastGain
+        guard awaitsReaders || core.keyspace.pastBytes > bounds.leastGain else { return backpressure = nil }
+        for reader in active where awaitsReaders { pins.updateProgress(of: reader.id) { $0.pacedSince = $0.pacedSince ?? now } }
+        if backpressure == nil { status.pacings += 1 }
+        backpressure = Backpressure(
+            bytesPerSecond: bounds.writePace(inUse: status.bytesInUse), sparesRecentHistory: status.bytesInUse < bounds.critical)
+    }
+
+    /// A leader paces writers, and halves the history through the log, so that all members keep the same.
+    mutating func relieveVoters(_ core: inout ReplicaCore) {
         if core.limits.sabotage == .shortMemoryCompacts, status.isShort { core.keyspace.ageHistory(to: .max) }
+        var shortages = core.raft.memoryShortages
+        if backpressure != nil { shortages.append((wantsCompaction(core), backpressure)) }
+        pace.bytesPerSecond = shortages.compactMap(\.backpressure?.bytesPerSecond).min()
         guard core.raft.role == .leader, core.now >= compactsAt else { return }
         compactsAt = core.now + Self.settlingTime
-        guard status.isShort || core.raft.hearsOfShortMemory, core.keyspace.pastBytes > bounds.leastGain, !core.storage.isFull,
-            core.keyspace.middleOfPast > core.keyspace.compactedRevision
-        else { return }
+        shortages.removeAll { !$0.wantsCompaction }
+        guard !shortages.isEmpty, core.keyspace.pastBytes > bounds.leastGain, !core.storage.isFull else { return }
+        let sparesRecent = shortages.allSatisfy { $0.backpressure?.sparesRecentHistory == true }
+        let revision = min(core.keyspace.middleOfPast, sparesRecent ? endOfHistory(olderThan: core.limits.recentHistory, core) : .max)
+        guard revision > core.keyspace.compactedRevision else { return }
         status.compactions += 1
-        core.input.proposals.append(Proposal(kind: .compaction, caller: .member, data: Compaction.encode(core.keyspace.middleOfPast)))
+        core.input.proposals.append(Proposal(kind: .compaction, caller: .member, data: Compaction.encode(revision)))
+    }
+
+    private func endOfHistory(olderThan age: Interval, _ core: borrowing ReplicaCore) -> UInt64 {
+        core.keyspace.endOfHistory { core.raft.due($0 &+ age.milliseconds) <= core.now }
     }
 
     private mutating func endReaders(reserving reserved: Int, _ core: borrowing ReplicaCore, into effects: inout ReplicaEffects) {
-        let trustsMeasurement = core.now >= endsReadersAt || countedBytes(core) + overhead + reserved >= bounds.writers
+        guard !pins.isEmpty, core.limits.sabotage != .slowReaderKept else { return }
+        let trustsMeasurement = core.now >= endsReadersAt || countedBytes(core) + overhead + reserved >= bounds.critical
+        let others = fixedBytes(core) + reserved + (trustsMeasurement ? overhead : 0)
         // Readers may share what they retain, so ending some may free less than they count. Each round aims twice as high.
-        for round in 0..<Int.bitWidth / 4 where core.limits.sabotage != .slowReaderKept {
-            let retained = pins.totalBytes
-            let excess = fixedBytes(core) + retained + reserved + (trustsMeasurement ? overhead : 0) - bounds.readers
-            guard excess > 0 || retained > core.limits.retainedBytes else { return }
-            let readers = pins.readers
-            let sum = readers.reduce(0) { $0 + $1.bytes }
-            let crowding = min(retained, sum) - (readers.first?.bytes ?? 0) - core.limits.retainedBytes
-            var left = max(sum >= bounds.leastGain ? excess : 0, crowding) << round
-            guard left > 0 else { return }
+        for round in 0..<Int.bitWidth / 4 {
+            guard let (readers, excess) = dispensableReaders(beside: others, forLongEntry: reserved > 0, core) else { return }
+            var left = excess << round
             for reader in readers where left > 0 {
                 left -= reader.bytes
                 pins.remove(.reader(reader.id))
                 effects.endedReaders.append(reader.id)
                 status.endedReaders += 1
             }
-            endsReadersAt = core.now + Self.settlingTime
+            // The overcount may have been theirs.
+            (endsReadersAt, overcount) = (core.now + Self.settlingTime, 0)
         }
     }
 
-    private mutating func paceWrites(_ snapshotter: inout Snapshotter, _ core: inout ReplicaCore) {
+    /// Readers in the order in which they are ended, and how much that must free. `others`: all other memory in use.
+    private func dispensableReaders(beside others: Int, forLongEntry: Bool, _ core: borrowing ReplicaCore) -> ([Pins.Reader], Int)? {
+        let retained = retainedBytes
+        let inUse = others + retained
+        guard inUse > bounds.history || inUse >= core.limits.memoryBytes / 2 && retained > core.limits.retainedBytes else { return nil }
+        let readers = pins.readers
+        func sum(_ readers: [Pins.Reader]) -> Int { readers.reduce(0) { $0 + $1.bytes } }
+
+        let stalled = readers.filter { !$0.progress.isActive(core) && core.limits.sabotage != .stalledReaderSpared }
+        // Writers are paced from the lower bound on, so a stalled reader must not keep the member above it.
+        let hasOldHistory =
+            endOfHistory(olderThan: core.limits.recentHistory + core.limits.recentHistory, core) > core.keyspace.compactedRevision
+        let stalledBound = hasOldHistory ? bounds.readers : bounds.history
+        if inUse > stalledBound, sum(stalled) >= bounds.leastGain { return (stalled, inUse - stalledBound) }
+
+        let unread = readers.filter { !$0.progress.isActive(core) || !$0.progress.hasBegun }
+        let crowding = min(retained, sum(unread)) - (unread.first?.bytes ?? 0) - core.limits.retainedBytes
+        if crowding > 0 { return (unread, crowding) }
+
+        let bound = forLongEntry ? bounds.readers : bounds.critical
+        return inUse > bound && sum(readers) >= bounds.leastGain ? (readers, inUse - bound) : nil
+    }
+
+    private mutating func delayForSnapshot(_ snapshotter: inout Snapshotter, _ core: inout ReplicaCore) {
         guard let encoded = snapshotter.encoding?.encodedBytes, countedBytes(core) + overhead >= bounds.writers,
             pins.bytes(of: .snapshot(snapshots.encoding)) >= bounds.leastGain
         else { return delay = nil }

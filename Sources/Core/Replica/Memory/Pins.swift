@@ -11,6 +11,8 @@ struct Pins: ~Copyable {
         case snapshot(Index)
     }
 
+    typealias Reader = (id: RequestID, bytes: Int, progress: ReaderProgress)
+
     /// What was changed since some point.
     private struct Tally {
         var recordBytes = 0
@@ -39,6 +41,8 @@ struct Pins: ~Copyable {
         let start: (changed: Tally, dropped: Int)
         /// Nil while it is beyond `mostExact`: then every change counts.
         var own: Tally?
+        /// Nil for a snapshot.
+        var progress: ReaderProgress?
     }
 
     /// Each change is compared with the range and the revision of this many versions.
@@ -62,11 +66,14 @@ struct Pins: ~Copyable {
     // MARK: Versions
 
     /// The store has just been frozen. `retained`: what a version that is older has kept alive so far.
-    mutating func add(_ holder: Holder, keys: KeyRange? = nil, retained: Int = 0, _ keyspace: inout Keyspace) {
+    mutating func add(
+        _ holder: Holder, keys: KeyRange? = nil, retained: Int = 0, progress: ReaderProgress? = nil, _ keyspace: inout Keyspace
+    ) {
         guard places[holder] == nil else { return }
         noteHistory(keyspace)
         let most = (keyspace.space.usedBytes + retained, keyspace.count * Self.nodeBytesPerKey, keyspace.pastBytes)
-        var pin = Pin(holder: holder, revision: keyspace.revision, keys: keys, most: most, start: (changed, droppedHistory))
+        var pin = Pin(
+            holder: holder, revision: keyspace.revision, keys: keys, most: most, start: (changed, droppedHistory), progress: progress)
         if pins.count < Self.mostExact { pin.own = Tally(recordBytes: retained) }
         changed.recordBytes += retained
         places[holder] = pins.count
@@ -82,6 +89,10 @@ struct Pins: ~Copyable {
         if place < Self.mostExact { last.own = tally(of: last) }
         pins[place] = last
         places[last.holder] = place
+    }
+
+    mutating func updateProgress(of id: RequestID, _ change: (inout ReaderProgress) -> Void) {
+        if let place = places[.reader(id)] { pins[place].progress.update(change) }
     }
 
     /// The holder has let go of all other keys.
@@ -172,10 +183,10 @@ struct Pins: ~Copyable {
     }
 
     /// Those that retain anything, the most first.
-    var readers: [(id: RequestID, bytes: Int)] {
-        pins.compactMap { pin -> (id: RequestID, bytes: Int)? in
-            guard case .reader(let id) = pin.holder else { return nil }
-            return (id, bytes(of: pin))
+    var readers: [Reader] {
+        pins.compactMap { pin -> Reader? in
+            guard case .reader(let id) = pin.holder, let progress = pin.progress else { return nil }
+            return (id, bytes(of: pin), progress)
         }.filter { $0.bytes > 0 }.sorted { $0.bytes > $1.bytes }
     }
 }

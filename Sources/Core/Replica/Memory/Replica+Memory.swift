@@ -11,6 +11,11 @@ extension Replica {
         memory.pins.narrow(.reader(id), to: keys, keepsHistory: keepsHistory)
     }
 
+    /// The holder has sent another piece of it.
+    public mutating func noteProgress(ofVersion id: RequestID, at now: Instant) {
+        memory.pins.updateProgress(of: id) { $0.advance(at: now) }
+    }
+
     public mutating func releaseVersion(_ id: RequestID) { memory.pins.remove(.reader(id)) }
 
     package func recordsRetained(by version: FrozenKeyspace) -> [Replacement] { core.keyspace.recordsRetained(by: version) }

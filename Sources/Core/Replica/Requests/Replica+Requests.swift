@@ -75,6 +75,7 @@ extension Replica {
                 case .users: .usersUnknown
                 case .quotas: .needsFinalizing("this request")
                 case .prefixQuotas: .needsFinalizing("a quota for a prefix")
+                case .prefixRates: .needsFinalizing("this request")
                 default: .rangesUnknown
                 }
             return core.answer(request.id, size: request.size, .failed(failure), into: &effects)
@@ -154,7 +155,7 @@ extension Replica {
         case .freeze(_, let right):
             guard !core.forbids(request, mayWait: true, into: &effects) else { return }
             let keys: KeyRange? = if case .read(let keys) = right { keys } else { nil }
-            memory.pins.add(.reader(request.id), keys: keys, &core.keyspace)
+            memory.pins.add(.reader(request.id), keys: keys, progress: ReaderProgress(at: core.now), &core.keyspace)
             core.answer(request.id, size: 0, .frozen(core.keyspace.frozen()), age: age, into: &effects)
         case .lease(let question, _):
             guard !core.forbids(request, mayWait: true, into: &effects) else { return }

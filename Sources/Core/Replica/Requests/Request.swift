@@ -138,7 +138,7 @@ extension Request.Body {
 
     /// Answered with an outcome without a result.
     public static func setQuota(_ quota: PrefixQuota) -> Request.Body {
-        .propose(Proposal(kind: .prefixQuota, data: quota.encode()), isForwarded: false)
+        .propose(Proposal(kind: .prefixQuota, version: quota.version, data: quota.encode()), isForwarded: false)
     }
 
     /// Changes how much of the past is kept; answered as `compact` is.

@@ -26,7 +26,7 @@ extension Writes {
                 return try core.keyspace.refusal(encoded: proposal.data, version: proposal.version, limits: core.limits.keyspace)
                     ?? quotaRefusal(of: proposal, core)
             case .prefixQuota:
-                _ = try PrefixQuota(decoding: proposal.data)
+                _ = try PrefixQuota(decoding: proposal.data, version: proposal.version)
                 return nil
             case .openSession:
                 _ = try SessionLimits(decoding: proposal.data, version: proposal.version)

@@ -142,6 +142,8 @@ struct Writes: ~Copyable {
         }
     }
 
+    var gatheredCount: Int { gathered.count }
+
     func awaits(_ index: Index) -> Bool { proposed.first?.index == index }
 
     mutating func answer(_ entry: Entry, with outcome: Outcome, _ core: inout ReplicaCore, into effects: inout ReplicaEffects) {

@@ -90,7 +90,7 @@ struct CatchUpPace: ~Copyable {
 }
 
 extension Instant {
-    fileprivate func earlier(by interval: Interval) -> Instant {
+    func earlier(by interval: Interval) -> Instant {
         Instant(nanoseconds: nanoseconds - min(nanoseconds, interval.nanoseconds))
     }
 }

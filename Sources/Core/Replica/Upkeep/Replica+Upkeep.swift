@@ -29,7 +29,7 @@ extension Replica {
         if applier.longEntry == nil { features.proposeSettings(&core) }
         room.relieveDisks(&core)
         compactor.step(&core)
-        memory.proposeCompaction(&core)
+        memory.relieveVoters(&core)
         snapshotter.proposeMark(room, &core)
     }
 

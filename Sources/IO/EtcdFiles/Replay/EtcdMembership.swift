@@ -40,6 +40,19 @@ public struct EtcdMembership: Sendable {
         try database.forEach(in: "members_removed") { key, _ in if let id = Self.id(key.utf8String ?? "") { removed.append(id) } }
     }
 
+    /// From a running member's `MemberListResponse`.
+    public init(listed response: Bytes) throws(EtcdFileError) {
+        for message in try ProtoFields(response).repeated(2) {
+            let fields = try ProtoFields(message)
+            var member = Member(MemberID(fields.number(1)), raft: .object([]), attributes: nil)
+            (member.name, member.isLearner) = (fields.bytes(2).utf8String ?? "", fields.flag(5))
+            (member.peerURLs, member.clientURLs) = (
+                fields.repeated(3).compactMap(\.utf8String), fields.repeated(4).compactMap(\.utf8String)
+            )
+            members.append(member)
+        }
+    }
+
     /// Reads a `.snap` file, which holds the members as a tree of version 2 keys. Nil if it is missing or damaged.
     /// Only the `database` has the names of restored members.
     init?(snapshotFile path: String, database: EtcdMembership) {

@@ -62,11 +62,21 @@ public struct StoppedEtcd {
             if !entry.changesMembers { try replay.apply(LoggedRequest(entry.data), to: &keyspace) }
             try progress(index, keyspace.space)
         }
-        guard !replay.isCorrupt else { throw .invalid("etcd's CORRUPT alarm is active in \(databasePath), and must be resolved first") }
+        guard !replay.isCorrupt else { throw .corrupt(databasePath) }
+    }
+}
+
+extension EtcdFileError {
+    fileprivate static func corrupt(_ name: String) -> Self {
+        .invalid("etcd's CORRUPT alarm is active in \(name), and must be resolved first")
     }
 }
 
 extension BoltFile {
+    public func checkAlarms() throws(EtcdFileError) {
+        guard try !LogReplay(self, of: 0, .init(electionTimeout: .zero, hash: { $0 })).isCorrupt else { throw .corrupt(name) }
+    }
+
     /// etcd's `consistent_index`.
     func appliedIndex() throws(EtcdFileError) -> Index {
         var index: UInt64 = 0

@@ -60,9 +60,11 @@ extension Wire.Codec {
         try unpack(swiftwater__v1__list_quotas_response__unpack, "ListQuotasResponse", span) { message in
             (0..<message.n_quotas).compactMap { place in
                 guard let use = message.quotas[place]?.pointee, let quota = use.quota else { return nil }
-                return QuotaUse(
+                var decoded = QuotaUse(
                     quota.pointee.value, used: KeySize(keys: Int(clamping: use.used_keys), bytes: Int(clamping: use.used_bytes)),
                     folders: (0..<use.n_folders).compactMap { use.folders[$0]?.pointee.value })
+                decoded.baseline = Int(clamping: min(use.baseline_bytes, UInt64(StoreSettings.mostQuota)))
+                return decoded
             }
         }
     }
@@ -77,6 +79,7 @@ extension Wire.Codec {
     private func build(quota: PrefixQuota) -> UnsafeMutablePointer<Swiftwater__V1__PrefixQuota> {
         let message = arena.make(swiftwater__v1__prefix_quota__init)
         (message.pointee.prefix, message.pointee.each) = (copy(quota.prefix), quota.isForEach ? 1 : 0)
+        message.pointee.requests = UInt64(truncatingIfNeeded: quota.requests ?? 0)
         if let bytes = quota.bytes {
             (message.pointee.size_case, message.pointee.bytes) = (
                 SWIFTWATER__V1__PREFIX_QUOTA__SIZE_BYTES, UInt64(truncatingIfNeeded: bytes)
@@ -93,6 +96,7 @@ extension Wire.Codec {
     private func build(use: QuotaUse) -> UnsafeMutablePointer<Swiftwater__V1__QuotaUse>? {
         let message = arena.make(swiftwater__v1__quota_use__init)
         message.pointee.quota = build(quota: use.quota)
+        message.pointee.baseline_bytes = UInt64(use.baseline)
         (message.pointee.used_keys, message.pointee.used_bytes) = (UInt64(use.used.keys), UInt64(use.used.bytes))
         (message.pointee.n_folders, message.pointee.folders) = build(use.folders.map(build(folder:)))
         return message
@@ -107,8 +111,10 @@ extension Swiftwater__V1__FolderSize {
 
 extension Swiftwater__V1__PrefixQuota {
     fileprivate var value: PrefixQuota {
-        PrefixQuota(
+        var quota = PrefixQuota(
             prefix.owned, bytes: size_case == SWIFTWATER__V1__PREFIX_QUOTA__SIZE_BYTES ? Int(clamping: bytes) : nil,
             keys: count_case == SWIFTWATER__V1__PREFIX_QUOTA__COUNT_KEYS ? Int(clamping: keys) : nil, isForEach: self.each != 0)
+        quota.requests = requests == 0 ? nil : Int(clamping: requests)
+        return quota
     }
 }

@@ -42,6 +42,7 @@ extension Wire.Codec {
         (message.pointee.bytes_in, message.pointee.bytes_out) = (counts[.bytesIn], counts[.bytesOut])
         (message.pointee.keys_examined, message.pointee.failed_comparisons) = (counts[.keysExamined], counts[.failedComparisons])
         (message.pointee.watch_bytes, message.pointee.leases_granted) = (counts[.watchBytes], counts[.leasesGranted])
+        message.pointee.refused = counts.refused
         return message
     }
 }
@@ -50,6 +51,7 @@ extension Swiftwater__V1__LoadRow {
     fileprivate var value: LoadReport.Row {
         var counts = LoadCounts()
         counts.values = SIMD8(requests, bytes_in, bytes_out, keys_examined, failed_comparisons, watch_bytes, leases_granted, time_us)
+        counts.refused = refused
         return LoadReport.Row(name: name.owned, counts: counts)
     }
 }

@@ -3,29 +3,42 @@ import Base
 /// What some requests have cost.
 public struct LoadCounts: Equatable, Sendable {
     public enum Column: Int, CaseIterable, Sendable {
-        case requests, bytesIn, bytesOut, keysExamined, failedComparisons, watchBytes, leasesGranted, microseconds
+        case requests, bytesIn, bytesOut, keysExamined, failedComparisons, watchBytes, leasesGranted, microseconds, refused
 
         /// As in cluster.proto.
         public var name: String {
-            ["requests", "bytes_in", "bytes_out", "keys_examined", "failed_comparisons", "watch_bytes", "leases_granted", "time_us"][
+            [
+                "requests", "bytes_in", "bytes_out", "keys_examined", "failed_comparisons", "watch_bytes", "leases_granted", "time_us",
+                "refused",
+            ][
                 rawValue]
         }
     }
 
+    /// All columns but the last.
     public var values = SIMD8<UInt64>()
+    public var refused: UInt64 = 0
 
     @inlinable public init() {}
 
     @inlinable public subscript(column: Column) -> UInt64 {
-        get { values[column.rawValue] }
-        set { values[column.rawValue] = newValue }
+        get { if case .refused = column { refused } else { values[column.rawValue] } }
+        set { if case .refused = column { refused = newValue } else { values[column.rawValue] = newValue } }
     }
 
-    @inlinable public static func += (sum: inout LoadCounts, other: LoadCounts) { sum.values &+= other.values }
+    @inlinable public static func += (sum: inout LoadCounts, other: LoadCounts) {
+        sum.values &+= other.values
+        sum.refused &+= other.refused
+    }
 
     /// Its largest share of any column. So a client that leads in one column outranks many that are average in all.
+    /// A column counts as at least a tenth of all bytes or requests: the only lease among thousands of requests is no load.
     public func weight(in total: LoadCounts) -> Double {
-        values.indices.reduce(0) { values[$1] == 0 ? $0 : max($0, Double(values[$1]) / Double(max(1, total.values[$1]))) }
+        let bytes = total[.bytesIn] &+ total[.bytesOut] &+ total[.watchBytes]
+        return Column.allCases.reduce(0) { weight, column in
+            let isBytes = column == .bytesIn || column == .bytesOut || column == .watchBytes
+            return max(weight, Double(self[column]) / Double(max(1, total[column], (isBytes ? bytes : total[.requests]) / 10)))
+        }
     }
 }
 

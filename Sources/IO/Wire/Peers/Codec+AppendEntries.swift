@@ -102,6 +102,8 @@ extension Wire.Codec {
         response.pointee.disk_room = UInt64(clamping: body.diskRoom ?? 0)
         response.pointee.replaying = body.isReplaying ? 1 : 0
         response.pointee.short_of_memory = body.isShortOfMemory ? 1 : 0
+        response.pointee.write_pace = body.backpressure?.bytesPerSecond ?? 0
+        response.pointee.spares_recent_history = body.backpressure?.sparesRecentHistory == true ? 1 : 0
         if let speed = body.speed {
             response.pointee.measured_case = SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED_SYNC_US
             (response.pointee.sync_us, response.pointee.delay_us) = (speed.sync.nanoseconds / 1_000, speed.delay.nanoseconds / 1_000)
@@ -122,6 +124,7 @@ extension Wire.Codec {
             let isMeasured = response.measured_case == SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED_SYNC_US
             let speed = Speed(
                 sync: .microseconds(response.sync_us), delay: .microseconds(response.delay_us), hasYielded: response.yielded != 0)
+            let backpressure = Backpressure(bytesPerSecond: response.write_pace, sparesRecentHistory: response.spares_recent_history != 0)
             return response.header.message(
                 .appendEntriesReply(
                     AppendEntriesReply(
@@ -129,7 +132,7 @@ extension Wire.Codec {
                         silence: .milliseconds(response.silence_ms), isDiskFull: response.disk_full != 0,
                         cannotCall: response.cannot_call != 0, diskRoom: response.disk_room == 0 ? nil : Int(clamping: response.disk_room),
                         isReplaying: response.replaying != 0, isShortOfMemory: response.short_of_memory != 0,
-                        speed: isMeasured ? speed : nil)))
+                        speed: isMeasured ? speed : nil, backpressure: response.write_pace > 0 ? backpressure : nil)))
         }
     }
 }

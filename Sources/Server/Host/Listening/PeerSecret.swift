@@ -18,6 +18,8 @@ public struct PeerSecret: Sendable {
         (self.first, self.path, self.policy, self.read) = (first, path, policy, read)
     }
 
+    public var warning: String? { strayWhiteSpace(in: first, from: path) }
+
     /// The store follows changes of the secret's file.
     package func load(in dataDirectory: String, for hosts: [String], on loop: Loop, log: Logger) throws(TLSFailure) -> CredentialStore {
         var own = PeerCertificates(secret: first, hosts: hosts, in: dataDirectory)
@@ -29,6 +31,7 @@ public struct PeerSecret: Sendable {
                 try next.writeIfNeeded(policy)
                 try next.bridge(from: own)
                 own = next
+                if let warning = strayWhiteSpace(in: secret, from: path) { log.warning("\(warning)") }
                 log.notice("the peers' secret has changed: accepting the previous one for \(PeerCertificates.bridgeSeconds / 60) minutes")
             }
             store.files = own.files

@@ -26,7 +26,9 @@ extension Call {
     public func fail(_ failure: Failure) { fail(Dismissal(failure: failure)) }
 
     public func fail(_ dismissal: Dismissal) {
-        fail(dialect.status(of: dismissal.failure, hasToken: visit?.hasToken ?? true), trailers: dismissal.trailers)
+        // The errors of locks have no code to tell by.
+        if dialect == .etcdLock, !isClosed, dismissal.failure.code == .resourceExhausted { record.counts[.refused] = 1 }
+        fail(dismissal.status(in: dialect, hasToken: visit?.hasToken ?? true), trailers: dismissal.trailers)
     }
 
     public func fail(_ failure: Wire.DecodeFailure) { fail(Status(.invalidArgument, failure.message), trailers: .notApplied) }
@@ -53,6 +55,14 @@ public struct Dismissal: Error, Sendable {
     public var failure: Failure
     /// The client may try again after so many seconds.
     public var retryAfter: UInt64?
+    /// The failure's message names a rule, which follows etcd's own words in its API.
+    var namesRule = false
+
+    public func status(in dialect: Dialect, hasToken: Bool = true) -> Status {
+        let status = dialect.status(of: failure, hasToken: hasToken)
+        return namesRule && dialect != .native
+            ? Status(status.code, "\(status.message): \(failure.message)", reason: status.reason) : status
+    }
 
     public var trailers: Metadata {
         var trailers = failure.notApplied ? Metadata.notApplied : Metadata()

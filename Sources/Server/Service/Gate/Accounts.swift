@@ -54,7 +54,7 @@ public final class Accounts {
                 case .tooMany: call.fail(Dismissal(failure: .tooManyAttempts, retryAfter: 1))
                 case .wrong: call.fail(AuthRefusal.wrongPassword.failure)
                 case .right:
-                    if !user.isRoot, let dismissal = gate.countRequest(of: user.name, user.quota) { return call.fail(dismissal) }
+                    if !user.isRoot, let dismissal = call.store.requests.throttle.judge(signingIn: user) { return call.fail(dismissal) }
                     let token = secretBytes(24).array.map { String(Int($0) + 256, radix: 16).dropFirst() }.joined()
                     let change = AuthChange.signIn(
                         user: user.name, hash: user.passwordHash, token: Caller(token: Bytes(utf8: token)), lifetime: lifetime)

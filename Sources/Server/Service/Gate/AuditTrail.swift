@@ -1,3 +1,4 @@
+import Keyspace
 import Base
 import EventLoop
 import Glibc

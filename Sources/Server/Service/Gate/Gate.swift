@@ -7,6 +7,7 @@ import Keyspace
 import LogFormat
 import Node
 import Replica
+import Wire
 
 /// Every call passes here: it must name a user who has the method's clearance and is within its quota.
 public final class Gate {
@@ -16,9 +17,7 @@ public final class Gate {
     let catchUp: CatchUp
     private(set) var audit: AuditTrail
     /// Calls that were refused because of their callers.
-    private(set) var counters: (unauthenticated: UInt64, denied: UInt64, overQuota: UInt64) = (0, 0, 0)
-    /// By user.
-    private var limiters: [Bytes: (requests: RateLimiter, bytes: RateLimiter)] = [:]
+    private(set) var counters: (unauthenticated: UInt64, denied: UInt64) = (0, 0)
     /// Tokens that are in use, and due for renewal.
     private var usedTokens: Set<Caller> = []
     private var renewsTokensAt = Instant.zero
@@ -34,7 +33,7 @@ public final class Gate {
     /// Whether there is nothing to judge or audit, so that a call needs no `Visit`.
     public func isOpen(to caller: Caller, _ clearance: Clearance) -> Bool {
         !engine.node.replica.isAuthOn && !caller.isStranger && !audit.hasData && !clearance.isAlwaysAudited && catchUp.isSettled
-            && !engine.requiresAuth
+            && !engine.requiresAuth && !engine.node.replica.hasRateLimits
     }
 
     /// For streams that go on for long.
@@ -66,48 +65,28 @@ public final class Gate {
         return (needsUser ? .signedIn : visit.clearance.right).flatMap { engine.node.replica.refusal(of: $0, to: visit.caller) }
     }
 
-    /// Lets a visit in, unless its user is over its quota.
+    /// Lets a visit in, unless its client is over its rate limit.
     private func enter(_ visit: Visit) -> Dismissal? {
         if engine.node.replica.isAuthOn, let user = engine.node.replica.auth[visit.caller] {
             visit.name = user.name
             visit.tenant = Flow.member.of(user: engine.node.replica.auth.userID(of: visit.caller)).tenant
             noteUse(by: visit.caller)
-            // Root can always lift its own limit.
-            if user.quota != Quota(), ![.root, .page, .signIn].contains(visit.clearance) {
-                if let dismissal = countRequest(of: user.name, user.quota) { return dismissal }
-                (visit.quota, visit.since) = (user.quota, loop.now)
-            }
         }
+        if let dismissal = requests.throttle.judge(entering: visit) { return dismissal }
         visit.isAdmitted = true
         return nil
     }
 
-    /// Nil while the user is within its quota.
-    func countRequest(of user: Bytes, _ quota: Quota) -> Dismissal? {
-        guard quota != Quota() else { return nil }
-        var left = limiters[user] ?? (RateLimiter(), RateLimiter())
-        if let wait = [left.requests, left.bytes].compactMap({ $0.wait(at: loop.now, burst: .seconds(1)) }).max() {
-            counters.overQuota += 1
-            return Dismissal(failure: .overQuota, retryAfter: wait.nanoseconds / 1_000_000_000 + 1)
-        }
-        left.requests.use(1, of: quota.requests, at: loop.now)
-        limiters[user] = left
-        return nil
-    }
-
-    /// The same for a request on a stream.
-    public func countRequest(on call: Call) -> Dismissal? {
-        engine.node.replica.isAuthOn ? engine.node.replica.auth[call.caller].flatMap { countRequest(of: $0.name, $0.quota) } : nil
+    /// Nil while the client is within its rate limit.
+    public func countWatch(of keys: KeyRange, on call: Call) -> Dismissal? {
+        guard let dismissal = requests.throttle.judge(watching: keys, on: call) else { return nil }
+        if call.record.isStream { call.store.load.count(1, as: .refused, for: call.record, under: LoadPrefix.name(of: keys)) }
+        return dismissal
     }
 
     /// `outcome`: the name of a status code of gRPC's. `bytes`: of the request and the answer.
     func end(_ visit: Visit, outcome: String, bytes: UInt64) {
-        // A long stream has paid with its time.
-        let seconds = (loop.now - visit.since).nanoseconds / 1_000_000_000
-        if visit.quota.bytes > 0, bytes / visit.quota.bytes >= seconds {
-            let bytes = bytes - seconds * visit.quota.bytes
-            limiters[visit.name, default: (RateLimiter(), RateLimiter())].bytes.use(bytes, of: visit.quota.bytes, at: loop.now)
-        }
+        requests.throttle.end(visit, bytes: bytes)
         if outcome == "UNAUTHENTICATED" { counters.unauthenticated += 1 }
         if outcome == "PERMISSION_DENIED" { counters.denied += 1 }
         audit.record(visit, at: engine.node.identity.name, outcome: visit.outcome ?? outcome, now: loop.now)
@@ -162,7 +141,7 @@ public final class Gate {
     /// Once a minute.
     func sweep() {
         audit.sweep()
-        limiters = limiters.filter { !$0.value.requests.isRested(at: loop.now) || !$0.value.bytes.isRested(at: loop.now) }
+        requests.throttle.sweep()
     }
 
     /// Call this several times a second.

@@ -1,3 +1,4 @@
+import Keyspace
 import Admission
 import Base
 import EventLoop

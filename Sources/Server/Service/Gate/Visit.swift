@@ -16,10 +16,12 @@ public final class Visit {
     let method: Bytes
     /// The user's name; before that is known, the certificate's.
     var name: Bytes
-    var quota = Quota()
+    /// Its first request of the store is yet to be held against the rate limits.
+    var awaitsThrottle = false
+    /// The rule that its bytes count under, and since when.
+    var charged: (rule: RateLimits.Rule, since: Instant)?
     var isAdmitted = false
-    /// When it was let in.
-    var since = Instant.zero
+
     /// Whether it gets a line in the audit trail, however it ends.
     var isAudited = false
     /// Where the status of its answer does not tell.
@@ -47,6 +49,8 @@ public final class Visit {
     }
 
     public var host: Substring { peer.withoutPort }
+    /// As `top` shows it.
+    var clientName: Bytes { name.isEmpty ? Bytes(utf8: String(host)) : name }
 
     public func note(_ subject: String) { if !notes.contains(subject) { notes.append(subject) } }
 

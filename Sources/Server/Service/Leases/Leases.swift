@@ -74,7 +74,6 @@ public final class Leases {
         call.exchange.onWritable = stream.advance
         call.exchange.onHalfClose = stream.halfClose
         call.exchange.onMessage = { span in
-            if let dismissal = call.store.gate.countRequest(on: call) { return call.fail(dismissal) }
             do throws(Wire.DecodeFailure) { stream.take(try decode(span)) } catch { call.fail(error) }
         }
     }

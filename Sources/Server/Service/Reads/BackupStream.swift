@@ -14,6 +14,7 @@ final class BackupStream {
     private static let patienceWhenFull: UInt64 = 5
 
     private let call: Call
+    private let version: RequestID
     private let loop: Loop
     private let encode: Backups.Encode
     private let impatience: EventLoop.Timer
@@ -26,8 +27,8 @@ final class BackupStream {
     /// When the last piece was sent, unless the next one is being encoded.
     private var waitsSince = Instant.never
 
-    init(_ call: Call, _ source: any BackupSource, _ encode: @escaping Backups.Encode, log: Logger) {
-        (self.log, progress) = (log, ProgressLog(log))
+    init(_ call: Call, _ source: any BackupSource, of version: RequestID, _ encode: @escaping Backups.Encode, log: Logger) {
+        (self.version, self.log, progress) = (version, log, ProgressLog(log))
         (self.call, self.encode, loop) = (call, encode, call.store.loop)
         shuttle.source = source
         impatience = EventLoop.Timer(loop) { call.fail(Status(.resourceExhausted, "nothing was read for \(Self.patience) seconds")) }
@@ -54,6 +55,7 @@ final class BackupStream {
         guard let next else { return call.finish() }
         impatience.start(after: .seconds(Self.patience))
         waitsSince = loop.now
+        call.store.versions.noteProgress(of: version)
         bytesSent += next.piece.data.count
         progress.note(progressText(next.piece, next.bytesLeft))
         if !next.piece.data.isEmpty { call.send(encode(next.piece, next.bytesLeft)) }

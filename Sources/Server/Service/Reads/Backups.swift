@@ -73,11 +73,13 @@ public final class Backups {
             let source: any BackupSource
             if format == .etcd {
                 if let warning = keyspace.auth.etcdLockoutWarning { log.warning("\(warning)") }
+                // etcd's format has no history.
+                store.versions.narrow(version, to: KeyScan(.prefix("")))
                 source = EtcdBackup(keyspace, origin: BackupOrigin(head: encoder.head, content: content.head), pieceBytes: Self.pieceBytes)
             } else {
                 source = NativeBackup(encoder, hasSum: format == .nativeWithSum)
             }
-            let stream = BackupStream(call, source, encode, log: log)
+            let stream = BackupStream(call, source, of: version, encode, log: log)
             store.versions.whenTooOld(version, stream.cancelForMemory)
             streams.append(stream)
             call.whenEnded { [self] in streams.removeAll { $0 === stream } }

@@ -1,3 +1,4 @@
+import EventLoop
 import Base
 import Keyspace
 import Node
@@ -20,6 +21,8 @@ final class FrozenVersions {
     func narrow(_ id: RequestID, to scan: KeyScan) {
         engine.node.replica.narrowVersion(id, to: scan.unread, keepsHistory: scan.revision != 0)
     }
+
+    func noteProgress(of id: RequestID) { engine.node.replica.noteProgress(ofVersion: id, at: Loop.now) }
 
     func release(_ id: RequestID) {
         endings[id] = nil

@@ -71,6 +71,7 @@ public final class Listing {
         isScheduled = false
         defer { schedule() }
         guard !call.isClosed, call.exchange.hasRoom else { return }
+        call.store.versions.noteProgress(of: version)
         switch source {
         case .version(let keyspace, let scan): read(keyspace, scan)
         case .found(let found):

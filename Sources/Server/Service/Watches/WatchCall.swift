@@ -17,6 +17,7 @@ extension Store {
         call.visit?.note("watch \(request.keys.brief)")
         let listener = WatchCall(call, request, send)
         call.record.isStream = true
+        if let dismissal = call.store.gate.countWatch(of: request.keys, on: call) { return call.fail(dismissal) }
         do { listener.feed.id = try watches.add(listener, to: request.keys, for: call) } catch { return call.fail(error) }
         call.exchange.countAsIdle()
         call.countAsLongLived()

@@ -52,7 +52,7 @@ public final class CallRecord {
 
     /// For a request over HTTP.
     public func open(route: String, _ visit: Visit, bytes: Int) {
-        open(LoadName(Bytes(utf8: route)), clientKey: 0) { visit.name.isEmpty ? Bytes(utf8: String(visit.host)) : visit.name }
+        open(LoadName(Bytes(utf8: route)), clientKey: 0) { visit.clientName }
         counts[.bytesIn] = UInt64(bytes)
     }
 

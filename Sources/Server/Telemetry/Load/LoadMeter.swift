@@ -1,5 +1,6 @@
 import Base
 import DequeModule
+import Keyspace
 import Wire
 
 /// Attributes this member's load to clients, prefixes and methods, and remembers it for 15 minutes (docs/operate/top.md).
@@ -24,6 +25,15 @@ public final class LoadMeter {
         record.counts[.requests] = 1
         count(record.counts, for: record)
         if let prefix = record.prefix { prefixes.add(record.counts, to: LoadName.id(of: prefix), named: LoadName(prefix)) }
+    }
+
+    /// The gate has turned a visit away.
+    public func count(_ dismissal: Dismissal, of visit: Visit, route: String) {
+        guard dismissal.failure.code == .resourceExhausted else { return }
+        let record = CallRecord()
+        record.open(route: route, visit, bytes: 0)
+        record.counts[.refused] = 1
+        count(record, time: .zero)
     }
 
     /// For a call that goes on.

@@ -1,7 +1,10 @@
+import Glibc
+import TLS
 import Base
 import Client
 import Console
 import GRPC
+import Wire
 
 /// etcdctl's environment variables. They often name a production cluster, so its endpoints are used only on request, and its
 /// credentials only for those endpoints.
@@ -36,23 +39,34 @@ struct Etcdctl {
     }
 
     /// Signs in as `ETCDCTL_USER`. Nil if the cluster needs no user, or does not answer, which the command then reports.
-    func token(for connection: Grammar.Connection) throws(UsageError) -> String? {
+    func signIn(for connection: Grammar.Connection) throws(UsageError) -> (token: String, login: EtcdLogin?)? {
         guard connection.user == nil, let user = self["USER"], let list = try list(covering: connection) else { return nil }
         var own = connection
         (own.user, own.password) = (user, self["PASSWORD"])
         // A Kubernetes secret that was made from a file keeps its line end, which --root-password-file ignores too.
         while ["\n", "\r", "\r\n"].contains(own.password?.last) { own.password?.removeLast() }
-        guard try program.credentials(own) != nil || !list.needsTLS, let login = try own.login() else { return nil }
+        guard try program.credentials(own) != nil || !list.needsTLS else { return nil }
         let client = try program.client(own)
         defer { blocking { await client.close() } }
+        // Standard input may hold the command's data, so a password is read only if the cluster wants one.
+        if own.password == nil, !user.contains(":") {
+            let isTerminal = isatty(STDIN_FILENO) == 1
+            let wantsUser = blocking {
+                do throws(ClientError) { return try await client.describeAuth().isOn && isTerminal } catch { return error.isAuthRefusal }
+            }
+            guard wantsUser, isTerminal || connection.mayReadPassword else { return nil }
+        }
+        guard let login = try own.login() else { return nil }
         let answer: Result<String, ClientError> = blocking {
             do throws(ClientError) { return .success(try await client.signIn(user: login.user, password: login.password)) } catch {
                 return .failure(error)
             }
         }
-        do { return try answer.get() } catch {
+        do { return (try answer.get(), login) } catch {
             guard case .rejected(let status) = error.kind, status.reason != .authIsOff else { return nil }
-            throw UsageError("cannot sign in as ETCDCTL_USER: \(error)")
+            throw UsageError(
+                "cannot sign in as ETCDCTL_USER: \(error)",
+                hint: own.password.flatMap { strayWhiteSpace(in: Bytes(utf8: $0), from: "ETCDCTL_PASSWORD") })
         }
     }
 

@@ -1,3 +1,4 @@
+import TLS
 import Console
 import GRPC
 import ArgumentParser
@@ -67,15 +68,25 @@ struct WhoAmIArguments: Tool {
 }
 
 extension Program {
+    /// With a password, the client also signs in again when its token ends.
+    package func authenticate(_ options: inout ClientOptions, for connection: Grammar.Connection) throws(UsageError) {
+        options.credentials = try credentials(connection)
+        let identity = try identity(connection)
+        (options.token, options.etcdLogin) = (identity?.token, identity?.login ?? options.etcdLogin)
+    }
+
     /// What names the user, where no certificate does.
-    package func token(_ connection: Grammar.Connection) throws(UsageError) -> String? {
-        if let token = connection.token ?? environment("SWIFTWATER_TOKEN") {
+    package func token(_ connection: Grammar.Connection) throws(UsageError) -> String? { try identity(connection)?.token }
+
+    private func identity(_ connection: Grammar.Connection) throws(UsageError) -> (token: String, login: EtcdLogin?)? {
+        if let token = connection.token { return (token, try connection.login()) }
+        if let token = environment("SWIFTWATER_TOKEN") {
             guard token.utf8.allSatisfy({ (0x21...0x7e).contains($0) }) else { throw UsageError("SWIFTWATER_TOKEN is not a valid token") }
-            return token.isEmpty ? nil : token
+            return token.isEmpty ? nil : (token, nil)
         }
         guard connection.certificate == nil else { return nil }
-        if let saved = TokenFile(self).token(for: try endpoints(connection)) { return saved }
-        return environment("SWIFTWATER_CERT") == nil ? try etcdctl.token(for: connection) : nil
+        if let saved = TokenFile(self).token(for: try endpoints(connection)) { return (saved, nil) }
+        return environment("SWIFTWATER_CERT") == nil ? try etcdctl.signIn(for: connection) : nil
     }
 
     /// Obeys `--user NAME[:PASSWORD]`. Gives what to print when that fails.
@@ -85,7 +96,7 @@ extension Program {
     }
 
     fileprivate func signIn(_ name: String, _ password: String, _ connection: inout Grammar.Connection) throws(UsageError) -> Printed? {
-        connection.user = connection.user ?? name
+        (connection.user, connection.password) = (name, password)
         let answer = try ask(connection) { client throws(ClientError) in
             Printed(output: Array(try await client.signIn(user: name, password: password).utf8))
         }
@@ -114,6 +125,7 @@ package func readPassword(of name: String, isNew: Bool = false) throws(UsageErro
         throw UsageError("no password was given", hint: isNew ? "for a certificate-only user, pass --no-password" : nil)
     }
     guard !isNew || !isTerminal || ask("Repeat password: ") == password else { throw UsageError("passwords do not match") }
+    if !isTerminal, let warning = strayWhiteSpace(in: Bytes(password), from: "the password") { writeErrors("warning: \(warning)\n") }
     return try Grammar.utf8(Bytes(password), "the password")
 }
 

@@ -45,6 +45,7 @@ struct UserArguments: Tool {
               swiftwater user list
 
             Prompts for the password, or reads it from standard input. Passwords must be UTF-8.
+            Without authentication, limit takes the name of a client as top shows it.
             """)
 
     enum Action: String, Subcommand { case add, passwd, grant, revoke, limit, delete, list }
@@ -70,7 +71,9 @@ struct UserArguments: Tool {
         case .passwd: request = .setPassword(of: names[0], try newPassword())
         case .grant: request = .change(.user(names[0], .grant(role: names[1])))
         case .revoke: request = .change(.user(names[0], .revoke(role: names[1])))
-        case .limit: request = .change(.user(names[0], .limit(Quota(requests: requests, bytes: bytes))))
+        case .limit:
+            let limit = ClientLimit(name: names[0], quota: Quota(requests: requests, bytes: bytes), isJSON: before.output == .json)
+            return try program.ask(before, limit.set)
         case .delete: request = .change(.user(names[0], .delete))
         }
         return try program.change(request, before)

@@ -31,7 +31,7 @@ struct DashboardArguments: Tool {
         // The thread runs until the process ends.
         thread.start()
         thread.loop.perform { [port, allowWrites] in
-            let relay = Relay(thread.loop, client.options, allowsWrites: allowWrites)
+            let relay = Relay(thread.loop, client, allowsWrites: allowWrites)
             started.put(Result { () throws(NetworkError) in try relay.serve(members, from: port ?? 0) })
         }
         let url: String

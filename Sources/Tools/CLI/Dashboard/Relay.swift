@@ -22,19 +22,19 @@ final class Relay {
         ])
 
     private let loop: Loop
-    private let options: ClientOptions
+    private let client: Client
     private let allowsWrites: Bool
     private let root = "/" + (0..<32).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
     private var listeners: [(name: String, port: UInt16, server: GRPCServer)] = []
 
-    init(_ loop: Loop, _ options: ClientOptions, allowsWrites: Bool) {
-        (self.loop, self.options, self.allowsWrites) = (loop, options, allowsWrites)
+    init(_ loop: Loop, _ client: Client, allowsWrites: Bool) {
+        (self.loop, self.client, self.allowsWrites) = (loop, client, allowsWrites)
     }
 
     /// Returns the page's address. `first` 0: any free ports.
     func serve(_ members: [Member], from first: UInt16) throws(NetworkError) -> String {
         for (place, member) in members.enumerated() {
-            let (server, upstream) = (GRPCServer(loop: loop), Upstream(loop, member.endpoint, options))
+            let (server, upstream) = (GRPCServer(loop: loop), Upstream(loop, member.endpoint, client))
             let http = HTTPServer(beside: server) { self.handle($0, upstream) }
             listeners.append((member.name, try http.listen(host: "127.0.0.1", port: first == 0 ? 0 : first + UInt16(place)), server))
         }

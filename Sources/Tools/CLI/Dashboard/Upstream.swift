@@ -7,7 +7,7 @@ import TLS
 /// Passes requests to one member with the command line's credentials, and none of the browser's. Confined to its loop.
 ///
 /// Each request has its own connection in HTTP/1.0, so a response is never chunked and ends with that connection.
-final class Upstream {
+final class Upstream: @unchecked Sendable {
     private static let mostHeadBytes = 64 << 10
     private static let passedFields = [
         "content-type", "cache-control", "content-security-policy", "cross-origin-resource-policy", "retry-after", "x-content-type-options",
@@ -16,15 +16,25 @@ final class Upstream {
 
     private let loop: Loop
     private let endpoint: Endpoint
-    private let options: ClientOptions
+    private let client: Client
+    private var options: ClientOptions { client.options }
+    private var token: String?
+    /// Requests that are sent again once the token is renewed.
+    private var retries: [() -> Void] = []
     /// Its session is resumed.
     private var lastFilter: TLSFilter?
 
-    init(_ loop: Loop, _ endpoint: Endpoint, _ options: ClientOptions) {
-        (self.loop, self.endpoint, self.options) = (loop, endpoint, options)
+    init(_ loop: Loop, _ endpoint: Endpoint, _ client: Client) {
+        (self.loop, self.endpoint, self.client, token) = (loop, endpoint, client, client.options.token)
     }
 
-    func forward(_ call: HTTPCall, to target: String, _ body: Bytes, adding fields: HTTPFields) {
+    func forward(_ call: HTTPCall, to target: String, _ body: Bytes, adding fields: HTTPFields, isRetry: Bool = false) {
+        let retry: (() -> Void)? =
+            isRetry || options.etcdLogin == nil
+            ? nil
+            : { [self] in
+                if !call.isClosed { forward(call, to: target, body, adding: fields, isRetry: true) }
+            }
         let attempt = TCPConnection.connect(to: endpoint.host, port: endpoint.port, on: loop, timeout: options.timeout) { [self] result in
             let tcp: TCPConnection
             do { tcp = try result.get() } catch { return call.refuse(502, "\(error)", fields) }
@@ -33,7 +43,7 @@ final class Upstream {
                 filter.offer(protocol: "http/1.1")
                 tcp.use(filter)
             }
-            pipe(tcp, to: call, isPage: target == "/", adding: fields)
+            pipe(tcp, to: call, isPage: target == "/", adding: fields, retry: retry)
             // The member may not know the name under which it is reached, but it takes any address.
             let host = tcp.peerAddress.map { HostPort(host: $0.host, port: endpoint.port).description } ?? "localhost"
             let lines =
@@ -41,14 +51,14 @@ final class Upstream {
                     "\(call.head.method) \(target) HTTP/1.0", "Host: \(host)", "Content-Type: application/json",
                     "Content-Length: \(body.count)",
                 ]
-                + (options.token.map { ["Authorization: Bearer \($0)"] } ?? [])
+                + (token.map { ["Authorization: Bearer \($0)"] } ?? [])
             tcp.write(gathering: [Bytes(utf8: lines.joined(separator: "\r\n") + "\r\n\r\n"), body])
         }
         call.onCancel = attempt.cancel
         call.cancelOnHalfClose()
     }
 
-    private func pipe(_ tcp: TCPConnection, to call: HTTPCall, isPage: Bool, adding fields: HTTPFields) {
+    private func pipe(_ tcp: TCPConnection, to call: HTTPCall, isPage: Bool, adding fields: HTTPFields, retry: (() -> Void)?) {
         var (head, length, sent) = ([UInt8](), Int?.none, 0)
         call.onCancel = { tcp.close() }
         call.onWritable = tcp.resumeReading
@@ -58,6 +68,11 @@ final class Upstream {
                 head += piece.array
                 guard let gap = head.firstRange(of: [13, 10, 13, 10]) else { return head.count > Self.mostHeadBytes ? tcp.close() : () }
                 guard let (status, given) = Self.parse(head[..<gap.lowerBound]) else { return tcp.close() }
+                if status == 401, let retry {
+                    tcp.onClose = { _ in }
+                    tcp.close()
+                    return renewToken(then: retry)
+                }
                 guard status != 404 || !isPage else {
                     call.refuse(502, "\(endpoint) serves no dashboard: its JSON gateway is off, or on --listen-client-http-urls", fields)
                     return tcp.close()
@@ -77,6 +92,19 @@ final class Upstream {
             if call.wantsBody, sent != length ?? sent { call.abort() } else { call.finish() }
         }
         tcp.resumeReading()
+    }
+
+    private func renewToken(then retry: @escaping () -> Void) {
+        retries.append(retry)
+        guard retries.count == 1 else { return }
+        Task.detached { [self] in
+            // If this fails, the member's refusal of the old token reaches the page.
+            let renewed = try? await client.validToken()
+            loop.perform { [self] in
+                token = renewed ?? token
+                for retry in exchange(&retries, with: []) { retry() }
+            }
+        }
     }
 
     private static func parse(_ head: ArraySlice<UInt8>) -> (status: Int, fields: [String: String])? {

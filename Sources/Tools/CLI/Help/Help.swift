@@ -26,8 +26,9 @@ struct Help: Sendable {
             + [
                 "", "Exit codes",
                 "  0 success   1 key not found, condition failed, or simulation failed",
-                "  2 error from the cluster   64 invalid usage",
+                "  2 error from the cluster",
                 "  3 timeout (the message says whether a write may have been applied)",
+                "  64 invalid usage   65 invalid file   69 file or port in use   74 cannot read or write a file",
                 "", "For details: swiftwater help COMMAND",
             ]
     }

@@ -11,16 +11,16 @@ struct TopArguments: Tool {
         commandName: "swiftwater top", abstract: "Show which clients, prefixes and methods cause the cluster's load.",
         discussion: """
             Figures are per second, for all members together: requests, bytes received and sent, keys examined, failed comparisons, \
-            bytes of watch events, and leases granted. TIME is the mean duration of a request. Rows are ordered by their largest share \
-            of any column, so the leader of each column is near the top. JSON has counts instead of rates.
+            bytes of watch events, leases granted, and requests refused at a limit. TIME is the mean duration of a request. Rows are \
+            ordered by their largest share of any column that matters. JSON has counts instead of rates.
 
-            A client is its user, else the name in its certificate, else its host.
+            A client is its user, else the name in its certificate, else its host. To slow one, see user limit and quota set.
             """)
 
     @Flag(help: "Print one table and exit. This is the default without a terminal, and for JSON.") var once = false
     @Option(help: ArgumentHelp("Show only client, prefix or method.", valueName: "WHAT")) var by: String?
-    @Option(help: ArgumentHelp("Order by requests, in, out, keys, failed, watch, leases or time (total).", valueName: "COLUMN")) var sort:
-        String?
+    @Option(help: ArgumentHelp("Order by requests, in, out, keys, failed, watch, leases, time (total) or refused.", valueName: "COLUMN"))
+    var sort: String?
     @Option(help: ArgumentHelp("How far to look back, up to 15m.", valueName: "TIME")) var window = "1m"
     @Option(help: ArgumentHelp("Rows of each kind; 0 for all (default: 10, or what fits the screen).", valueName: "N")) var limit: UInt?
 
@@ -78,7 +78,9 @@ struct ClusterLoad: Sendable {
         let scaled = reports.map { report in
             func rate(_ counts: LoadCounts) -> LoadCounts {
                 var rate = counts
-                rate.values = counts.values &* 1_000_000 / max(1_000, report.duration.milliseconds)
+                for column in LoadCounts.Column.allCases {
+                    rate[column] = counts[column] &* 1_000_000 / max(1_000, report.duration.milliseconds)
+                }
                 return rate
             }
             var scaled = report

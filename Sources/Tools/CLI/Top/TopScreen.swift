@@ -16,7 +16,7 @@ final class TopScreen: Sendable {
 
     private static let refresh = Interval.seconds(2)
     private static let windows: [UInt64] = [10, 60, 300, 900]
-    private static let help = "1-8 sort  0 heaviest  c clients  p prefixes  m methods  a all  w window  q quit"
+    private static let help = "1-9 sort  0 heaviest  c clients  p prefixes  m methods  a all  w window  q quit"
 
     private let client: Client
     private let state: Mutex<State>
@@ -75,7 +75,7 @@ final class TopScreen: Sendable {
     private static func press(_ key: Character, _ state: inout State) {
         switch key {
         case "q", "\u{4}": state.isOver = true
-        case "0"..."8": state.view.order = key.wholeNumberValue.flatMap { LoadCounts.Column(rawValue: $0 - 1) }
+        case "0"..."9": state.view.order = key.wholeNumberValue.flatMap { LoadCounts.Column(rawValue: $0 - 1) }
         case "a", "c", "p", "m": state.view.only = LoadReport.Dimension.allCases.first { $0.rawValue.first == key }
         case "w": state.view.seconds = windows.first { $0 > state.view.seconds } ?? windows[0]
         default: break

@@ -37,20 +37,22 @@ struct TopView: Sendable {
     /// `most`: rows of each dimension, unless there is a limit.
     func lines(_ load: ClusterLoad, most: Int = 10) -> [String] {
         let (report, count) = (load.rates, load.reports.count)
-        let headings = Column.allCases.map { ($0 == order ? "▾" : "") + $0.heading.uppercased() }
+        // Names need the room, and most clusters refuse nothing.
+        let columns = Column.allCases.filter { $0 != .refused || report.total.refused > 0 || order == .refused }
+        let headings = columns.map { ($0 == order ? "▾" : "") + $0.heading.uppercased() }
         var table = TextTable(headings.map { ($0, .right) })
-        table.add(Self.cells(report.total), note: "(total)")
+        table.add(Self.cells(report.total, columns), note: "(total)")
         for dimension in dimensions {
             var rest = report.total
             table.add(headings.map { _ in "" }, note: "BY \(dimension.rawValue.uppercased())")
             for row in rows(dimension, of: report, most: most) {
-                table.add(Self.cells(row.counts), note: dimension.label(of: row.name))
-                rest.values &-= pointwiseMin(rest.values, row.counts.values)
+                table.add(Self.cells(row.counts, columns), note: dimension.label(of: row.name))
+                for column in Column.allCases { rest[column] -= min(rest[column], row.counts[column]) }
             }
             // Less is what rounding the rates has left.
-            rest.values.replace(with: 0, where: rest.values .< 50)
+            for column in Column.allCases where rest[column] < 50 { rest[column] = 0 }
             if rest.weight(in: report.total) >= 0.01 {
-                table.add(Self.cells(rest), note: dimension == .prefix ? "(others, or no key)" : "(others)")
+                table.add(Self.cells(rest, columns), note: dimension == .prefix ? "(others, or no key)" : "(others)")
             }
         }
         return [
@@ -62,8 +64,8 @@ struct TopView: Sendable {
             + table.lines
     }
 
-    private static func cells(_ rates: LoadCounts) -> [String] {
-        Column.allCases.map { column in
+    private static func cells(_ rates: LoadCounts, _ columns: [Column]) -> [String] {
+        columns.map { column in
             guard rates[column] > 0 else { return "-" }
             switch column {
             case .bytesIn, .bytesOut, .watchBytes: return short(Double(rates[column]) / 1_000, step: 1_024, ["B", "K", "M", "G"])
@@ -83,7 +85,7 @@ struct TopView: Sendable {
 }
 
 extension LoadCounts.Column {
-    var heading: String { ["requests", "in", "out", "keys", "failed", "watch", "leases", "time"][rawValue] }
+    var heading: String { ["requests", "in", "out", "keys", "failed", "watch", "leases", "time", "refused"][rawValue] }
 }
 
 extension LoadReport.Dimension {

@@ -26,7 +26,8 @@ struct RevertArguments: ParsableCommand {
             left alone, unless you pass --without-leases. If a revert is interrupted, run the command that it prints to finish it.
 
             A Kubernetes object that exists under another UID is never overwritten. If a controller regenerated it, it is deleted and \
-            restored. A volume claim is left alone, and other objects need --replace-recreated.
+            restored. A volume claim is left alone, and other objects need --replace-recreated. If a namespace is still being \
+            deleted, do not wait: the revert stops the deletion, which saves the volumes that are left.
             """)
 
     @Argument(help: ArgumentHelp("Revert the keys that start with one of these prefixes.", valueName: "prefix")) var prefixes: [String] = []
@@ -35,6 +36,7 @@ struct RevertArguments: ParsableCommand {
     @Option(help: ArgumentHelp("kube-apiserver's --etcd-prefix (default: /registry).", valueName: "PREFIX")) var kubernetesPrefix: String?
     @Flag(help: "Delete Kubernetes objects that were created again under the same name, and restore the old ones.")
     var replaceRecreated = false
+    @Flag(help: "Restore Kubernetes objects even if their owner is not found or their address is taken.") var skipClusterChecks = false
     @Flag(help: "Take each argument as one key, not as a prefix.") var exact = false
     @Option(help: ArgumentHelp("A revision, an RFC 3339 time with a zone, or a duration like '10m ago'.", valueName: "TIME|REVISION"))
     var to: String
@@ -68,26 +70,29 @@ extension RevertArguments: Tool {
             let source = try RevertSource(scope, client)
             let past =
                 if let from { try source.read(archive: from, at: target, access, in: program) } else { try source.readHistory(at: target) }
-            var plan = try client.waiting { [withoutLeases] () async throws(ClientError) in
-                try await RevertPlan(of: past.ranges, to: past.entries, detaches: withoutLeases, layout, client)
+            let planner = { () throws(Failure) in
+                try RevertPlan.make(to: past, detaches: withoutLeases, checksCluster: !skipClusterChecks, source)
             }
-            try rules.check(past, plan)
-            plan.obey(rules)
-            let refusal = blocking { [plan] in await plan.refusal(by: client, source.status) }
+            var plan = try planner()
+            let refusal = try plan.refusal(source)
             let report = RevertReport(scope: scope, past: past, plan: plan, isJSON: isJSON)
             StatusLine.makeWay()
             if let refusal {
                 _ = writeAll(report.preview(isComplete: dryRun).output)
                 throw refusal
             }
-            if dryRun { return report.preview(isComplete: true) }
-            if plan.changes.isEmpty { return report.preview(isComplete: false).failing(with: report.needOfFlag) }
+            if dryRun || plan.changes.isEmpty { return report.preview(isComplete: dryRun).failing(with: report.shortfall) }
             if !isJSON { _ = writeAll(report.preview(isComplete: false).output) }
             guard yes || isConfirmed(plan.changes.count) else {
                 throw Failure("nothing was changed", hint: isatty(STDIN_FILENO) == 1 ? nil : "to revert without being asked, pass --yes")
             }
-            return report.result(
-                RevertWriter(client, detaches: withoutLeases, rules).write(plan.changes), rerun: rerun(scope, past, connection))
+            let writer = RevertWriter(client, detaches: withoutLeases, rules)
+            var outcome = writer.write(plan.writes(rules))
+            if rules.namespace != nil, plan.changes.contains(where: { $0.key == rules.namespaceKey ? $0.mayEndDeletion : $0.endsDeletion })
+            {
+                writer.outlastDeletion(&outcome, planning: planner)
+            }
+            return report.result(outcome, rerun: rerun(scope, past, connection))
         } catch {
             return error.printed
         }
@@ -112,6 +117,7 @@ extension RevertArguments: Tool {
             ("--kubernetes-prefix", kubernetesPrefix),
         ]
         for case (let name, let value?) in options { words += [name, value] }
+        if skipClusterChecks { words.append("--skip-cluster-checks") }
         words += (withoutLeases ? ["--without-leases"] : []) + (replaceRecreated ? ["--replace-recreated"] : []) + scope.arguments
         return words.map(Quoting.shellWord).joined(separator: " ")
     }

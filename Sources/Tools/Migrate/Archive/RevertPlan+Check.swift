@@ -1,4 +1,5 @@
 import Base
+import CLI
 import Client
 import Console
 import Keyspace
@@ -8,21 +9,43 @@ import Wire
 extension RevertPlan {
     private static let keysPerProbe = 100
 
-    func refusal(by client: Client, _ status: Wire.Status) async -> Failure? {
-        // The store refuses a growing write once it is full, and the writes that shrink it come first.
-        let growth = changes.reduce(0) { $0 + $1.growth }
-        if let last = changes.last(where: { $0.growth > 0 }), status.quotaBytes > 0,
-            Int(clamping: status.storeBytes) + growth - last.growth >= status.quotaBytes
-        {
-            return Failure(
-                "the keys do not fit in the store's quota of \(ProgressBar.size(status.quotaBytes))",
-                hint: "delete keys, or raise --memory or --quota on every member")
+    mutating func refusal(_ source: RevertSource) throws(Failure) -> Failure? {
+        guard !changes.isEmpty else { return nil }
+        let (writes, status, client) = (writes(source.scope.kubernetes), source.status, source.client)
+        let measured = try client.waiting { () async throws(ClientError) in
+            let quotas = try await client.quotaRehearsal(status)
+            return try await client.measuring(Set(writes.flatMap { quotas.limitedPrefixes(of: $0.key) }), for: quotas)
         }
+        warnings += measured.warnings
+        var quotas = measured.0
+        var space = StoreSpace(usedBytes: Int(clamping: status.storeBytes), quotaBytes: Int(clamping: status.quotaBytes))
+        for change in writes {
+            let steps =
+                change.kind == .replace
+                ? [(KeySize() - change.presentSize, -change.presentBytes), (change.pastSize, change.growth + change.presentBytes)]
+                : [(change.pastSize - change.presentSize, change.growth)]
+            for (size, bytes) in steps {
+                guard !space.isFull || bytes <= 0 else {
+                    return Failure(
+                        "the keys do not fit in the store's quota of \(ProgressBar.size(status.quotaBytes))",
+                        hint: "delete keys, or raise --memory or --quota on every member")
+                }
+                space.usedBytes += bytes
+                if let excess = quotas.apply([(change.key, size)]) {
+                    return Failure("cannot write \(Quoting.word(change.key)): \(excess.failure.message)")
+                }
+            }
+        }
+        return blocking { [self] in await probe(client) }
+    }
+
+    private func probe(_ client: Client) async -> Failure? {
         guard let largest = changes.max(by: { $0.value?.size ?? 0 < $1.value?.size ?? 0 }) else { return nil }
         if let refusal = await Self.probe([largest], withValues: true, client) { return refusal }
         for first in stride(from: 0, to: changes.count, by: Self.keysPerProbe) {
             let group = changes[first...].prefix(Self.keysPerProbe)
-            guard await Self.probe(group, withValues: false, client) != nil else { continue }
+            guard let refusal = await Self.probe(group, withValues: false, client) else { continue }
+            if refusal.code == .noAnswer { return refusal }
             // This finds the key, unless the transaction was just too large.
             for change in group {
                 if let refusal = await Self.probe([change], withValues: false, client) { return refusal }
@@ -35,14 +58,13 @@ extension RevertPlan {
     private static func probe(_ changes: ArraySlice<Change>, withValues: Bool, _ client: Client) async -> Failure? {
         guard let key = changes.first?.key else { return nil }
         let operations = changes.map { $0.operation(value: withValues ? $0.value : $0.value.map { _ in .data(Bytes()) }, lease: $0.lease) }
-        while true {
-            do {
-                _ = try await client.transact(if: [Condition(.key(key), .less, .version(0))], then: operations)
-                return nil
-            } catch {
-                guard error.isRateLimit else { return Failure(error, writing: key) }
-                await sleep(.milliseconds(250))
+        do throws(ClientError) {
+            _ = try await client.withinRate { () async throws(ClientError) in
+                try await client.transact(if: [Condition(.key(key), .less, .version(0))], then: operations)
             }
+            return nil
+        } catch {
+            return Failure(error, writing: key)
         }
     }
 }

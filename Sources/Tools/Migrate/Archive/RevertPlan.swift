@@ -1,4 +1,5 @@
 import Base
+import CLI
 import Client
 import Console
 import Keyspace
@@ -20,6 +21,7 @@ struct RevertPlan: Sendable {
         var hasSameValue = false
         /// What the present key counts against the quota.
         var presentBytes = 0
+        var presentSize = KeySize()
         /// The revision that created the earlier key.
         var created: UInt64 = 0
         var pastObject: KubernetesObject?
@@ -30,6 +32,7 @@ struct RevertPlan: Sendable {
         init(_ key: Bytes, from now: KeyEntry?, to old: KeyEntry?, _ layout: KubernetesLayout) {
             (self.key, value, lease, modified, created) = (key, old?.value, old?.lease ?? 0, now?.modified ?? 0, old?.created ?? 0)
             (hasSameValue, presentBytes) = (old?.value == now?.value, Self.bytes(key, now?.value, lease: now?.lease ?? 0))
+            if let now { presentSize = KeySize(keys: 1, bytes: key.count + now.value.size) }
             guard key.hasPrefix(layout.root), !hasSameValue else { return }
             (pastObject, presentObject) = (KubernetesObject(value), KubernetesObject(now?.value))
             if let pastObject, let presentObject {
@@ -40,6 +43,12 @@ struct RevertPlan: Sendable {
         }
 
         var kind: Kind { value == nil ? .delete : modified == 0 ? .restore : isOtherObject ? .replace : .overwrite }
+        /// Kubernetes has marked the object for deletion since.
+        var endsDeletion: Bool { kind == .overwrite && presentObject?.isBeingDeleted == true && pastObject?.isBeingDeleted == false }
+        /// An encrypted object does not tell.
+        var mayEndDeletion: Bool { endsDeletion || kind == .overwrite && KubernetesObject.isEncrypted(value) }
+        /// As a prefix's quota counts them.
+        var pastSize: KeySize { value.map { KeySize(keys: 1, bytes: key.count + $0.size) } ?? KeySize() }
         var growth: Int { Self.bytes(key, value, lease: lease) - presentBytes }
 
         func operation(value: Value?, lease: UInt64) -> Operation {
@@ -55,7 +64,9 @@ struct RevertPlan: Sendable {
     /// Keys that had a lease that has ended. They are among `changes`, without a lease, if `detaches`.
     private(set) var orphans: [Bytes] = []
     let detaches: Bool
-    private(set) var leftAlone: [(key: Bytes, reason: KubernetesRevert.Reason)] = []
+    private(set) var leftAlone: [KubernetesRevert.LeftAlone] = []
+    /// What could not be checked.
+    var warnings: [String] = []
 
     /// `ranges` and `past` are in key order.
     init(of ranges: [KeyRange], to past: [KeyEntry], detaches: Bool, _ layout: KubernetesLayout, _ client: Client) async throws(ClientError)
@@ -63,9 +74,11 @@ struct RevertPlan: Sendable {
         self.detaches = detaches
         let state = Mutex((unseen: past[...], differences: [Change]()))
         for keys in ranges {
-            try await client.eachEntry(Wire.RangeRequest(keys)) { present in
-                state.withLock { $0.differences += Self.differences(from: present, to: &$0.unseen, layout) }
-                return true
+            _ = try await client.withinRate { () async throws(ClientError) in
+                try await client.eachEntry(Wire.RangeRequest(keys)) { present in
+                    state.withLock { $0.differences += Self.differences(from: present, to: &$0.unseen, layout) }
+                    return true
+                }
             }
         }
         let differences = state.withLock {
@@ -88,7 +101,23 @@ struct RevertPlan: Sendable {
         }
     }
 
-    mutating func obey(_ rules: KubernetesRevert) { leftAlone = rules.review(&changes) }
+    /// Makes the plan against the current keys, and applies Kubernetes' rules.
+    static func make(to past: PastKeys, detaches: Bool, checksCluster: Bool, _ source: RevertSource) throws(Failure) -> RevertPlan {
+        let (rules, client) = (source.scope.kubernetes, source.client)
+        var plan = try client.waiting { () async throws(ClientError) in
+            try await RevertPlan(of: past.ranges, to: past.entries, detaches: detaches, rules.layout, client)
+        }
+        let survey = checksCluster ? try KubernetesSurvey(for: plan.changes, among: past.entries, rules.layout, source) : KubernetesSurvey()
+        let namespace = plan.changes.first { $0.key == rules.namespaceKey }?.presentObject
+        (plan.leftAlone, plan.warnings) = (rules.review(&plan.changes, survey), survey.warnings)
+        try rules.check(past, plan, current: namespace)
+        return plan
+    }
+
+    /// Writes that free space come first, so that a full store can be reverted. A namespace has an order of its own.
+    func writes(_ rules: KubernetesRevert) -> [Change] {
+        rules.namespace != nil ? changes : changes.filter { $0.growth <= 0 } + changes.filter { $0.growth > 0 }
+    }
 
     /// Takes from `past` what stands before or among `present`.
     private static func differences(from present: [KeyEntry], to past: inout ArraySlice<KeyEntry>, _ layout: KubernetesLayout) -> [Change] {
@@ -108,11 +137,10 @@ struct RevertPlan: Sendable {
 
 extension Client {
     func isAlive(lease id: UInt64) async -> Result<Bool, ClientError> {
-        while true {
-            do { return .success(try await timeToLive(of: id).lease.ttlMs > 0) } catch {
-                guard error.isRateLimit else { return .failure(error) }
-                await sleep(.milliseconds(250))
-            }
+        do throws(ClientError) {
+            return .success(try await withinRate { () async throws(ClientError) in try await self.timeToLive(of: id).lease.ttlMs > 0 })
+        } catch {
+            return .failure(error)
         }
     }
 }

@@ -21,10 +21,18 @@ struct RevertReport {
 
     private func keys(left reason: KubernetesRevert.Reason) -> [Bytes] { plan.leftAlone.filter { $0.reason == reason }.map(\.key) }
 
-    var needOfFlag: Failure? {
-        let count = keys(left: .recreated).count
-        return count == 0
-            ? nil : Failure("\(countedKeys(count)) with another UID left alone", hint: "to replace such objects, add --replace-recreated")
+    private var warnings: [String] { scope.kubernetes.warnings(plan) + plan.warnings }
+
+    /// Why the revert is incomplete even if every write succeeds.
+    var shortfall: Failure? {
+        let (messages, hints) = KubernetesRevert.Reason.allCases.reduce(into: ([String](), [String]())) { found, reason in
+            guard let (what, hint) = reason.failure, case let count = keys(left: reason).count, count > 0 else { return }
+            found.0.append("\(countedKeys(count)) \(what)")
+            found.1.append(hint)
+        }
+        let obstacles = plan.leftAlone.compactMap { left in left.obstacle.map { "\(Quoting.word(left.key)): \($0)" } }.prefix(
+            Self.shownKeys)
+        return messages.isEmpty ? nil : Failure(messages.joined(separator: "; "), hint: (obstacles + hints).joined(separator: "\n"))
     }
 
     /// `isComplete`: lists every key.
@@ -38,11 +46,11 @@ struct RevertReport {
         lines += list(keys(.replace), "±", "to delete and restore, under another UID now", isComplete)
         lines += list(keys(.delete), "-", "to delete, created since", isComplete)
         for reason in KubernetesRevert.Reason.allCases {
-            lines += list(keys(left: reason), "!", reason.heading, isComplete || reason == .claim)
+            lines += list(keys(left: reason), "!", reason.heading, isComplete || reason == .claim || reason == .doomedClaim)
         }
         let fate = plan.detaches ? "restored without a lease" : "left alone (--without-leases restores them)"
         return Printed(
-            lines: lines + list(plan.orphans, "!", "whose lease has ended, \(fate)", isComplete) + scope.kubernetes.warnings(plan))
+            lines: lines + list(plan.orphans, "!", "whose lease has ended, \(fate)", isComplete) + warnings)
     }
 
     func result(_ outcome: RevertWriter.Outcome, rerun: String) -> Printed {
@@ -55,7 +63,7 @@ struct RevertReport {
         if failure == nil, !outcome.conflicts.isEmpty {
             failure = Failure("\(countedKeys(outcome.conflicts.count)) changed after the preview", hint: "for a new preview, run: \(rerun)")
         }
-        return printed.failing(with: failure ?? needOfFlag)
+        return printed.failing(with: failure ?? shortfall)
     }
 
     private func list(_ keys: [Bytes], _ sign: String, _ heading: String, _ isComplete: Bool) -> [String] {
@@ -76,7 +84,7 @@ struct RevertReport {
             ("exact", scope.isExact),
             ("source", past.isFromArchive ? "archive" : "history"), ("cluster_id", "\(past.cluster)"),
             ("timeline", past.timeline?.description), ("revision", past.revision), ("time", past.timeMs.map(WallTime.text)),
-            ("warnings", past.warnings + scope.kubernetes.warnings(plan)), ("written", outcome.written),
+            ("warnings", past.warnings + warnings), ("written", outcome.written),
         ]
         for (name, keys) in lists { fields.append((name, keys.map(ResultPrinter.json))) }
         return .of(fields)

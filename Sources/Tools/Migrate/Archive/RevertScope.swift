@@ -36,7 +36,8 @@ struct RevertScope: Sendable, CustomStringConvertible {
     /// Disjoint, and in key order. `then` and `now` find the first key of a range.
     func ranges(then: (KeyRange) throws(Failure) -> Bytes?, now: (KeyRange) throws(Failure) -> Bytes?) throws(Failure) -> [KeyRange] {
         guard let name = kubernetes.namespace, let key = kubernetes.namespaceKey else { return named }
-        let prefixes = try kubernetes.layout.prefixes(of: name, first: then) + kubernetes.layout.prefixes(of: name, first: now)
+        let resources = try kubernetes.layout.resources(first: then) + kubernetes.layout.resources(first: now)
+        let prefixes = resources.map { kubernetes.layout.key("\($0)\(name)/") }
         return Set(prefixes + [key]).sorted().map { $0 == key ? .key(key) : .prefix($0) }
     }
 

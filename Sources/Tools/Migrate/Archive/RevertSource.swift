@@ -58,7 +58,7 @@ struct RevertSource {
             past.ranges = try scope.ranges(then: firstKey(at: past.revision), now: firstKey(at: 0))
             for keys in past.ranges {
                 past.entries += try client.waiting { [revision = past.revision] () async throws(ClientError) in
-                    try await client.entries(of: keys, at: revision).entries
+                    try await client.withinRate { () async throws(ClientError) in try await client.entries(of: keys, at: revision).entries }
                 }
             }
             return past
@@ -103,10 +103,12 @@ struct RevertSource {
         return past
     }
 
-    private func firstKey(at revision: UInt64) -> (KeyRange) throws(Failure) -> Bytes? {
+    func firstKey(at revision: UInt64) -> (KeyRange) throws(Failure) -> Bytes? {
         { keys throws(Failure) in
             try client.waiting { () async throws(ClientError) in
-                try await client.entries(of: keys, limit: 1, withValues: false, at: revision).entries.first?.key
+                try await client.withinRate { () async throws(ClientError) in
+                    try await client.entries(of: keys, limit: 1, withValues: false, at: revision).entries.first?.key
+                }
             }
         }
     }

@@ -21,6 +21,8 @@ struct RevertWriter: Sendable {
     private static let atOnce = (writes: 200, bytes: 4 << 20)
     /// A controller may regenerate an object between its deletion and its restoration.
     private static let mostReplacements = 10
+    /// Longer than one pass of the namespace controller.
+    private static let deletionPass = Interval.seconds(3)
 
     private let client: Client
     private let detaches: Bool
@@ -38,9 +40,8 @@ struct RevertWriter: Sendable {
             interrupts.end()
             bar.clear()
         }
-        // Writes that free space come first, so that a full store can be reverted. A namespace has an order of its own.
         let isOrdered = kubernetes.namespace != nil
-        var (outcome, rest) = (Outcome(), (isOrdered ? changes : changes.filter { $0.growth <= 0 } + changes.filter { $0.growth > 0 })[...])
+        var (outcome, rest) = (Outcome(), changes[...])
         while !rest.isEmpty, outcome.failure == nil {
             guard !interruption.isRequested else {
                 outcome.failure = Failure("interrupted", code: .noAnswer)
@@ -71,6 +72,28 @@ struct RevertWriter: Sendable {
         return outcome
     }
 
+    /// Controllers finish the pass of a deletion that they have begun, so this restores what they delete meanwhile.
+    func outlastDeletion(_ outcome: inout Outcome, planning plan: () throws(Failure) -> RevertPlan) {
+        for _ in 0..<Self.mostReplacements where outcome.failure == nil {
+            blocking { await sleep(Self.deletionPass) }
+            let lost: [RevertPlan.Change]
+            do {
+                // A controller may have reasons of its own to delete a dependent, and regenerates those that it wants.
+                lost = try plan().changes.filter {
+                    ($0.kind == .restore || $0.endsDeletion) && !kubernetes.layout.isRegenerated($0.pastObject, at: $0.key)
+                }
+            } catch {
+                return outcome.failure = error
+            }
+            guard !lost.isEmpty else { return }
+            let (more, keys) = (write(lost), Set(lost.map(\.key)))
+            outcome.written += more.written
+            outcome.orphans += more.orphans
+            (outcome.conflicts, outcome.failure) = (outcome.conflicts.filter { !keys.contains($0) } + more.conflicts, more.failure)
+        }
+        outcome.failure = outcome.failure ?? Failure("something keeps deleting the restored objects")
+    }
+
     private func make(_ planned: RevertPlan.Change, _ interruption: BatchWriter.Interruption) async -> Fate {
         var change = planned
         for _ in 0..<Self.mostReplacements {
@@ -79,9 +102,13 @@ struct RevertWriter: Sendable {
                 change.modified = 0
                 fate = await write(change.value, of: change, interruption)
             }
-            guard case .conflict = fate, change.pastObject != nil, planned.kind != .overwrite else { return fate }
+            guard case .conflict = fate, change.pastObject != nil, planned.kind != .overwrite || planned.endsDeletion else { return fate }
             let present: KeyEntry?
             do { present = try await client.entries(of: .key(change.key)).entries.first } catch { return .failed(error) }
+            if kubernetes.isStillBeingDeleted(present, planned) {
+                change.modified = present?.modified ?? 0
+                continue
+            }
             // The garbage collector may have been first to delete it.
             guard present.map({ kubernetes.mayReplace($0, with: change) }) ?? true else { break }
             (change.modified, change.isOtherObject) = (present?.modified ?? 0, true)

@@ -17,7 +17,7 @@ struct KeyImport {
         var largest: ImportRecord?
         /// The number and size of the record that makes the longest request.
         var longest = (number: 0, size: 0)
-        var forecast = QuotaForecast()
+
         var warnings: [String] = []
     }
 
@@ -40,6 +40,13 @@ struct KeyImport {
         }
     }
 
+    /// A dry run that cannot connect.
+    func checkFileAlone(because reason: String) -> Printed {
+        do throws(Failure) { return summary(try validate(try ImportFile(path)), uncheckedBecause: reason) } catch {
+            return report(error, nil)
+        }
+    }
+
     private func skips(_ record: ImportRecord) -> Bool { record.isLeased && leased == .skip }
 
     private func validate(_ file: ImportFile) throws(Failure) -> Survey {
@@ -49,7 +56,7 @@ struct KeyImport {
             if record.isLeased { survey.leased += 1 }
             guard !skips(record) else { return }
             survey.keys += 1
-            if isDryRun { survey.forecast.add(record) }
+
             if record.size > survey.longest.size { survey.longest = (record.number, record.size) }
             if record.value.size > survey.largest?.value.size ?? 0 { survey.largest = record }
         }
@@ -61,30 +68,34 @@ struct KeyImport {
         return survey
     }
 
-    /// Finds what the cluster would refuse. Without a cluster, a valid file passes with a warning.
+    /// Finds what the cluster would refuse. Without a cluster or credentials, a valid file passes with a warning.
     private func rehearse(_ file: ImportFile, _ survey: Survey, _ client: Client) throws(Failure) -> Printed {
         var survey = survey
         guard survey.keys > 0 else { return summary(survey) }
-        let status = blocking { () -> Result<Wire.Status, ClientError> in
+        let answer = blocking { () -> Result<Wire.Status, ClientError> in
             do throws(ClientError) { return .success(try await client.status()) } catch { return .failure(error) }
         }
-        if case .failure(let error) = status, error.kind == .noAnswer {
-            survey.warnings.append("size limits, permissions and the quota were not checked: \(error)")
-            return summary(survey)
+        let status: Wire.Status
+        do { status = try answer.get() } catch {
+            guard error.kind == .noAnswer || error.isAuthRefusal else { throw Failure("\(error)") }
+            return summary(survey, uncheckedBecause: "\(error)")
         }
+        var forecast = try QuotaForecast(status, client)
         if let largest = survey.largest { try checkSize(of: largest, client) }
         let writer = BatchWriter(client, isDryRun: true)
         _ = try RecordReader.read(file) { [longest = survey.longest] (record) throws(Failure) in
             // Permissions depend only on the keys, so the other values stay out of the cluster's log.
             var probe = record
             if record.number != longest.number { probe.value = .data(Bytes()) }
-            if !skips(record) { try writer.add(probe) }
+            guard !skips(record) else { return }
+            try writer.add(probe)
+            forecast.add(record)
             bar.show(file.position, of: file.size, "checked \(countedKeys(record.number))")
         }
         try writer.flush()
         writer.drain()
         if let failure = writer.failure { throw failure }
-        if case .success(let status) = status { survey.warnings += try survey.forecast.check(file, skipping: skips, status, client) }
+        survey.warnings += try forecast.check(file, skipping: skips, client)
         return summary(survey)
     }
 
@@ -121,6 +132,12 @@ struct KeyImport {
         writer.drain()
         if let failure = writer.failure ?? failure { return report(failure, writer) }
         guard writer.count == survey.keys else { return report(Failure("\(file.name) changed during the import", code: .damaged), writer) }
+        return summary(survey)
+    }
+
+    private func summary(_ survey: Survey, uncheckedBecause reason: String) -> Printed {
+        var survey = survey
+        survey.warnings.append("size limits, permissions and quotas were not checked: \(reason)")
         return summary(survey)
     }
 

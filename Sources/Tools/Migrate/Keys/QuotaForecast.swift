@@ -1,50 +1,77 @@
 import Base
+import CLI
 import Client
 import Console
 import Keyspace
 import Synchronization
 import Wire
 
-/// Predicts whether an import would stop at the store's quota.
+/// Predicts whether an import would stop at the store's quota, or at a prefix's.
 struct QuotaForecast {
+    private var space: StoreSpace
+    private var quotas: QuotaRehearsal
+    private var limited: Set<Bytes> = []
     /// If every key is new.
     private var growth = 0
     private var keys: ClosedRange<Bytes>?
 
+    init(_ status: Wire.Status, _ client: Client) throws(Failure) {
+        space = StoreSpace(usedBytes: Int(clamping: status.storeBytes), quotaBytes: Int(clamping: status.quotaBytes))
+        quotas = try client.waiting { () async throws(ClientError) in try await client.quotaRehearsal(status) }
+    }
+
+    private var storeQuota: String { "its quota of \(ProgressBar.size(UInt64(space.quotaBytes)))" }
+
     mutating func add(_ record: ImportRecord) {
         growth += record.size + StoreSpace.bytesPerRecord
         keys = min(keys?.lowerBound ?? record.key, record.key)...max(keys?.upperBound ?? record.key, record.key)
+        limited.formUnion(quotas.limitedPrefixes(of: record.key))
     }
 
-    /// Returns warnings. The store accepts the batch that fills it, and refuses the next one that grows it.
-    func check(
-        _ file: ImportFile, skipping skips: @escaping (ImportRecord) -> Bool, _ status: Wire.Status, _ client: Client
-    ) throws(Failure) -> [String] {
-        var space = StoreSpace(usedBytes: Int(clamping: status.storeBytes), quotaBytes: Int(clamping: status.quotaBytes))
-        guard let keys, space.quotaBytes > 0, growth >= space.quotaBytes - space.usedBytes else { return [] }
-        let quota = "its quota of \(ProgressBar.size(status.quotaBytes))"
-        guard var sizes = Self.storedSizes(of: keys, client) else {
-            return ["the store would reach \(quota) unless these keys replace existing ones, which could not be read"]
-        }
-        var batch = (count: 0, bytes: 0, growth: 0, location: "")
-        func endBatch() throws(Failure) {
-            if space.isFull, batch.growth > 0 {
-                throw Failure("cannot import \(batch.location): the store would reach \(quota); delete keys, or raise --memory or --quota")
+    /// Returns warnings.
+    func check(_ file: ImportFile, skipping skips: @escaping (ImportRecord) -> Bool, _ client: Client) throws(Failure) -> [String] {
+        guard let keys, !limited.isEmpty || space.quotaBytes > 0 && growth >= space.quotaBytes - space.usedBytes else { return [] }
+        var (run, warnings) = (self, [String]())
+        (run.quotas, warnings) = try client.waiting { () async throws(ClientError) in try await client.measuring(limited, for: quotas) }
+        let stored = Self.storedSizes(of: keys, client)
+        var (sizes, batch, bytes) = (stored ?? [:], [(record: ImportRecord, growth: KeySize)](), 0)
+        do throws(Failure) {
+            _ = try RecordReader.read(file) { (record) throws(Failure) in
+                guard !skips(record) else { return }
+                if BatchWriter.startsBatch(record, after: batch.count, bytes: bytes) {
+                    try run.apply(batch)
+                    (batch, bytes) = ([], 0)
+                }
+                let replaced = sizes.updateValue(record.size, forKey: record.key)
+                batch.append((record, KeySize(keys: replaced == nil ? 1 : 0, bytes: record.size - (replaced ?? 0))))
+                bytes += record.size
             }
-            space.usedBytes += batch.growth
-            batch = (0, 0, 0, "")
+            try run.apply(batch)
+        } catch {
+            guard stored == nil else { throw error }
+            return warnings + ["unless these keys replace existing ones, which could not be read: \(error.message)"]
         }
-        _ = try RecordReader.read(file) { (record) throws(Failure) in
-            guard !skips(record) else { return }
-            if BatchWriter.startsBatch(record, after: batch.count, bytes: batch.bytes) { try endBatch() }
-            if batch.count == 0 { batch.location = record.location }
-            let replaced = sizes.updateValue(record.size, forKey: record.key)
-            batch.growth += replaced.map { record.size - $0 } ?? record.size + StoreSpace.bytesPerRecord
-            batch.count += 1
-            batch.bytes += record.size
+        return warnings + (run.space.isFull ? ["the store would reach \(storeQuota), and refuse further writes"] : [])
+    }
+
+    /// Halves a refused transaction, as `BatchWriter` does. The store accepts the one that fills it, and refuses the next that grows it.
+    private mutating func apply(_ batch: [(record: ImportRecord, growth: KeySize)]) throws(Failure) {
+        var (rest, width) = (batch[...], batch.count)
+        while let first = rest.first {
+            let part = rest.prefix(width)
+            let growth = part.reduce(0) { $0 + $1.growth.bytes + $1.growth.keys * StoreSpace.bytesPerRecord }
+            let refusal =
+                space.isFull && growth > 0
+                ? "the store would reach \(storeQuota); delete keys, or raise --memory or --quota"
+                : quotas.apply(part.map { ($0.record.key, $0.growth) })?.failure.message
+            if let refusal {
+                guard part.count > 1 else { throw Failure("cannot import \(first.record.location): \(refusal)") }
+                width = (part.count + 1) / 2
+            } else {
+                space.usedBytes += growth
+                rest.removeFirst(part.count)
+            }
         }
-        try endBatch()
-        return space.isFull ? ["the store would reach \(quota), and refuse further writes"] : []
     }
 
     private static func storedSizes(of keys: ClosedRange<Bytes>, _ client: Client) -> [Bytes: Int]? {

@@ -16,6 +16,14 @@ struct KubernetesLayout: Sendable {
 
     func isClaim(_ key: Bytes) -> Bool { key.hasPrefix(self.key("persistentvolumeclaims/")) }
 
+    var services: Bytes { key("services/specs/") }
+
+    /// Nil for a cluster-scoped object.
+    func namespace(of key: Bytes) -> String? {
+        let parts = parts(of: key)
+        return parts.count > depth(of: parts) + 1 ? String(parts[depth(of: parts)]) : nil
+    }
+
     /// Kubernetes also regenerates some objects that name no controller.
     func isRegenerated(_ object: KubernetesObject?, at key: Bytes) -> Bool {
         let parts = parts(of: key)
@@ -25,19 +33,20 @@ struct KubernetesLayout: Sendable {
                     && [["serviceaccounts", "default"], ["configmaps", "kube-root-ca.crt"]].contains([parts[0], parts[2]]))
     }
 
-    /// The namespace's prefix in each resource. Events expire with their leases, and are left out. `first` finds a range's first key.
-    func prefixes(of namespace: String, first: (KeyRange) throws(Failure) -> Bytes?) throws(Failure) -> [Bytes] {
-        var (found, start) = ([Bytes](), Optional(root))
+    /// The resources that have objects, such as `pods/`. Events expire with their leases, and are left out. `first` finds a range's first key.
+    func resources(first: (KeyRange) throws(Failure) -> Bytes?) throws(Failure) -> [String] {
+        var (found, start) = ([String](), Optional(root))
         while let from = start, let next = try first(.span(from: from, before: KeyRange.prefix(root).bounds.end)) {
             let parts = parts(of: next)
-            let depth = parts[0].contains(".") || parts[0] == "services" ? 2 : 1
-            let resource = parts.prefix(depth).joined(separator: "/") + "/"
+            let resource = parts.prefix(depth(of: parts)).joined(separator: "/") + "/"
             let isInResource = next.hasPrefix(key(resource))
-            if isInResource, resource != "events/" { found.append(key("\(resource)\(namespace)/")) }
+            if isInResource, resource != "events/" { found.append(resource) }
             start = (isInResource ? KeyRange.prefix(key(resource)) : .key(next)).bounds.end
         }
         return found
     }
+
+    private func depth(of parts: [Substring]) -> Int { parts[0].contains(".") || parts[0] == "services" ? 2 : 1 }
 
     private func parts(of key: Bytes) -> [Substring] {
         String(decoding: key.array.dropFirst(root.count), as: UTF8.self).split(separator: "/", omittingEmptySubsequences: false)

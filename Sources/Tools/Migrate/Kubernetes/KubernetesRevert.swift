@@ -13,6 +13,10 @@ struct KubernetesRevert: Sendable {
         case ownsClaim = "owns_volume_claim"
         case ownerLeft = "owner_left_alone"
         case createdSince = "created_since"
+        case ownerGone = "owner_gone"
+        case addressTaken = "address_taken"
+        case doomedClaim = "volume_claims_being_deleted"
+        case wasBeingDeleted = "was_being_deleted"
 
         var heading: String {
             switch self {
@@ -21,9 +25,29 @@ struct KubernetesRevert: Sendable {
             case .ownsClaim: "whose deletion would delete a volume claim, left alone"
             case .ownerLeft: "whose owner does not return, left alone"
             case .createdSince: "created since, left alone"
+            case .ownerGone: "that the garbage collector would delete again, left alone"
+            case .addressTaken: "of services whose address or node port is taken, left alone"
+            case .doomedClaim: "of volume claims that stay marked for deletion"
+            case .wasBeingDeleted: "already marked for deletion at that time, left alone"
+            }
+        }
+
+        /// Nil if the revert is complete without such keys.
+        var failure: (what: String, hint: String)? {
+            switch self {
+            case .recreated: ("with another UID left alone", "to replace such objects, add --replace-recreated")
+            case .ownerGone: ("without an owner left alone", "first bring the owner back, with revert --exact and its key")
+            case .addressTaken:
+                ("with a taken address left alone", "give the other service a new address and revert again, or create this one anew")
+            case .doomedClaim: ("of volume claims not saved", KubernetesRevert.retainAdvice)
+            case .claim, .ownsClaim, .ownerLeft, .createdSince, .wasBeingDeleted: nil
             }
         }
     }
+
+    typealias LeftAlone = (key: Bytes, reason: Reason, obstacle: String?)
+
+    private static let retainAdvice = "to keep the volumes, set persistentVolumeReclaimPolicy to Retain on their PersistentVolumes now"
 
     let layout: KubernetesLayout
     let namespace: String?
@@ -37,26 +61,59 @@ struct KubernetesRevert: Sendable {
         return layout.isRegenerated(object, at: present.key)
     }
 
+    /// A deletion that is under way keeps changing its objects. That is no reason to leave them to it.
+    func isStillBeingDeleted(_ present: KeyEntry?, _ change: RevertPlan.Change) -> Bool {
+        let object = KubernetesObject(present?.value)
+        return change.endsDeletion && (present == nil || object?.isBeingDeleted == true && object?.uid == change.pastObject?.uid)
+    }
+
     /// Takes out the changes that must not be made. For a namespace, it puts the others in the order in which to write them.
-    func review(_ changes: inout [RevertPlan.Change]) -> [(key: Bytes, reason: Reason)] {
-        let claimOwners = ownersOfClaims(changes)
-        var (left, absent, kept) = ([(key: Bytes, reason: Reason)](), Set<Bytes>(), [RevertPlan.Change]())
-        for change in ownersFirst(changes) {
-            let lacksOwner = change.pastObject.map { !$0.owners.isEmpty && absent.isSuperset(of: $0.owners) } ?? false
-            guard let reason = reason(toLeave: change, claimOwners) ?? (lacksOwner ? .ownerLeft : nil) else {
-                kept.append(change)
-                continue
-            }
-            left.append((change.key, reason))
-            if change.kind != .overwrite, let uid = change.pastObject?.uid { absent.insert(uid) }
+    func review(_ changes: inout [RevertPlan.Change], _ survey: KubernetesSurvey) -> [LeftAlone] {
+        let (ordered, claimOwners) = (ownersFirst(changes), ownersOfClaims(changes))
+        var (left, written) = ([LeftAlone](), Set(ordered.map(\.key)))
+        // A service that is left alone keeps its current address, which may be another's old one.
+        while true {
+            let count = written.count
+            left = obstacles(to: ordered, writing: written, claimOwners, survey)
+            written.subtract(left.map(\.key))
+            if written.count == count { break }
         }
         let leftKeys = Set(left.map(\.key))
-        changes = namespace == nil ? changes.filter { !leftKeys.contains($0.key) } : kept
+        changes = (namespace == nil ? changes : ordered).filter { !leftKeys.contains($0.key) }
         return left.sorted { $0.key < $1.key }
     }
 
+    private func obstacles(
+        to ordered: [RevertPlan.Change], writing written: Set<Bytes>, _ claimOwners: Set<Bytes>, _ survey: KubernetesSurvey
+    ) -> [LeftAlone] {
+        var absent = Set(survey.goneOwners.keys)
+        func obstacle(to change: RevertPlan.Change) -> (Reason, String?)? {
+            if let reason = reason(toLeave: change, claimOwners) { return (reason, nil) }
+            if let owners = change.pastObject?.owners, !owners.isEmpty, absent.isSuperset(of: owners) {
+                return owners.compactMap { survey.goneOwners[$0] }.first.map { (.ownerGone, "its owner, \($0), is gone") } ?? (
+                    .ownerLeft, nil
+                )
+            }
+            guard change.key.hasPrefix(layout.services) else { return nil }
+            for address in KubernetesObject.addresses(ofService: change.value) ?? [] {
+                guard let holder = survey.holders[address]?.first(where: { $0 != change.key && !written.contains($0) }) else { continue }
+                return (.addressTaken, "\(Quoting.word(holder)) has \(address)")
+            }
+            return nil
+        }
+        return ordered.compactMap { change in
+            guard let (reason, text) = obstacle(to: change) else { return nil }
+            let isGoing = change.presentObject?.isBeingDeleted == true
+            if change.kind != .overwrite || isGoing, let uid = change.pastObject?.uid { absent.insert(uid) }
+            return (change.key, isGoing && layout.isClaim(change.key) ? .doomedClaim : reason, text)
+        }
+    }
+
     private func reason(toLeave change: RevertPlan.Change, _ claimOwners: Set<Bytes>) -> Reason? {
-        if layout.isClaim(change.key), change.kind == .replace || namespace != nil && change.kind != .restore { return .claim }
+        if namespace != nil, change.pastObject?.isBeingDeleted == true { return .wasBeingDeleted }
+        if layout.isClaim(change.key), change.kind == .replace || namespace != nil && change.kind != .restore && !change.mayEndDeletion {
+            return .claim
+        }
         if change.kind == .delete, namespace != nil { return .createdSince }
         guard change.kind == .replace else { return nil }
         if let uid = change.presentObject?.uid, claimOwners.contains(uid) { return .ownsClaim }
@@ -75,10 +132,11 @@ struct KubernetesRevert: Sendable {
 
     /// The garbage collector deletes an object whose owner is missing. Encrypted objects name none, so the order of creation counts too.
     /// Claims come first, before a controller makes empty ones. The namespace comes last: until then no controller can create anything.
+    /// But one that is being deleted comes before all else, so that its controller stops.
     private func ownersFirst(_ changes: [RevertPlan.Change]) -> [RevertPlan.Change] {
         let changes = changes.filter { $0.key.hasPrefix(layout.root) }
         let places = Dictionary(changes.indices.compactMap { place in changes[place].pastObject.map { ($0.uid, place) } }) { $1 }
-        let ranks = changes.map { (layout.isClaim($0.key) ? 0 : $0.key == namespaceKey ? 2 : 1, $0.created) }
+        let ranks = changes.map { (layout.isClaim($0.key) ? 0 : $0.key != namespaceKey ? 1 : $0.mayEndDeletion ? -1 : 2, $0.created) }
         var (ordered, seen) = ([RevertPlan.Change](), Set<Int>())
         func add(_ place: Int) {
             guard seen.insert(place).inserted else { return }
@@ -90,7 +148,8 @@ struct KubernetesRevert: Sendable {
     }
 
     /// Kubernetes would delete the objects again.
-    func check(_ past: PastKeys, _ plan: RevertPlan) throws(Failure) {
+    /// `current`: the namespace, if it has changed.
+    func check(_ past: PastKeys, _ plan: RevertPlan, current: KubernetesObject?) throws(Failure) {
         guard let namespace, let key = namespaceKey else { return }
         guard let then = past.entries.first(where: { $0.key == key }) else {
             throw Failure(
@@ -101,10 +160,18 @@ struct KubernetesRevert: Sendable {
             throw Failure(
                 "namespace \(namespace) was already being deleted at revision \(past.revision)", hint: "give --to an earlier time")
         }
-        guard plan.changes.first(where: { $0.key == key })?.presentObject?.isBeingDeleted != true else {
+        if let left = plan.leftAlone.first(where: { $0.key == key }), left.reason == .ownerGone {
             throw Failure(
-                "Kubernetes is still deleting namespace \(namespace)",
-                hint: "wait until it is gone. If a finalizer blocks that, first revert --exact \(Quoting.word(key))")
+                "the garbage collector would delete namespace \(namespace) again: \(left.obstacle ?? "")",
+                hint: [
+                    left.reason.failure?.hint,
+                    plan.changes.contains { layout.isClaim($0.key) && $0.endsDeletion } ? Self.retainAdvice : nil,
+                ].compactMap { $0 }.joined(separator: "\n"))
+        }
+        if let current, current.isBeingDeleted, current.uid != KubernetesObject(then.value)?.uid {
+            throw Failure(
+                "Kubernetes is still deleting a newer namespace \(namespace), and would delete the restored objects with it",
+                hint: "to save the newer one and its volumes, give --to a time at which it existed")
         }
     }
 
@@ -117,8 +184,8 @@ struct KubernetesRevert: Sendable {
             lines.append(
                 "a volume claim binds again only if its volume was retained; otherwise it is Lost, and needs a backup of the volume")
         }
-        if restored.contains(where: { $0.hasPrefix(layout.key("services/specs/")) }) {
-            lines.append("services return with their addresses and node ports: check that no other service has taken them")
+        if plan.changes.contains(where: { $0.endsDeletion && $0.key.hasPrefix(layout.key("pods/")) }) {
+            lines.append("a pod that has begun to stop does not resume: delete it, so that its controller replaces it")
         }
         return lines
     }

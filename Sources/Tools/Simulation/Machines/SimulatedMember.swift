@@ -28,6 +28,8 @@ final class SimulatedMember {
         var otherMemory = 0
         var retained = 0
         var checkedRevision: UInt64 = 0
+        /// Since when a stalled reader has kept it short of memory.
+        var heldBackSince: Instant?
 
         init(_ node: consuming Node) { place.initialize(to: node) }
 

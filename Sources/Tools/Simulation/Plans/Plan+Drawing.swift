@@ -85,6 +85,8 @@ extension Plan {
     mutating func limitMemory() {
         replicaLimits.memoryBytes = 80 << 10
         replicaLimits.snapshotPatience = .milliseconds(500)
+        (replicaLimits.readerPatience, replicaLimits.recentHistory) = (.milliseconds(500), .seconds(1))
+        replicaLimits.longestWritePause = .milliseconds(100)
     }
 
     /// In one run of twelve every disk is slow for good: each sync takes up to a quarter of a second, also in the calm.

@@ -151,7 +151,7 @@ extension Sabotage {
             .contains(self) || [.sharingNotInSnapshot, .quotasNotInSnapshot, .quotaOnlyBeforeLog].contains(self)
     }
 
-    fileprivate var isOfMemory: Bool { [.slowReaderKept, .deletionNotCounted, .shortMemoryCompacts].contains(self) }
+    fileprivate var isOfMemory: Bool { [.slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts].contains(self) }
 
     fileprivate var isOfArchive: Bool { [.uncommittedArchived, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime].contains(self) }
 

@@ -1,3 +1,4 @@
+import Archive
 import Base
 import Keyspace
 import Node
@@ -10,6 +11,9 @@ struct SlowReader {
     var scan: KeyScan
     /// A backup keeps the whole version until it ends.
     let isList: Bool
+    var advancedAt: Instant
+    /// Its client reads nothing until the calm.
+    let stalls: Bool
 }
 
 // Members with little memory: slow readers, other uses of memory that come and go, and the bound on what frozen versions retain.
@@ -19,7 +23,9 @@ extension World {
             guard let process = member.process else { continue }
             let budget = plan.replicaLimits.memoryBytes
             process.otherMemory = isCalm || sideDice.next(below: 4) > 0 ? 0 : Int(sideDice.next(below: UInt64(budget)))
-            for place in process.readers.indices.reversed() { advanceReader(at: place, process) }
+            for place in process.readers.indices.reversed() where isCalm || !process.readers[place].stalls {
+                advanceReader(at: place, process, now: member.clock.instant(at: self.now))
+            }
             guard !isCalm, process.readers.count < 3, sideDice.next(below: 4) == 0 else { continue }
             let isList = sideDice.next(below: 2) == 0
             ask(member, .freeze(.local, for: isList ? .read(.prefix("b")) : .inspect), for: .slowReader(isList: isList))
@@ -30,10 +36,12 @@ extension World {
         guard case .frozen(let version) = answer.result else { return }
         let scan = KeyScan(.prefix(isList ? "b" : ""))
         member.process?.readers.append(
-            SlowReader(id: answer.id, version: isList ? version.narrowed(to: scan) : version, scan: scan, isList: isList))
+            SlowReader(
+                id: answer.id, version: isList ? version.narrowed(to: scan) : version, scan: scan, isList: isList,
+                advancedAt: member.clock.instant(at: self.now), stalls: sideDice.next(below: 3) == 0))
     }
 
-    private func advanceReader(at place: Int, _ process: SimulatedMember.Process) {
+    private func advanceReader(at place: Int, _ process: SimulatedMember.Process, now: Instant) {
         var reader = process.readers[place]
         _ = reader.version.keys(&reader.scan, maxKeys: 5, maxBytes: .max)
         guard !reader.scan.isFinished else {
@@ -44,6 +52,8 @@ extension World {
             reader.version = reader.version.narrowed(to: reader.scan)
             process.node.replica.narrowVersion(reader.id, to: reader.scan.unread, keepsHistory: false)
         }
+        reader.advancedAt = now
+        process.node.replica.noteProgress(ofVersion: reader.id, at: now)
         process.readers[place] = reader
     }
 
@@ -53,10 +63,26 @@ extension World {
         member.input.turn.memoryInUse = process.otherMemory + process.node.replica.space.storeBytes + process.retained
     }
 
+    /// A reader that has stalled must not be the reason why writers are paced.
+    private func checkStalledReaders(of member: SimulatedMember, _ process: SimulatedMember.Process) {
+        let (limits, now) = (plan.replicaLimits, member.clock.instant(at: self.now))
+        let isHeldBack =
+            process.node.replica.memoryStatus.bytesInUse > MemoryBounds(budget: limits.memoryBytes).readers
+            && member.effects.group.endedReaders.isEmpty
+            && process.readers.contains {
+                now - $0.advancedAt > limits.readerPatience && process.node.replica.retainedRecordBytes(of: $0.id) > limits.memoryBytes / 32
+            }
+        process.heldBackSince = isHeldBack ? process.heldBackSince ?? now : nil
+        if now - (process.heldBackSince ?? now) > .milliseconds(150) {
+            report("retention", member, "is short of memory for a reader that has stalled")
+        }
+    }
+
     /// After a turn's effects. Compares each version with the store key by key, so it relies on none of the replica's counts.
     func checkRetention(of member: SimulatedMember, _ process: SimulatedMember.Process) {
         let ended = member.effects.group.endedReaders
         process.readers.removeAll { ended.contains($0.id) }
+        checkStalledReaders(of: member, process)
         guard process.checkedRevision != process.node.replica.revision || !ended.isEmpty else { return }
         process.checkedRevision = process.node.replica.revision
         var all: [Bytes: [UInt64]] = [:]

@@ -44,7 +44,9 @@ extension World {
         case 0:
             let (bytes, keys) = (draw(3) > 0 ? draw(150) : nil, draw(3) > 0 ? draw(6) : nil)
             let prefix = draw(2) == 0 ? QuotaModel.root : QuotaModel.folders[0]
-            body = .setQuota(PrefixQuota(prefix, bytes: bytes, keys: keys, isForEach: prefix == QuotaModel.root && draw(2) == 0))
+            var quota = PrefixQuota(prefix, bytes: bytes, keys: keys, isForEach: prefix == QuotaModel.root && draw(2) == 0)
+            if let keys, keys > 3, member.process?.node.replica.featureLevel ?? 0 >= .prefixRates { quota.requests = keys }
+            body = .setQuota(quota)
         case 1, 2: body = write(.single(.delete(key: key())))
         case 3: body = write(.transaction(Transaction([.deleteRange(.prefix(QuotaModel.folders[draw(2)]), wantsBefore: false), set()])))
         case 4, 5: body = write(.transaction(Transaction([set(), .delete(key: key()), set()])))

@@ -4364,7 +4364,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__usage_response__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__usage_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__prefix_quota__field_descriptors[4] =
+static const ProtobufCFieldDescriptor swiftwater__v1__prefix_quota__field_descriptors[5] =
 {
   {
     "prefix",
@@ -4414,17 +4414,30 @@ static const ProtobufCFieldDescriptor swiftwater__v1__prefix_quota__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "requests",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__PrefixQuota, requests),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__prefix_quota__field_indices_by_name[] = {
   1,   /* field[1] = bytes */
   3,   /* field[3] = each */
   2,   /* field[2] = keys */
   0,   /* field[0] = prefix */
+  4,   /* field[4] = requests */
 };
 static const ProtobufCIntRange swiftwater__v1__prefix_quota__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__prefix_quota__descriptor =
 {
@@ -4434,7 +4447,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__prefix_quota__descriptor =
   "Swiftwater__V1__PrefixQuota",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__PrefixQuota),
-  4,
+  5,
   swiftwater__v1__prefix_quota__field_descriptors,
   swiftwater__v1__prefix_quota__field_indices_by_name,
   1,  swiftwater__v1__prefix_quota__number_ranges,
@@ -4515,7 +4528,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__list_quotas_request__descriptor
   (ProtobufCMessageInit) swiftwater__v1__list_quotas_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__quota_use__field_descriptors[4] =
+static const ProtobufCFieldDescriptor swiftwater__v1__quota_use__field_descriptors[5] =
 {
   {
     "quota",
@@ -4565,8 +4578,21 @@ static const ProtobufCFieldDescriptor swiftwater__v1__quota_use__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "baseline_bytes",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__QuotaUse, baseline_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__quota_use__field_indices_by_name[] = {
+  4,   /* field[4] = baseline_bytes */
   3,   /* field[3] = folders */
   0,   /* field[0] = quota */
   2,   /* field[2] = used_bytes */
@@ -4575,7 +4601,7 @@ static const unsigned swiftwater__v1__quota_use__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__quota_use__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__quota_use__descriptor =
 {
@@ -4585,7 +4611,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__quota_use__descriptor =
   "Swiftwater__V1__QuotaUse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__QuotaUse),
-  4,
+  5,
   swiftwater__v1__quota_use__field_descriptors,
   swiftwater__v1__quota_use__field_indices_by_name,
   1,  swiftwater__v1__quota_use__number_ranges,
@@ -4668,7 +4694,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__top_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__top_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__load_row__field_descriptors[9] =
+static const ProtobufCFieldDescriptor swiftwater__v1__load_row__field_descriptors[10] =
 {
   {
     "name",
@@ -4778,6 +4804,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__load_row__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "refused",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__LoadRow, refused),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__load_row__field_indices_by_name[] = {
   2,   /* field[2] = bytes_in */
@@ -4786,6 +4824,7 @@ static const unsigned swiftwater__v1__load_row__field_indices_by_name[] = {
   4,   /* field[4] = keys_examined */
   7,   /* field[7] = leases_granted */
   0,   /* field[0] = name */
+  9,   /* field[9] = refused */
   1,   /* field[1] = requests */
   8,   /* field[8] = time_us */
   6,   /* field[6] = watch_bytes */
@@ -4793,7 +4832,7 @@ static const unsigned swiftwater__v1__load_row__field_indices_by_name[] = {
 static const ProtobufCIntRange swiftwater__v1__load_row__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__load_row__descriptor =
 {
@@ -4803,7 +4842,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__load_row__descriptor =
   "Swiftwater__V1__LoadRow",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__LoadRow),
-  9,
+  10,
   swiftwater__v1__load_row__field_descriptors,
   swiftwater__v1__load_row__field_indices_by_name,
   1,  swiftwater__v1__load_row__number_ranges,

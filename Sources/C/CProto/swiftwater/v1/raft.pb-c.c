@@ -2332,7 +2332,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__silent_leases__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__silent_leases__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[22] =
+static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__field_descriptors[24] =
 {
   {
     "cluster",
@@ -2598,6 +2598,30 @@ static const ProtobufCFieldDescriptor swiftwater__v1__append_entries_response__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "write_pace",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, write_pace),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "spares_recent_history",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__AppendEntriesResponse, spares_recent_history),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__append_entries_response__field_indices_by_name[] = {
   14,   /* field[14] = cannot_call */
@@ -2617,17 +2641,19 @@ static const unsigned swiftwater__v1__append_entries_response__field_indices_by_
   11,   /* field[11] = round */
   17,   /* field[17] = short_of_memory */
   12,   /* field[12] = silence_ms */
+  23,   /* field[23] = spares_recent_history */
   5,   /* field[5] = success */
   19,   /* field[19] = sync_us */
   4,   /* field[4] = term */
   3,   /* field[3] = to */
+  22,   /* field[22] = write_pace */
   21,   /* field[21] = yielded */
 };
 static const ProtobufCIntRange swiftwater__v1__append_entries_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 22 }
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descriptor =
 {
@@ -2637,7 +2663,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__append_entries_response__descri
   "Swiftwater__V1__AppendEntriesResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__AppendEntriesResponse),
-  22,
+  24,
   swiftwater__v1__append_entries_response__field_descriptors,
   swiftwater__v1__append_entries_response__field_indices_by_name,
   2,  swiftwater__v1__append_entries_response__number_ranges,

@@ -981,6 +981,10 @@ struct  Swiftwater__V1__PrefixQuota
    * The limits apply to each folder below the prefix.
    */
   protobuf_c_boolean each;
+  /*
+   * Requests a second at each member; 0 for no limit. From feature level 21: earlier releases ignore it.
+   */
+  uint64_t requests;
   Swiftwater__V1__PrefixQuota__SizeCase size_case;
   union {
     /*
@@ -995,7 +999,7 @@ struct  Swiftwater__V1__PrefixQuota
 };
 #define SWIFTWATER__V1__PREFIX_QUOTA__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__prefix_quota__descriptor) \
-    , {0,NULL}, 0, SWIFTWATER__V1__PREFIX_QUOTA__SIZE__NOT_SET, {0}, SWIFTWATER__V1__PREFIX_QUOTA__COUNT__NOT_SET, {0} }
+    , {0,NULL}, 0, 0, SWIFTWATER__V1__PREFIX_QUOTA__SIZE__NOT_SET, {0}, SWIFTWATER__V1__PREFIX_QUOTA__COUNT__NOT_SET, {0} }
 
 
 struct  Swiftwater__V1__SetQuotaRequest
@@ -1043,10 +1047,14 @@ struct  Swiftwater__V1__QuotaUse
    */
   size_t n_folders;
   Swiftwater__V1__FolderSize **folders;
+  /*
+   * The bytes in use when the rule was set. The room for small updates starts there, if that is above the limit.
+   */
+  uint64_t baseline_bytes;
 };
 #define SWIFTWATER__V1__QUOTA_USE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__quota_use__descriptor) \
-    , NULL, 0, 0, 0,NULL }
+    , NULL, 0, 0, 0,NULL, 0 }
 
 
 struct  Swiftwater__V1__ListQuotasResponse
@@ -1094,10 +1102,14 @@ struct  Swiftwater__V1__LoadRow
    * The sum of the requests' durations.
    */
   uint64_t time_us;
+  /*
+   * Requests that failed at a rate limit, a quota or another limit.
+   */
+  uint64_t refused;
 };
 #define SWIFTWATER__V1__LOAD_ROW__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__load_row__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*

@@ -427,6 +427,14 @@ struct  Swiftwater__V1__AppendEntriesResponse
    * The follower has lately given up leadership for being slow.
    */
   protobuf_c_boolean yielded;
+  /*
+   * If not 0, the follower is close to its memory budget, and asks the leader to slow writers to this many bytes a second.
+   */
+  uint32_t write_pace;
+  /*
+   * With write_pace: the last ten seconds of history need not be dropped yet.
+   */
+  protobuf_c_boolean spares_recent_history;
   Swiftwater__V1__AppendEntriesResponse__MeasuredCase measured_case;
   union {
     uint64_t sync_us;
@@ -434,7 +442,7 @@ struct  Swiftwater__V1__AppendEntriesResponse
 };
 #define SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__append_entries_response__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, SWIFTWATER__V1__APPEND_ENTRIES_RESPONSE__MEASURED__NOT_SET, {0} }
 
 
 /*

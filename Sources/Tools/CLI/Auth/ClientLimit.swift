@@ -1,0 +1,45 @@
+import Base
+import Client
+import Console
+import Keyspace
+import Wire
+
+/// `swiftwater user limit`. Without authentication, a user's limit applies to the client of that name.
+struct ClientLimit: Sendable {
+    let name: Bytes
+    let quota: Quota
+    let isJSON: Bool
+
+    func set(with client: Client) async throws(ClientError) -> Printed {
+        var printed = Printed(line: isJSON ? "{}" : "OK")
+        if quota != Quota(), case let auth = try await client.describeAuth(), !auth.isOn {
+            let (word, isEnforced) = (Quoting.word(name), try await client.hasRateLimits())
+            let isKnown = try await isRecent(client)
+            if isKnown, !isEnforced {
+                return Printed(
+                    errors: "a limit without authentication needs all members upgraded, and then swiftwater upgrade finalize\n",
+                    code: .clusterError)
+            }
+            if try await client.describeAuth(all: true).users.contains(where: { $0.name == name }) {
+                if !isKnown {
+                    printed.errors = "authentication is off, and top shows no client named \(word): the limit slows nobody yet\n"
+                }
+            } else if isKnown {
+                try await client.changeAuth(.addUser(name, password: Bytes()))
+                printed.errors = "added the user \(word), without a password or roles, to hold the limit\n"
+            }
+        }
+        try await client.changeAuth(.change(.user(name, .limit(quota))))
+        return printed
+    }
+
+    private func isRecent(_ client: Client) async throws(ClientError) -> Bool {
+        do {
+            let load = try await ClusterLoad(client, seconds: LoadReport.longest.milliseconds / 1_000)
+            return load.counts.rows[.client, default: []].contains { $0.name == name }
+        } catch {
+            guard error.isUnimplemented else { throw error }
+            return false
+        }
+    }
+}
