@@ -23,9 +23,10 @@ public struct EtcdRollCall {
     public let entries: [Entry]
 
     /// Blocks. `isElsewhere`: this machine may have no way to the peer URLs.
-    public init(_ members: [EtcdMembership.Member], by options: MemberOptions, isElsewhere: Bool) {
+    public init(_ found: EtcdSource.Findings, by options: MemberOptions, isElsewhere: Bool) {
+        let members = found.members
         let hasCertificate = options.listeners.dialCredentials != nil || options.listeners.peerCredentials != nil
-        let probes = members.flatMap { member in
+        let probes = members.filter { $0.id != found.sender }.flatMap { member in
             member.peerURLs.map { (id: member.id, url: $0, onlyConnects: ListenURL($0)?.isSecure == true && !hasCertificate) }
                 + (isElsewhere ? member.clientURLs.map { (id: member.id, url: $0, onlyConnects: true) } : [])
         }
@@ -46,6 +47,8 @@ public struct EtcdRollCall {
             member: voters.first(where: \.hasStarted)?.id ?? 0, end: LogPosition(index: 0, term: 0), committed: 0, stage: .used,
             voters: voters.map(\.id),
             unstarted: voters.filter { !$0.hasStarted }.map(\.id))
-        entries = members.map { Entry(member: $0, isAwaited: copy.awaited.contains($0.id), isRunning: running.contains($0.id)) }
+        entries = members.map {
+            Entry(member: $0, isAwaited: copy.awaited.contains($0.id), isRunning: $0.id == found.sender || running.contains($0.id))
+        }
     }
 }

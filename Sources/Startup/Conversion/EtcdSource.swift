@@ -38,6 +38,8 @@ public enum EtcdSource: Sendable {
         public let members: [EtcdMembership.Member]
         /// The member that a stopped directory belongs to.
         public let own: MemberID?
+        /// The member that sent the snapshot. It runs, even if its peer URL leads nowhere, as that of a lone member may.
+        public fileprivate(set) var sender: MemberID?
     }
 
     public static func state(of directory: String) throws(StartFailure) -> DirectoryState {
@@ -66,7 +68,9 @@ public enum EtcdSource: Sendable {
                 return try read(BoltFile(etcd.databasePath), etcd.membership, own: etcd.log.member)
             case .running(let url, let access):
                 let download = SnapshotDownload(url, access)
-                return try read(download.run(), EtcdMembership(listed: download.memberList))
+                var found = try read(download.run(), EtcdMembership(listed: download.memberList))
+                found.sender = try EtcdMembership.sender(of: download.memberList)
+                return found
             }
         } catch {
             throw .usage("\(error)")

@@ -112,7 +112,7 @@ struct DryRun {
         if let own = found.own, !found.members.contains(where: { $0.id == own }) {
             report.add(.problem, "this member was removed from its cluster")
         }
-        let entries = EtcdRollCall(found.members, by: options, isElsewhere: hasSource).entries
+        let entries = EtcdRollCall(found, by: options, isElsewhere: hasSource).entries
         for entry in entries {
             let name =
                 "\(entry.member.name.isEmpty ? "\(entry.member.id)" : entry.member.name) at \(entry.member.peerURLs.joined(separator: ","))"

@@ -111,6 +111,14 @@ def test_a_dry_run_needs_the_members_directory_and_every_voter(etcd, scheme, fla
     assert f"not checked: whether {last.name}" in dry_run(etcd, first, "--dry-run")
 
 
+def test_a_dry_run_accepts_a_lone_member_whose_peer_url_leads_nowhere(etcd):
+    member = etcd.member()
+    unused = etcd.member().peer_url
+    member.flags |= {"initial-advertise-peer-urls": unused, "initial-cluster": f"{member.name}={unused}"}
+    member.start(real=True)
+    assert "This member is ready" in dry_run(etcd, member, "--dry-run")
+
+
 def test_a_log_in_another_folder_is_refused_until_it_is_moved(etcd):
     member = etcd.member()
     log = member.flags["wal-dir"] = member.data / "wal"

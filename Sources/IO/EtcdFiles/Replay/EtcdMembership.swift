@@ -53,6 +53,11 @@ public struct EtcdMembership: Sendable {
         }
     }
 
+    /// The member that sent a response.
+    public static func sender(of response: Bytes) throws(EtcdFileError) -> MemberID {
+        MemberID(try ProtoFields(response).message(1).number(2))
+    }
+
     /// Reads a `.snap` file, which holds the members as a tree of version 2 keys. Nil if it is missing or damaged.
     /// Only the `database` has the names of restored members.
     init?(snapshotFile path: String, database: EtcdMembership) {
