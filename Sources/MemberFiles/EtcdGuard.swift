@@ -50,7 +50,10 @@ package struct EtcdGuard: Sendable {
         try make(at: retired / "snap/db")
         guard try !(member / "snap").exchange(with: retired / "snap") else { return }
         for name in ["snap/db/README", "snap/db", "snap"] { try (retired / name).remove() }
-        try (member / "snap").move(to: retired / "snap")
+        guard try !(member / "snap").moveIfPossible(to: retired / "snap") else { return }
+        // overlayfs moves the files of an image's layer, but not its folders. The others follow with the log.
+        try (retired / "snap").makeFolder()
+        try path.move(to: retired / "snap/db")
     }
 
     private func retireLog() throws {
@@ -58,6 +61,9 @@ package struct EtcdGuard: Sendable {
         let names = try EtcdLog.fileNames(in: log.description)
         guard !names.isEmpty else { return }
         try retired.makeFolder()
+        for name in (member / "snap").fileNames where (retired / "snap").isFolder {
+            try (member / "snap" / name).move(to: retired / "snap" / name)
+        }
         guard try !log.moveIfPossible(to: retired / "wal") else { return }
         // The log has a disk of its own, and stays on it.
         try (log / Self.retiredName).makeFolder()

@@ -10,11 +10,12 @@ extension Startup {
     /// instead: the first clients of a short start are then served, not refused.
     ///
     /// `work` must not touch the actor's state.
-    func offLoop<Value>(_ work: @escaping () throws -> Value) async throws(StartFailure) -> Value {
+    func offLoop<Value>(guardedBy memory: LoadGuard? = nil, _ work: @escaping () throws -> Value) async throws(StartFailure) -> Value {
         let job = Handover(value: work)
         let task = ThreadTask(name: "start") { Handover(value: Result(catching: job.value)) }
         while true {
             if let result = task.wait(until: holdsLoopUntil)?.value { return try StartFailure.catching(result.get) }
+            if let failure = memory?.failure { throw failure }
             await pause()
         }
     }
@@ -24,11 +25,13 @@ extension Startup {
         _ directory: RealDirectory, _ work: @escaping (ReadAheadDirectory) throws -> Value
     ) async throws(StartFailure) -> Value {
         progress.enter("reading the data directory")
-        return try await offLoop { [progress] in
+        let memory = LoadGuard(releasingFreeMemory: options.releaseFreeMemory)
+        return try await offLoop(guardedBy: memory) { [progress] in
             try work(
-                ReadAheadDirectory(directory) { file, done, total in
-                    let phase = if case .snapshot = file { "loading the snapshot" } else { "replaying the log" }
-                    progress.enter(phase, bytes: done, of: total)
+                ReadAheadDirectory(directory, blockBytes: memory.blockBytes) { file, done, total in
+                    let isSnapshot = if case .snapshot = file { true } else { false }
+                    progress.enter(isSnapshot ? "loading the snapshot" : "replaying the log", bytes: done, of: total)
+                    memory.check(done: done, of: total, later: isSnapshot ? directory.logBytes : 0)
                 })
         }
     }
@@ -37,4 +40,9 @@ extension Startup {
 /// A value that one thread stops using before the next begins.
 private struct Handover<Value>: @unchecked Sendable {
     let value: Value
+}
+
+extension RealDirectory {
+    /// For an estimate, which does without it if the directory cannot be listed.
+    fileprivate var logBytes: Int { ((try? list()) ?? []).reduce(0) { if case .segment = $1.file { $0 + $1.size } else { $0 } } }
 }

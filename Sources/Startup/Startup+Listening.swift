@@ -99,6 +99,7 @@ extension Startup {
         server.ioThreads = options.ownIOThreads
         log.info("thread settings", metadata: ["io_threads": "\(server.ioThreads)", "cores": "\(IOThreadCount.availableCores())"])
         let descriptors = IOThreadCount.descriptors(beside: server.ioThreads)
+        SocketQueues.memoryBytes = options.memory.bytes
         server.ledger = Ledger(memory: options.memory.bytes, descriptors: descriptors, maxMessageBytes: options.maxMessageBytes)
         server.refusalTrailers = .notApplied
         server.security = options.security

@@ -213,9 +213,9 @@ struct Command: ParsableCommand {
     }
 
     /// Runs the member. Returns only after checking or printing the settings.
-    static func launch(_ settings: Settings, _ invocation: Invocation) throws {
+    static func launch(_ settings: Settings, _ invocation: Invocation, quotaCeiling: Int? = nil) throws {
         if invocation.printsConfig { print(settings.yaml) }
-        let (merged, options, warnings) = try resolve(settings)
+        let (merged, options, warnings) = try resolve(settings, quotaCeiling: quotaCeiling)
         var invocation = invocation
         invocation.warnings += warnings
         do throws(StartFailure) {
@@ -231,7 +231,9 @@ struct Command: ParsableCommand {
         if !invocation.printsConfig { print("The configuration is valid.") }
     }
 
-    static func resolve(_ settings: Settings) throws -> (merged: Command, options: MemberOptions, warnings: [String]) {
+    static func resolve(_ settings: Settings, quotaCeiling: Int? = nil) throws -> (
+        merged: Command, options: MemberOptions, warnings: [String]
+    ) {
         let merged: Command
         do { merged = try parse(settings.arguments) } catch { throw settings.failure(message(for: error)) }
         if merged.tls.cert == nil, merged.listeners.listenPeer == nil, let name = settings.settingThatNeedsTLS {
@@ -241,6 +243,8 @@ struct Command: ParsableCommand {
         do { options = try merged.memberOptions() } catch { throw settings.failure(error.description) }
         options.membership.secureAddresses = settings.securePeers
         options.isQuotaDefault = settings.isEtcdDefault("quota")
+        if let quotaCeiling { (options.quota, options.isQuotaDefault) = (quotaCeiling, true) }
+        (options.followsMemoryLimit, options.replicaLimits.allocatorPageBytes) = (merged.memory == nil, allocatorPageBytes())
         options.releaseFreeMemory = releaseFreeMemory
         let unknown = settings.ignoredVariables.map { "\($0) is not a known setting and is ignored" }
         let password = options.rootPassword.flatMap { strayWhiteSpace(in: $0, from: merged.rootPasswordFile ?? "") }

@@ -9,3 +9,10 @@ func returnFreedMemory() {
 
 /// Gives all free pages back at once. 4096 is jemalloc's `MALLCTL_ARENAS_ALL`.
 @Sendable func releaseFreeMemory() { mallctl("arena.4096.purge", nil, nil, nil, 0) }
+
+/// It is fixed when jemalloc is built: Debian's has 64 KiB on arm64.
+func allocatorPageBytes() -> Int {
+    var (bytes, size) = (4 << 10, MemoryLayout<Int>.size)
+    mallctl("arenas.page", &bytes, &size, nil, 0)
+    return bytes
+}

@@ -77,6 +77,7 @@ actor Life {
         signals = [SIGTERM, SIGINT].map { signal in
             SignalWatcher(loop, signal: signal) { [unowned self] in stopRequested() }
         }
+        signals.append(SignalWatcher(loop, signal: SIGHUP) { [unowned self] in reloadRequested() })
         let (log, lines, failureCode) = (log, lines, failureCode)
         EventLoop.Timer(loop) { lines.tellRepeats(at: Loop.now) }.start(after: .zero, repeating: .milliseconds(250))
         do throws(StartFailure) {
@@ -104,7 +105,7 @@ actor Life {
             if isStopping { await stop(member) }
             if options.membership.exitsWhenRemoved { await stopWhenRemoved(member) }
         } catch {
-            log.critical("\(error)")
+            log.critical("\(error)\(accessProblem(inDataDirectory: options.dataDirectory).map { ". \($0)" } ?? "")")
             end(failureCode ?? error.exitCode)
         }
     }
@@ -123,6 +124,11 @@ actor Life {
             lines.flush(within: Self.lastWords)
             _exit(0)
         }
+    }
+
+    private func reloadRequested() {
+        log.notice("SIGHUP: rereading the certificates; other settings need a restart")
+        member?.assumeIsolated { $0.rereadCertificates() }
     }
 
     private func stopRequested() {

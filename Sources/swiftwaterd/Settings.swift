@@ -133,7 +133,7 @@ struct Settings {
     /// The client's variables, and those that Kubernetes sets for each Service whose name begins with "swiftwater".
     private static func belongsToOthers(_ variable: String) -> Bool {
         variable.split(separator: "_").contains { $0 == "PORT" || $0 == "SERVICE" }
-            || ["ENDPOINTS", "TOKEN", "HISTORY"].contains(variable.dropFirst(Setting.variablePrefix.count))
+            || ["ENDPOINTS", "TOKEN", "HISTORY", "MEMBER_DOMAIN"].contains(variable.dropFirst(Setting.variablePrefix.count))
     }
 
     private mutating func source(file path: String) throws(SettingsFailure) -> Source {

@@ -41,6 +41,19 @@ struct QuotaTests {
         #expect(cluster.all { $0.replica.space.quotaBytes } == [5_000])
     }
 
+    @Test("The quota follows a running member's memory both ways, and all know whose it is", arguments: 1...3)
+    func resizing(number: Int) {
+        let cluster = VirtualCluster(3)
+        for number in 1...3 { cluster.restart(number) { $0.quota = 30_000 } }
+        #expect(cluster.all { $0.replica.space.quotaBytes } == [30_000])
+        for quota in [5_000, 20_000] {
+            cluster[number].limits.quota = quota
+            cluster[number].input.heard.append(.resized(cluster[number].limits, Parameters()))
+            #expect(cluster.all { $0.replica.space.quotaBytes } == [quota])
+            #expect(cluster.members.allSatisfy { $0.replica!.node.voters(limitedTo: quota) == ["n\(number)"] })
+        }
+    }
+
     @Test("An existing cluster passes level 17 only when it is finalized", arguments: [FeatureLevel.first, .users, .lastAutomatic])
     func finalizing(from level: FeatureLevel) {
         let cluster = VirtualCluster(3)

@@ -17,17 +17,22 @@ public final class Ledger: @unchecked Sendable {
     @usableFromInline var balances: InlineArray<16, Balance>
     /// What each connection has taken with `take`. Invariant: no value is zero.
     private var holdings: [Holding: Int] = [:]
-    private let outboundLimits: (usual: Int, short: Int)
+    private var outboundLimits = (usual: 0, short: 0)
+    private let fixed: (descriptors: Int, maxMessageBytes: Int, limits: [Account: Int])
 
     /// `limits` replaces the derived limits of some accounts.
     public init(memory: Int = 4 << 30, descriptors: Int = 1 << 20, maxMessageBytes: Int = 4 << 20, limits: [Account: Int] = [:]) {
-        balances = InlineArray { index in
-            let account = Account.allCases[index]
-            let derived = account.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes)
-            return Balance(limit: limits[account] ?? derived)
+        (balances, fixed) = (InlineArray(repeating: Balance(limit: 0)), (descriptors, maxMessageBytes, limits))
+        resize(memory: memory)
+    }
+
+    public func resize(memory: Int) {
+        for account in Account.allCases {
+            balances[account.index].limit =
+                fixed.limits[account]
+                ?? account.limit(memory: memory, descriptors: fixed.descriptors, maxMessageBytes: fixed.maxMessageBytes)
         }
-        let usual = limits[.outbound] ?? Account.outbound.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes)
-        outboundLimits = (usual, min(usual, max(usual / 4, 4 * maxMessageBytes)))
+        outboundLimits = (limit(.outbound), min(limit(.outbound), max(limit(.outbound) / 4, 4 * fixed.maxMessageBytes)))
     }
 
     @inlinable public func used(_ account: Account) -> Int { balances[account.index].used }

@@ -25,6 +25,10 @@ public struct Peer: Sendable {
     var complaint = ""
     /// Its last answer to a greeting on the present connection.
     var hello: Hello?
+    /// A quota has changed during this connection, so answers to later greetings count too.
+    var exchangesQuota = false
+    /// In a greeting of its own that came before its answer.
+    var announcedQuota: Int?
 
     init(_ member: Configuration.Member, now: Instant) {
         silentSince = now
@@ -106,8 +110,8 @@ extension Node {
     }
 
     mutating func greeted(_ id: MemberID, _ answer: Result<Hello, CallFailure>, _ turn: inout Turn, into effects: inout NodeEffects) {
-        // A second greeting may have been under way: one is enough.
-        guard let peer = peer(id), peer.isConnected, !peer.isGreeted else { return }
+        guard let peer = peer(id), peer.isConnected else { return }
+        guard !peer.isGreeted else { return takeQuota(of: id, from: answer, &turn) }
         switch answer {
         case .failure(let failure): complain(id, "failed the peer handshake: \(failure.reason)", into: &effects)
         case .success(let hello):
@@ -129,6 +133,7 @@ extension Node {
                 $0.complaint = ""
                 $0.httpAddress = hello.httpAddress
             }
+            checkQuota(answeredIn: hello)
             effects.notes.append(.connected(id))
             reviewAnnouncements()
             // It stays connected: its vote still counts.
@@ -173,6 +178,7 @@ extension Node {
         update(id) {
             $0.isConnected = false
             $0.hello = nil
+            ($0.exchangesQuota, $0.announcedQuota) = (false, nil)
             $0.greetAt = .never
         }
         guard peer.isGreeted else { return }

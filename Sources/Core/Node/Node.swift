@@ -151,6 +151,7 @@ public struct Node: ~Copyable {
         case .returnPath(let id, let isOpen): noteReturnPath(from: id, isOpen: isOpen, &turn, into: &effects)
         case .greetedBy(let hello):
             noteAddress(in: hello)
+            noteQuota(announcedIn: hello)
             verifyClaim(of: hello, into: &effects)
             consider(hello, into: &effects)
             greeted(by: hello, into: &effects)
@@ -159,6 +160,7 @@ public struct Node: ~Copyable {
         case .pieceAnswered(let transfer, let answer): pieceAnswered(transfer, answer, &turn, into: &effects)
         case .introduced(let call, let answer): introduced(call, answer, &turn, into: &effects)
         case .surveyed(let id, let holdings): surveyed(id, holdings, into: &effects)
+        case .resized(let limits, let parameters): resize(to: limits, parameters)
         case .enrolled(let answer): enrolled(answer, into: &effects)
         }
     }

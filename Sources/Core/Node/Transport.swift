@@ -49,6 +49,8 @@ public enum Heard: Sendable {
     case introduced(CallID, Result<Hello, CallFailure>)
     case surveyed(MemberID, Holdings)
     case enrolled(Result<Enrolment.Reply, CallFailure>)
+    /// This member's memory budget has changed.
+    indirect case resized(ReplicaLimits, Parameters)
 }
 
 /// Names a call that is not answered yet: one of a node's own, or of another's, chosen by whoever carries it.

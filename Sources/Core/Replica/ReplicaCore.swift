@@ -6,7 +6,8 @@ import Storage
 
 /// The state that all parts of a `Replica` work on: Raft, the log, the store, and the current turn.
 struct ReplicaCore: ~Copyable {
-    let limits: ReplicaLimits
+    /// Only `Replica.resize` changes them.
+    var limits: ReplicaLimits
     /// The first entry that the disk holds.
     var firstIndex: Index
     var raft: Raft

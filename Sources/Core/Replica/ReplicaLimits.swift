@@ -62,6 +62,7 @@ public struct ReplicaLimits: Sendable {
     public var logPerSnapshot = 4
     /// The member's memory budget; see `MemoryGuard`.
     public var memoryBytes = Int.max
+    public var allocatorPageBytes = 4 << 10
     /// What stalled readers may retain beside the largest one, once half of the memory is in use.
     public var retainedBytes = 512 << 20
     /// A reader that takes nothing for this long has stalled.

@@ -19,6 +19,17 @@ public struct DiskPath: Sendable, CustomStringConvertible {
         return stat(description, &status) == 0 ? status.st_mode & S_IFMT : nil
     }
 
+    /// Of the regular files in this folder, in order. Empty if it cannot be listed.
+    public var fileNames: [String] {
+        guard let listing = opendir(description) else { return [] }
+        defer { closedir(listing) }
+        var names: [String] = []
+        while let entry = readdir(listing) {
+            names.append(withUnsafeBytes(of: &entry.pointee.d_name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) })
+        }
+        return names.filter { (self / $0).isFile }.sorted()
+    }
+
     /// Survives writes, renames and changes of owner, and differs in a copy. The inode alone would not, because numbers are reused.
     public var fileID: String? {
         var (inode, birth): (UInt64, UInt64) = (0, 0)
@@ -30,7 +41,7 @@ public struct DiskPath: Sendable, CustomStringConvertible {
         do { try RealDirectory.make(description) } catch { throw .disk(path: description, error) }
     }
 
-    /// Returns false, and changes nothing, if a mount point is in the way.
+    /// Returns false, and changes nothing, if a mount point is in the way, or the folder is in a lower layer of overlayfs.
     public func moveIfPossible(to target: DiskPath) throws(RealDirectory.Failure) -> Bool {
         try finish("rename", rename(description, target.description), tolerating: [EBUSY, EXDEV], syncing: [target, self])
     }
@@ -39,10 +50,11 @@ public struct DiskPath: Sendable, CustomStringConvertible {
         try finish("rename", rename(description, target.description), syncing: [target, self])
     }
 
-    /// Swaps the two atomically. Returns false, and changes nothing, on a file system that cannot, such as NFS.
+    /// Swaps the two atomically. Returns false, and changes nothing, on a file system that cannot, such as NFS or overlayfs.
     public func exchange(with other: DiskPath) throws(RealDirectory.Failure) -> Bool {
         try finish(
-            "renameat2", files_exchange(description, other.description), tolerating: [EINVAL, ENOSYS, EOPNOTSUPP], syncing: [other, self])
+            "renameat2", files_exchange(description, other.description), tolerating: [EINVAL, ENOSYS, EOPNOTSUPP, EXDEV],
+            syncing: [other, self])
     }
 
     /// Does nothing if it is missing, or a folder that has content, is mounted or is a link.

@@ -36,6 +36,7 @@ public final class Loop: SerialExecutor, @unchecked Sendable {
     var running: [Job] = []
     var turnEnds: [TurnEnd] = []
     var connectionsMade: UInt64 = 0
+    let socketQueues = SocketQueues()
     /// Loop's thread only.
     public let slice = TimeSlice()
     var restTimer: Timer?

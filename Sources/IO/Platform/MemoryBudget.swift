@@ -35,6 +35,29 @@ public struct MemoryBudget: Sendable, Equatable {
         return MemoryBudget(bytes: limits.reduce(ram, min))
     }
 
+    /// The budget now, if it differs. A limit's file that cannot be read for a moment must not count as no limit.
+    public func changed() -> MemoryBudget? {
+        let now = Self.detected()
+        guard now != self, now.bytes < bytes || !Self.lines(of: "/proc/self/cgroup").isEmpty && Self.detected() == now else { return nil }
+        return now
+    }
+
+    /// Beyond this, the kernel kills the process. Nil if it has no limit, or may swap.
+    public static func fatalLimit() -> Int? {
+        let groups = ControlGroup.all(for: "memory", reading: lines(of:))
+        guard lines(of: "/proc/swaps").count <= 1 || groups.contains(where: { lines(of: $0.directory + "memory.swap.max") == ["0"] }) else {
+            return nil
+        }
+        return groups.flatMap { lines(of: $0.directory + ($0.isUnified ? "memory.max" : "memory.limit_in_bytes")) }.compactMap { Int($0) }
+            .min()
+    }
+
+    /// The resident memory that no file backs.
+    public static func anonymousBytes() -> Int {
+        let pages = lines(of: "/proc/self/statm").first?.split(separator: " ").compactMap { Int($0) } ?? []
+        return pages.count > 2 ? (pages[1] - pages[2]) * sysconf(Int32(_SC_PAGESIZE)) : 0
+    }
+
     /// The smallest limit of this process's control group and its ancestors, in either version of the hierarchy. In a container the
     /// group is the root of what is mounted.
     static func controlGroupLimit(reading lines: (String) -> [String]) -> Int? {

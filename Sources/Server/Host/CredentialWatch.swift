@@ -24,6 +24,9 @@ package final class CredentialWatch {
 
     func close() { timer.close() }
 
+    /// Unless a look is under way.
+    func lookNow() { if timer.isActive { timer.start(after: .zero) } }
+
     private func look() {
         // Files may lie on a disk that does not answer.
         let isUnderWay = loop.work({ [store] in store.refresh() }) { [weak self] found in self?.saw(found) }

@@ -100,6 +100,7 @@ public actor Member {
             telemetry.logChanges()
             telemetry.tracer?.exporter.flush()
         }
+        if store.options.followsMemoryLimit { every(.seconds(2), followMemoryLimit) }
         every(.seconds(60)) { [store] in
             store.gate.sweep()
             store.accounts.passwords.sweep()
@@ -111,6 +112,18 @@ public actor Member {
         chores.append(EventLoop.Timer(loop, chore))
         chores.last?.start(after: .zero, repeating: period)
     }
+
+    private func followMemoryLimit() {
+        guard let budget = store.options.memory.changed() else { return }
+        log.notice("the memory limit has changed from \(store.options.memory.bytes >> 20) MiB to \(budget.bytes >> 20) MiB")
+        store.options.memory = budget
+        if let warning = store.options.memoryWarning { log.warning("\(warning)") }
+        gauge = MemoryGauge(store.options)
+        store.ledger.resize(memory: budget.bytes)
+        engine.input.heard.append(.resized(store.options.fittedReplicaLimits, store.options.parameters))
+    }
+
+    public func rereadCertificates() { for watch in credentialWatches { watch.lookNow() } }
 
     /// Returns once this member is listed and can serve, or stops.
     public func waitUntilReady() async {

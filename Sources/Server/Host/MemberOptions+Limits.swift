@@ -13,7 +13,7 @@ extension MemberOptions {
     /// What etcd lets a gRPC message have beyond its request limit.
     public static let messageOverhead = 512 << 10
 
-    var ownQuota: Int { quota ?? memory.quota }
+    var ownQuota: Int { isQuotaDefault ? min(quota ?? .max, memory.quota) : quota ?? memory.quota }
     /// The part of that quota which this member's memory can hold.
     public var safeQuota: Int { min(ownQuota, memory.quota) }
 

@@ -38,6 +38,8 @@ public struct MemberOptions: Sendable {
     public var maxRequestSize: Int?
     public var maxTransactionOperations: Int?
     public var memory = MemoryBudget.detected()
+    /// `memory` was not given, so it follows the limit of the control group.
+    public var followsMemoryLimit = false
     /// Nil: it derives from `memory`.
     public var quota: Int?
     /// `quota` only caps the one that derives from `memory`, as etcd's default does.

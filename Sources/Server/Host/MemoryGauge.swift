@@ -1,3 +1,4 @@
+import EventLoop
 import Base
 import Glibc
 import Platform
@@ -17,6 +18,7 @@ struct MemoryGauge: ~Copyable {
     init(_ options: MemberOptions) {
         (budget, releaseFreeMemory) = (options.memory.bytes, options.releaseFreeMemory)
         bounds = MemoryBounds(budget: options.memory.bytes)
+        SocketQueues.memoryBytes = budget
     }
 
     deinit { if file >= 0 { close(file) } }
@@ -41,6 +43,8 @@ struct MemoryGauge: ~Copyable {
         let pages = buffer[..<count].split(separator: UInt8(ascii: " ")).map { Int(String(decoding: $0, as: UTF8.self)) ?? 0 }
         guard pages.count > 5 else { return nil }
         func share(_ pages: Int, of limit: Int) -> Int { Int(Double(pages * pageBytes) / Double(max(limit, budget)) * Double(budget)) }
-        return max(pages[1] * pageBytes, share(pages[5], of: resourceLimits.data), share(pages[0], of: resourceLimits.addresses))
+        return max(
+            pages[1] * pageBytes + SocketQueues.bytes, share(pages[5], of: resourceLimits.data),
+            share(pages[0], of: resourceLimits.addresses))
     }
 }

@@ -15,7 +15,7 @@ import Wire
 /// Confined to the member's loop.
 public final class Store {
     public let loop: Loop
-    public let options: MemberOptions
+    public internal(set) var options: MemberOptions
     public let codec: Wire.Codec
     public let ledger: Ledger
     public let gate: Gate

@@ -23,6 +23,7 @@ struct SpaceLog {
         // Until the cluster has a quota, this member's own stands in.
         let current = space.quotaBytes > 0 ? space.quotaBytes : store.options.ownQuota
         if current != quota {
+            if space.quotaBytes > 0, current < quota ?? 0 || space.isFull { noteCause(store) }
             quota = current
             let what = space.quotaBytes > 0 ? "the store's quota is" : "this member's quota for the store is"
             log.notice("\(what) \(Self.size(current))", metadata: ["quota_bytes": "\(current)", "memory_bytes": "\(budget)"])
@@ -36,6 +37,19 @@ struct SpaceLog {
         }
         store.requests.throttle.unlogged.write(to: log, at: now)
         if now >= memory.due { note(store.engine.node.replica.memoryStatus, budget: budget, now: now) }
+    }
+
+    private func noteCause(_ store: Store) {
+        let (space, names) = (store.space, store.engine.node.voters(limitedTo: store.space.quotaBytes))
+        var text =
+            "the quota is held down to \(Self.size(space.quotaBytes)) by the memory limit or --quota of "
+            + (names.isEmpty ? "another voter" : names.joined(separator: ", "))
+        if space.isFull {
+            text +=
+                ". The store has \(Self.size(space.usedBytes)) and cannot grow: delete keys, or give every member more than "
+                + "\(Self.size(MemoryBudget(forQuota: space.usedBytes).bytes)) of memory"
+        }
+        log.warning("\(text)")
     }
 
     private mutating func note(_ status: MemoryStatus, budget: Int, now: Instant) {

@@ -143,7 +143,7 @@ extension Client {
     /// Refused when it would leave no majority that can be reached, unless it is forced.
     public func removeServer(name: String, isForced: Bool = false) async throws(ClientError) -> Wire.ChangeResponse {
         var request = Wire.ChangeRequest(name: name, address: "", isForced: isForced)
-        request.mayBePassedOn = !options.learnsEndpoints
+        request.mayBePassedOn = !options.learnsEndpoints || options.memberDomain != nil
         return try await change(MethodPath(Wire.Path.clusterRemoveServer), codec.encode(removal: request), timeout: options.changeTimeout)
     }
 

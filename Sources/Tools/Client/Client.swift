@@ -86,10 +86,13 @@ public actor Client {
         return channel
     }
 
+    func mayLearn(_ endpoint: Endpoint) -> Bool {
+        options.learnsEndpoints && options.memberDomain.map { endpoint.host.hasSuffix(".\($0)") } != false
+    }
+
     /// Remembers where members are.
     func learn(_ found: [Endpoint]) {
-        guard options.learnsEndpoints else { return }
-        for endpoint in found where !endpoints.contains(endpoint) && endpoints.count < Self.maxEndpoints {
+        for endpoint in found where mayLearn(endpoint) && !endpoints.contains(endpoint) && endpoints.count < Self.maxEndpoints {
             endpoints.append(endpoint)
         }
     }

@@ -18,6 +18,8 @@ public struct ClientOptions: Sendable {
     public var usesSession = true
     /// The members that answers name are called too. Those of a cluster on copied volumes may be the original's.
     public var learnsEndpoints = true
+    /// If set, only the members whose host names are in this domain are learned.
+    public var memberDomain: String?
     /// How long connecting to a member may take.
     public var connectTimeout = Interval.seconds(1)
     /// How long a member may leave a connection unanswered before the next one is tried beside it.

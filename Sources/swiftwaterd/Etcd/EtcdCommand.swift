@@ -35,6 +35,6 @@ enum EtcdCommand {
             invocation.notices.append("ignored in favour of etcd's settings: \(settings.displacedVariables.joined(separator: ", "))")
         }
         if !invocation.checksConfig, !invocation.printsConfig { invocation.notices.insert("starting \(EtcdHelp.product)", at: 0) }
-        try Command.launch(settings, invocation)
+        try Command.launch(settings, invocation, quotaCeiling: translation.quotaCeiling)
     }
 }

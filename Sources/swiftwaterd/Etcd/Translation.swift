@@ -8,6 +8,8 @@ struct Translation {
     private(set) var values: [String: Settings.Translated] = [:]
     private(set) var notices: [String] = []
     private(set) var warnings: [String]
+    /// etcd's default quota, which also holds if the memory grows later.
+    private(set) var quotaCeiling: Int?
     private let etcd: EtcdSettings
 
     /// Native settings that etcd has no flag for. Their SWIFTWATER_* variables still apply.
@@ -184,6 +186,7 @@ struct Translation {
         // Zero is etcd's default. A negative quota means none, which leaves the one that memory sets.
         let (quota, defaultQuota) = (etcd.integer("quota-backend-bytes"), 2 << 30)
         if quota > 0 { try setLimit("quota", from: "quota-backend-bytes", atMost: MemoryBudget(bytes: .max).quota) }
+        if quota == 0 { quotaCeiling = defaultQuota }
         if quota == 0, memory.quota > defaultQuota { set("quota", defaultQuota) }
     }
 

@@ -35,6 +35,8 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.answer(status, "".join(f"<{name}>{value}</{name}>" for name, value in fields.items()))
 
     def answer(self, status, body):
+        if self.server.refusals:
+            status, body = 400, self.server.refusals.pop()
         self.wfile.write(f"HTTP/1.0 {status} -\r\n\r\n{body}".encode())
 
 
@@ -44,6 +46,8 @@ class Service(http.server.ThreadingHTTPServer):
     def __init__(self, rig):
         super().__init__(("127.0.0.1", free_ports(1)[0]), Request)
         self.shown, self.issued, self.seconds, self.status = [], [], 3600, 200
+        # Bodies that replace the next answers.
+        self.refusals = []
         self.file, self.bucket = rig.directory / "token", rig.bucket()
         self.bucket.denies = lambda request: request.headers["x-amz-security-token"] not in self.issued
         self.rotate("first+token")
@@ -128,3 +132,9 @@ def test_the_token_goes_only_to_a_known_kind_of_address(service, archiving, monk
     monkeypatch.setenv(CONTAINER, f"{start}:{service.server_port}/")
     assert "must use https" in archiving.refusal(url=service.bucket.url, status=64)
     assert service.shown == []
+
+
+@both_kinds
+def test_a_token_that_is_not_valid_yet_is_retried_and_a_plain_refusal_is_shown(service, archiving):
+    service.refusals = ["the role cannot be assumed\n", "<Error><Code>InvalidIdentityToken</Code></Error>"]
+    assert "HTTP 400: the role cannot be assumed" in archiving.refusal(url=service.bucket.url, status=2)

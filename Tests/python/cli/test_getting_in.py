@@ -113,3 +113,9 @@ def test_commands_that_run_for_long_sign_in_again(cluster, words, env):
     cluster.cli("--user", "root:secret", "set", "after", "2")
     equal(httpx.post(f"{url}v1/kv/get", json={"key": "after"}, timeout=60).status_code, 200)
     eventually(lambda: watch.assert_running() or "after" in watch.log() and top_shows(b"after"), "both go on")
+
+
+def test_members_outside_the_domain_are_not_called(cluster):
+    def reached(**env):
+        return sum(member["reachable"] for member in cluster.json("status", at=[cluster[0]], env=env)["members"])
+    equal([reached(), reached(SWIFTWATER_MEMBER_DOMAIN="copy.example.net")], [3, 1])

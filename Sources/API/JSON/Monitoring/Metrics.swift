@@ -186,6 +186,7 @@ struct Metrics {
         addQuotas()
         page.add("slow_requests_total", .counter, "Requests over --slow-request or --slow-apply, logged or not.", measured.slowRequests)
         page.add("memory_budget_bytes", .gauge, "The memory that this member may use.", measured.memoryBudget)
+        page.add("socket_bytes", .gauge, "Memory that the kernel holds in the queues of accepted connections.", SocketQueues.bytes)
         page.add("retained_bytes", .gauge, "Replaced data that snapshots, lists and backups keep in memory.", measured.retainedBytes)
         page.add(
             "memory_shortage_steps_total", .counter, "Steps taken because memory was short.",

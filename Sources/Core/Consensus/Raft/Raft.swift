@@ -15,7 +15,7 @@ public struct Raft: ~Copyable {
     // Who it is. Never changes.
     public let id: MemberID
     public let cluster: ClusterID
-    public let parameters: Parameters
+    public internal(set) var parameters: Parameters
 
     // Durable before anything that depends on it leaves (figure 3.1, 3.8).
     var hardState: HardState

@@ -6,7 +6,7 @@ import Base
 /// them. New allocations fill the oldest slabs first, so moving all values frees the rest.
 public struct Repacking {
     /// Larger allocations have pages of their own.
-    private static let mostMovedBytes = 16 << 10
+    private static let mostMovedPages = 4
     /// About a millisecond of work.
     private static let stepBytes = 2 << 20
     private static let bytesPerKey = 512
@@ -16,6 +16,8 @@ public struct Repacking {
     /// Kept until the end of a step, or each move would get the place that the one before has left.
     private var vacated: [Bytes] = []
     private var budget = 0
+    /// The allocator's, which may be larger than the kernel's.
+    public var pageBytes = 4 << 10
 
     public init() {}
 
@@ -35,7 +37,7 @@ public struct Repacking {
         }
         let (place, isFound) = key.map { node.locate($0) } ?? (0, false)
         for at in (isFound ? place + 1 : place)..<node.count {
-            if node.records.holdings[at].cell.count <= Self.mostMovedBytes, let old = node.records.move(at: at) {
+            if node.records.holdings[at].cell.count <= Self.mostMovedPages * pageBytes, let old = node.records.move(at: at) {
                 budget -= old.count
                 vacated.append(old)
             }

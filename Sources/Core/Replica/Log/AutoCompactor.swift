@@ -34,6 +34,11 @@ struct AutoCompactor: ~Copyable {
         deadline = min(samplesAt, countsAt, weighsAt)
     }
 
+    mutating func follow(_ policy: CompactionPolicy, now: Instant) {
+        weighsAt = policy.storeBytes == nil ? .never : now
+        deadline = min(samplesAt, countsAt, weighsAt)
+    }
+
     mutating func step(_ core: inout ReplicaCore) {
         guard core.now >= deadline else { return }
         let target = max(targetByAge(core), targetByCount(core), targetBySize(core))

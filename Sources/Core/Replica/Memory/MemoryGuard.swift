@@ -28,7 +28,7 @@ struct MemoryGuard: ~Copyable {
     private(set) var backpressure: Backpressure?
     private(set) var status = MemoryStatus()
     private(set) var deadline = Instant.never
-    private let bounds: MemoryBounds
+    var bounds: MemoryBounds
     /// What the process used beyond the counted bytes, when it was last measured. Small keys count more than they take, but it is never
     /// negative: deleting them needs that difference.
     private var overhead = 0
@@ -149,7 +149,7 @@ struct MemoryGuard: ~Copyable {
     /// A snapshot or a long entry shares the whole store, so nothing could be moved meanwhile.
     func mayRepack(_ applier: borrowing Applier) -> Bool { repacker.isUnderWay && snapshots.encoding == 0 && applier.longEntry == nil }
 
-    mutating func repack(_ core: inout ReplicaCore) { repacker.step(&core.keyspace) }
+    mutating func repack(_ core: inout ReplicaCore) { repacker.step(&core.keyspace, pageBytes: core.limits.allocatorPageBytes) }
 
     /// Slower writers help only if history or an active reader is going to release memory.
     private mutating func reviewBackpressure(_ core: borrowing ReplicaCore) {

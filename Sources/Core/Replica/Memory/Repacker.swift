@@ -18,8 +18,9 @@ struct Repacker: ~Copyable {
         (pass, passes) = (Repacking(), passes + 1)
     }
 
-    mutating func step(_ keyspace: inout Keyspace) {
+    mutating func step(_ keyspace: inout Keyspace, pageBytes: Int) {
         guard var current = pass.take() else { return }
+        current.pageBytes = pageBytes
         if keyspace.repack(&current) { settledOverhead = nil } else { pass = current }
     }
 }

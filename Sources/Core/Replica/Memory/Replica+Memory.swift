@@ -1,3 +1,4 @@
+import Consensus
 import Base
 import Keyspace
 
@@ -5,6 +6,17 @@ import Keyspace
 // release it, or let go of it when `ReplicaEffects.endedReaders` names it.
 extension Replica {
     public var memoryStatus: MemoryStatus { memory.status }
+
+    /// The memory budget has changed. Takes the limits that follow from it.
+    public mutating func resize(to limits: ReplicaLimits, _ parameters: Parameters) {
+        (core.limits.memoryBytes, core.limits.retainedBytes) = (limits.memoryBytes, limits.retainedBytes)
+        (core.limits.quota, core.limits.largerQuota) = (limits.quota, limits.largerQuota)
+        (core.limits.installBytes, core.limits.compaction.storeBytes) = (limits.installBytes, limits.compaction.storeBytes)
+        core.raft.resizeBuffers(to: parameters)
+        memory.bounds = MemoryBounds(budget: limits.memoryBytes)
+        compactor.follow(core.limits.compaction, now: core.now)
+        upkeep.isDirty = true
+    }
 
     /// The holder has narrowed its version to these keys.
     public mutating func narrowVersion(_ id: RequestID, to keys: KeyRange, keepsHistory: Bool) {

@@ -74,8 +74,11 @@ struct CredentialService: Sendable {
             if case .string(let text)? = json?[name] { text } else { S3XML(response.body)[name]?.trimmed }
         }
         guard response.status == 200 else {
-            let said = [field("Code") ?? "HTTP \(response.status)", field("Message")].compactMap { $0 }.joined(separator: ": ")
-            let mayPass = response.status >= 429 || ["IDPCommunicationError", "Throttling"].contains(field("Code"))
+            // The Pod Identity agent explains in plain text, and ECS's in JSON with other names.
+            let plain = String(decoding: response.body.array.prefix(300), as: UTF8.self).trimmed
+            let message = field("Message") ?? field("message") ?? (plain.first.map("<{".contains) == false ? plain : nil)
+            let said = [field("Code") ?? field("code") ?? "HTTP \(response.status)", message].compactMap { $0 }.joined(separator: ": ")
+            let mayPass = response.status >= 429 || ["IDPCommunicationError", "InvalidIdentityToken", "Throttling"].contains(field("Code"))
             throw ArchiveError(mayPass ? .unavailable : .denied, "\(server) issued no S3 credentials: \(said.printable)")
         }
         guard let id = field("AccessKeyId"), let secret = field("SecretAccessKey"), let session = field("SessionToken") ?? field("Token"),

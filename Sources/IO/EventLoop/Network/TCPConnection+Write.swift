@@ -84,7 +84,10 @@ extension TCPConnection {
 
     private func tryWrite(_ buffers: UnsafePointer<uv_buf_t>?, _ count: UInt32) -> Int? {
         let result = uv_try_write(stream, buffers, count)
-        if result >= 0 { return Int(result) }
+        if result >= 0 {
+            noteWritten(Int(result))
+            return isUsable ? Int(result) : nil
+        }
         if result == UV_EAGAIN.rawValue { return 0 }
         fail(.write, result)
         return nil
@@ -117,6 +120,8 @@ extension TCPConnection {
     fileprivate func didWrite(_ status: Int32) {
         guard isUsable else { return }
         guard status == 0 else { return fail(.write, status) }
+        noteWritten(queue.prefix(inFlight).reduce(0) { $0 + $1.count })
+        guard isUsable else { return }
         queue.removeFirst(inFlight)
         inFlight = 0
         if !queue.isEmpty {

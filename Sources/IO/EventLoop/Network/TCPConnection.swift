@@ -68,6 +68,7 @@ public final class TCPConnection: Handle {
     var queue = Deque<Bytes>()
     var inFlight = 0
     var waitingBytes = 0
+    var share = SocketQueues.Share()
     let writeRequest = UnsafeMutablePointer<uv_write_t>.allocate(capacity: 1)
     let shutdownRequest = UnsafeMutablePointer<uv_shutdown_t>.allocate(capacity: 1)
 
@@ -128,6 +129,7 @@ public final class TCPConnection: Handle {
         guard let stream, isUsable, isReading else { return }
         isReading = false
         uv_read_stop(stream)
+        if share.isAccepted { loop.socketQueues.watch(self) }
     }
 
     /// `count` is libuv's: bytes in the loop's buffer, or an error. An end takes its turn as data does: it may have many calls to cancel.
@@ -204,7 +206,8 @@ public final class TCPConnection: Handle {
     func close(because reason: CloseReason) {
         guard isUsable else { return }
         closeReason = reason
-        sendsNothingAfterDeath(false)
+        // The kernel would keep what a stalled client has not read, although the rest of it is dropped here.
+        sendsNothingAfterDeath(share.stalledSince != nil && !queue.isEmpty)
         beginClosing()
     }
 
@@ -215,6 +218,7 @@ public final class TCPConnection: Handle {
     override func closeForStop() { close(because: .loopStopped) }
 
     override func didClose() {
+        SocketQueues.release(self)
         if let handshakeTurn { loop.slice.removeHandshake(handshakeTurn) }
         lingering?.close()
         lingering = nil

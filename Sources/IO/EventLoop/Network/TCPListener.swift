@@ -243,6 +243,7 @@ extension TCPConnection {
         }
         uv_tcp_nodelay(tcp, 1)
         self.init(loop: loop, connected: tcp, peer: peer)
+        SocketQueues.adopt(self)
     }
 }
 

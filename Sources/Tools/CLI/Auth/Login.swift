@@ -71,6 +71,7 @@ extension Program {
     /// With a password, the client also signs in again when its token ends.
     package func authenticate(_ options: inout ClientOptions, for connection: Grammar.Connection) throws(UsageError) {
         options.credentials = try credentials(connection)
+        if let domain = environment("SWIFTWATER_MEMBER_DOMAIN"), !domain.isEmpty { options.memberDomain = domain }
         let identity = try identity(connection)
         (options.token, options.etcdLogin) = (identity?.token, identity?.login ?? options.etcdLogin)
     }

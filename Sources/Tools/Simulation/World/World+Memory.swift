@@ -26,6 +26,12 @@ extension World {
             for place in process.readers.indices.reversed() where isCalm || !process.readers[place].stalls {
                 advanceReader(at: place, process, now: member.clock.instant(at: self.now))
             }
+            if !isCalm, let quotas = plan.quotas, sideDice.next(below: 200) == 0 {
+                var limits = process.node.replica.limits
+                limits.quota = quotas.randomly(&sideDice)
+                member.input.heard.append(.resized(limits, plan.parameters))
+                wake(member)
+            }
             guard !isCalm, process.readers.count < 3, sideDice.next(below: 4) == 0 else { continue }
             let isList = sideDice.next(below: 2) == 0
             ask(member, .freeze(.local, for: isList ? .read(.prefix("b")) : .inspect), for: .slowReader(isList: isList))

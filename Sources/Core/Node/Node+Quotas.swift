@@ -1,0 +1,52 @@
+import Base
+import Consensus
+import LogFormat
+import Replica
+
+// A member whose quota changes greets its peers again. Each asks back on its own connection, where it has checked who answers.
+extension Node {
+    mutating func resize(to limits: ReplicaLimits, _ parameters: Parameters) {
+        replica.resize(to: limits, parameters)
+        for peer in peers { greetForQuota(peer.id, at: now) }
+    }
+
+    mutating func noteQuota(announcedIn hello: Hello) {
+        guard hello.cluster == identity.cluster, let peer = peer(hello.from), peer.isConnected else { return }
+        guard peer.isGreeted else { return update(peer.id) { $0.announcedQuota = hello.largerQuota ?? hello.quota } }
+        if !hello.isStarting, (hello.quota, hello.largerQuota) != (peer.hello?.quota, peer.hello?.largerQuota) {
+            greetForQuota(peer.id, at: now)
+        }
+    }
+
+    /// The first answer on a connection may be older than what the peer has announced meanwhile.
+    mutating func checkQuota(answeredIn hello: Hello) {
+        guard let peer = peer(hello.from) else { return }
+        update(peer.id) { $0.announcedQuota = nil }
+        if peer.exchangesQuota || peer.announcedQuota.map({ $0 != hello.largerQuota ?? hello.quota }) == true {
+            greetForQuota(peer.id, at: now)
+        }
+    }
+
+    /// The answer of a peer that was greeted already.
+    mutating func takeQuota(of id: MemberID, from answer: Result<Hello, CallFailure>, _ turn: inout Turn) {
+        guard peer(id)?.exchangesQuota == true else { return }
+        guard case .success(let hello) = answer, hello.from == id, hello.cluster == identity.cluster, !hello.isStarting else {
+            return greetForQuota(id, at: now + limits.greetingPause)
+        }
+        update(id) { $0.hello = hello }
+        turn.greetings.append(Greeting(member: id, level: hello.featureLevel, quota: hello.quota, largerQuota: hello.largerQuota))
+    }
+
+    private mutating func greetForQuota(_ id: MemberID, at time: Instant) {
+        update(id) { if $0.isConnected { ($0.exchangesQuota, $0.greetAt) = (true, min($0.greetAt, time)) } }
+    }
+
+    /// The voters that are known to hold no more than this.
+    public func voters(limitedTo quota: Int) -> [String] {
+        replica.configuration.members.filter { member in
+            let hello = peer(member.id)?.hello
+            let announced = replica.featureLevel >= .largerQuotas ? hello?.largerQuota ?? hello?.quota : hello?.quota
+            return member.isVoter && (member.id == identity.member ? replica.ownQuota : announced) ?? .max <= quota
+        }.map(\.name)
+    }
+}
