@@ -78,6 +78,8 @@ archive:
 
 # After a majority of the volumes is lost for good: the pod whose data becomes a new cluster. Ignored if a quorum answers.
 forceNewClusterOn: ""
+# Upgrades even if that restarts a pod which the quorum needs while another is down.
+allowQuorumLoss: false
 
 autoCompactionMode: ""
 autoCompactionRetention: ""

@@ -67,6 +67,7 @@ spec:
           ports: [{name: api, containerPort: 7401}]
           # The command line reads the same certificates: kubectl exec swiftwater-0 -- swiftwater status
           env:
+            - {name: TMPDIR, value: /var/lib/swiftwater}
             - name: SWIFTWATER_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: SWIFTWATER_DATA_DIR, value: /var/lib/swiftwater/data}

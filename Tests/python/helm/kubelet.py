@@ -69,6 +69,8 @@ class Pod:
                     value = re.sub(r"\$\((\w+)\)", lambda name: found.get(name[1], name[0]), variable["value"])
                 case {"fieldRef": {"fieldPath": "metadata.name"}}:
                     value = self.name
+                case {"fieldRef": {"fieldPath": "metadata.namespace"}}:
+                    value = self.metadata["namespace"]
                 case {"configMapKeyRef": source}:
                     value = self.get("configmaps", source["name"])["data"][source["key"]]
                 case {"secretKeyRef": source}:

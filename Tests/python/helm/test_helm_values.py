@@ -156,3 +156,18 @@ def test_a_blank_entry_renders_as_its_empty_default(rig, settings):
         *sections, name, value = re.split("[.=]", setting)
         functools.reduce(lambda node, section: node.setdefault(section, {}), sections, turned_on)[name] = yaml.safe_load(value)
     assert rendered(blanked(yaml.safe_load((CHART / "values.yaml").read_text()))) == rendered({})
+
+
+@pytest.mark.parametrize("has_api, adapt, is_fixed", [
+    (True, None, False), (False, "force", False), (True, "disabled", True), (False, "auto", True)])
+def test_openshift_assigns_users_and_groups(rig, has_api, adapt, is_fixed):
+    values = {"global": {"compatibility": {"openshift": {"adaptSecurityContext": adapt}}},
+              "containerSecurityContext": {"runAsUser": 1000680000}}
+    text = json.dumps(list(render(rig, *["--api-versions=security.openshift.io/v1"] * has_api, values=values).values()))
+    assert [word in text for word in ('"runAsUser": 1000680000', '"runAsUser"', '"runAsGroup"', '"fsGroup"')] == [is_fixed] * 4
+
+
+def test_commands_in_a_copied_pod_stay_in_its_namespace(rig):
+    found = variables(render(rig)["StatefulSet", "db-swiftwater"])
+    for name in "SWIFTWATER_ENDPOINTS", "ETCDCTL_ENDPOINTS", "SWIFTWATER_MEMBER_DOMAIN":
+        assert "db-swiftwater-headless.$(OWN_NAMESPACE).svc.cluster.local" in found[name]

@@ -1,6 +1,20 @@
+{{/* A security context from the values. OpenShift assigns users and groups itself, and admits no others. */}}
+{{- define "swiftwater.givenContext" -}}
+{{- $top := first . -}}
+{{- $given := (last .).enabled | ternary (omit (last .) "enabled") dict -}}
+{{- $adapt := ((($top.Values.global).compatibility).openshift).adaptSecurityContext | default "auto" | toString -}}
+{{- if not (has $adapt (list "auto" "force" "disabled")) -}}
+{{- fail "global.compatibility.openshift.adaptSecurityContext must be auto, force or disabled" -}}
+{{- else if or (eq $adapt "force") (and (eq $adapt "auto") ($top.Capabilities.APIVersions.Has "security.openshift.io/v1")) -}}
+{{- $given = omit $given "runAsUser" "runAsGroup" "fsGroup" -}}
+{{- if not $given.seLinuxOptions }}{{ $given = omit $given "seLinuxOptions" }}{{ end -}}
+{{- end -}}
+{{- toJson $given -}}
+{{- end -}}
+
 {{/* What members, hooks and tests have in common. */}}
 {{- define "swiftwater.pod" -}}
-{{- $given := .Values.podSecurityContext.enabled | ternary (omit .Values.podSecurityContext "enabled") dict -}}
+{{- $given := include "swiftwater.givenContext" (list . .Values.podSecurityContext) | fromJson -}}
 automountServiceAccountToken: false
 {{- /* The links would be variables named ETCD_… or SWIFTWATER_…, like the member's settings. */}}
 enableServiceLinks: false
@@ -21,7 +35,7 @@ imagePullSecrets:
 {{- define "swiftwater.container" -}}
 {{- $image := .Values.image -}}
 {{- $path := list ((.Values.global).imageRegistry | default $image.registry) $image.repository | compact | join "/" -}}
-{{- $given := .Values.containerSecurityContext.enabled | ternary (omit .Values.containerSecurityContext "enabled") dict -}}
+{{- $given := include "swiftwater.givenContext" (list . .Values.containerSecurityContext) | fromJson -}}
 {{- $restricted := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 image: {{ print $path (empty $image.digest | ternary ":" "@") ($image.digest | default $image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ $image.pullPolicy }}
@@ -29,11 +43,16 @@ terminationMessagePolicy: FallbackToLogsOnError
 securityContext: {{ mergeOverwrite $restricted $given | toJson }}
 {{- end -}}
 
-{{/* Lets the command line sign in as root. Takes `top` and `endpoints`. */}}
+{{/* Lets the command line sign in as root. Takes `top` and `endpoints`. A pod that was copied to another namespace calls only that one. */}}
 {{- define "swiftwater.commandEnvironment" -}}
 {{- $tls := include "swiftwater.clientTLS" .top | fromYaml -}}
-- {name: SWIFTWATER_ENDPOINTS, value: {{ quote .endpoints }}}
-- {name: ETCDCTL_ENDPOINTS, value: {{ quote .endpoints }}}
+{{- $rendered := print "." .top.Release.Namespace ".svc." -}}
+{{- $own := ".$(OWN_NAMESPACE).svc." -}}
+- name: OWN_NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+- {name: SWIFTWATER_MEMBER_DOMAIN, value: {{ include "swiftwater.podDomain" .top | replace $rendered $own | quote }}}
+- {name: SWIFTWATER_ENDPOINTS, value: {{ replace $rendered $own .endpoints | quote }}}
+- {name: ETCDCTL_ENDPOINTS, value: {{ replace $rendered $own .endpoints | quote }}}
 {{- if $tls.secret }}
 - {name: ETCDCTL_CACERT, value: {{ quote $tls.ca }}}
 {{- end }}

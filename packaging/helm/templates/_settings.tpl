@@ -6,6 +6,8 @@
 {{- $archive := .Values.archive -}}
 ETCD_NAME: $(MY_POD_NAME)
 ETCD_DATA_DIR: /bitnami/etcd/data
+{{- /* The root is read-only, and an emptyDir would block `kubectl drain`. */}}
+TMPDIR: /bitnami/etcd
 ETCD_INITIAL_CLUSTER_STATE: auto
 ETCD_INITIAL_CLUSTER_TOKEN: {{ .Values.initialClusterToken | default (include "swiftwater.serviceHost" .) | quote }}
 ETCD_LISTEN_CLIENT_URLS: {{ $tls.scheme }}://0.0.0.0:2379
