@@ -12,7 +12,12 @@ jobs:
     uses: ./.github/workflows/nightly.yml
 
   package:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          - {architecture: amd64, runner: ubuntu-24.04}
+          - {architecture: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     container:
       # The oldest Debian that the programs must run on.
@@ -27,10 +32,16 @@ jobs:
           apt-get update && apt-get install --yes --no-install-recommends python3
       - run: scripts/package
       - name: Check that the tag names the programs' version
-        run: ls "dist/swiftwater_${GITHUB_REF_NAME#v}_amd64.deb"
+        run: ls "dist/swiftwater_${GITHUB_REF_NAME#v}_${{ matrix.architecture }}.deb"
+      - name: Check that the programs serve
+        run: |
+          tar xf dist/swiftwater_*.tar.gz
+          swiftwater/swiftwaterd --data-dir smoke &
+          swiftwater/swiftwater --timeout 30s set greeting hello
+          kill $!
       - uses: actions/upload-artifact@v4
         with:
-          name: packages
+          name: packages-${{ matrix.architecture }}
           path: dist
 
   publish:
@@ -42,15 +53,16 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
+      - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
         with:
-          name: packages
-      - name: Publish the images
+          pattern: packages-*
+          merge-multiple: true
+          path: dist
+      - name: Publish the images and the chart
         run: |
           skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          version=${GITHUB_REF_NAME#v}
-          for name in swiftwater swiftwater-etcd; do
-            skopeo copy "oci-archive:${name}_${version}_amd64.oci.tar" "docker://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/$name:$version"
-          done
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          scripts/publish dist "${GITHUB_REF_NAME#v}" "ghcr.io/$GITHUB_REPOSITORY_OWNER"
       - name: Publish the packages
-        run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes ./*
+        run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes dist/*

@@ -32,16 +32,18 @@ def mode(data):
     return 0o755 if data.startswith((b"\x7fELF", b"#!")) else 0o644
 
 
-def tar(files, homes=None, links=None):
+def tar(files, homes=None, links=None, shared=()):
     """`files` maps paths to bytes, all owned by root. `homes` maps further directories to the ids of their owners,
-    and `links` symbolic links to their targets."""
+    and `links` symbolic links to their targets. Everybody may create files in the directories `shared`."""
     homes, links = homes or {}, links or {}
-    directories = {str(parent) for path in [*files, *homes, *links] for parent in pathlib.PurePath(path).parents} - {"."}
+    directories = {str(parent) for path in [*files, *homes, *links, *shared] for parent in pathlib.PurePath(path).parents} - {"."}
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", format=tarfile.USTAR_FORMAT) as archive:
-        for path in sorted({*directories, *homes, *files, *links}):
+        for path in sorted({*directories, *homes, *files, *links, *shared}):
             entry, data = tarfile.TarInfo(path), files.get(path, b"")
             entry.type, entry.mode = (tarfile.REGTYPE, mode(data)) if path in files else (tarfile.DIRTYPE, 0o755)
+            if path in shared:
+                entry.mode = 0o1777
             if path in links:
                 entry.type, entry.linkname = tarfile.SYMTYPE, links[path]
             entry.size, entry.mtime = len(data), EPOCH

@@ -41,7 +41,7 @@ def root_filesystem(programs, licences):
         "etc/nsswitch.conf": b"hosts: files dns\n",
     }
     links = {"usr/bin/etcd": "swiftwaterd", "usr/local/bin/etcd": "../../bin/swiftwaterd"}
-    return tar(files, homes={HOME: USER, "var/lib/etcd": 0}, links=links)
+    return tar(files, homes={HOME: USER, "var/lib/etcd": 0}, links=links, shared=("tmp", "var/tmp"))
 
 
 def make(programs, licences, version, level):

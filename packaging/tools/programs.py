@@ -7,6 +7,8 @@ import shutil
 import sys
 import tempfile
 
+import pins
+import symbols
 from common import PROGRAMS, ROOT, output, run
 
 SWIFT = json.loads(output("swiftc", "-print-target-info"))
@@ -28,10 +30,13 @@ EVERYWHERE = ("ld-linux", "libc.", "libcrypt.", "libm.", "libgcc_s.", "libstdc++
 def build(work):
     """Returns two directories of programs: one with OpenSSL linked in, and one for the .deb, which uses the system's."""
     run(ROOT / "scripts/setup", "build", "package")
+    pins.apply(SCRATCH)
     portable = strip(link(ARCHIVES | OPENSSL), work / "portable")
     for name in PROGRAMS:
         if others := [library for library in needed(portable / name) if not library.startswith(EVERYWHERE)]:
             sys.exit(f"package: {name} needs {', '.join(others)}, which a bare system lacks: add to ARCHIVES in {__file__}")
+        if newer := symbols.too_new(portable / name):
+            sys.exit(f"package: {name} needs {', '.join(newer)}, which RHEL 9 lacks: see packaging/tools/old_glibc.c")
     return portable, strip(link(ARCHIVES), work / "debian")
 
 
@@ -62,6 +67,7 @@ def link(archives):
     # Swift hides the symbols of archives, but glibc must find our malloc: so jemalloc is an object file, and its archive is empty.
     run("ld", "--relocatable", "--whole-archive", system_archive("jemalloc_pic"), "-o", LIBRARIES / "jemalloc.o")
     run("ar", "rc", LIBRARIES / "libjemalloc.a")
+    run("gcc", "-O2", "-fPIC", "-c", "packaging/tools/old_glibc.c", "-o", LIBRARIES / "old_glibc.o")
     # The system's .pc files would put its shared libraries first.
     for name in re.findall(r'pkgConfig: "(.+?)"', (ROOT / "Package.swift").read_text()):
         (LIBRARIES / f"{name}.pc").write_text(f"Name: {name}\nLibs: -L{LIBRARIES}\n")
@@ -72,6 +78,7 @@ def link(archives):
         "-Xlinker", "-l_FoundationCollections", "-Xlinker", "-l_FoundationCShims",
         # Swift exports every symbol of a static program, which keeps the linker from dropping unused code.
         "-Xlinker", "--no-export-dynamic",
+        "-Xlinker", LIBRARIES / "old_glibc.o", "-Xlinker", "--wrap=hypot", "-Xlinker", "--wrap=hypotf",
         SWIFT_DETERMINISTIC_HASHING="1")
     return SCRATCH / "release"
 
