@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         # The stages of `scripts/test --all`.
-        stage: [basic, extended, slow, long-run, upgrade, counts, debug, thread, address, timing]
+        stage: [basic, extended, slow, guest, long-run, upgrade, counts, debug, thread, address, timing]
     uses: ./.github/workflows/test.yml
     with:
       stage: ${{ matrix.stage }}

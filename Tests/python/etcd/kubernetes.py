@@ -47,7 +47,7 @@ class Refused(Exception):
 class ControlPlane:
     """kube-apiserver and kube-controller-manager on the members of a cluster."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, api_flags=(), manager_flags=()):
         self.cluster, self.directory = cluster, cluster.directory
         (self.port,) = free_ports(1)
         cluster.run("openssl", "genrsa", "-out", "accounts.key", "2048", status=0)
@@ -66,11 +66,12 @@ class ControlPlane:
             "--cert-dir=certificates", "--token-auth-file=tokens", "--authorization-mode=RBAC", "--service-cluster-ip-range=10.0.0.0/16",
             "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key",
             "--service-account-issuer=https://kubernetes.default.svc", "--endpoint-reconciler-type=none", "--event-ttl=5s",
-            "--etcd-compaction-interval=10s", *(f"--etcd-{flag}={certificates.file(file)}" for flag, file in files.items()))
+            "--etcd-compaction-interval=10s", *(f"--etcd-{flag}={certificates.file(file)}" for flag, file in files.items()),
+            *api_flags)
         self.start_api()
         cluster.spawn("kube-controller-manager", program("kube-controller-manager"), "--kubeconfig=kubeconfig",
                       "--service-account-private-key-file=accounts.key", "--use-service-account-credentials", "--secure-port=0",
-                      "--leader-elect=false")
+                      "--leader-elect=false", *manager_flags)
 
     def start_api(self):
         self.api_process.start()

@@ -107,7 +107,8 @@ def build_for(names: list[str]) -> Build:
 def setup_groups(names: list[str]) -> list[str]:
     """The arguments of scripts/setup for these phases."""
     needs_kubernetes = any(SUITES[name].needs for name in names if name in SUITES)
-    return ["test", *(name for name in ("lint", "patroni") if name in names), *(["kubernetes"] if needs_kubernetes else [])]
+    further = sorted({group for name in names if name in SUITES for group in SUITES[name].setup})
+    return ["test", *(name for name in ("lint", "patroni") if name in names), *(["kubernetes"] if needs_kubernetes else []), *further]
 
 
 def swift_phase(name: str, build: Build, timeout: float) -> Phase:

@@ -37,6 +37,10 @@ class Suite:
     sanitized: bool = False
     # Programs from conda-forge, without which it is skipped.
     needs: tuple[str, ...] = ()
+    # Further groups of scripts/setup.
+    setup: tuple[str, ...] = ()
+    # A slow suite with a stage of its own, by this name.
+    stage: str = ""
     # Without root, it is skipped.
     needs_root: bool = False
 
@@ -47,9 +51,9 @@ class Suite:
     def skip_reason(self) -> str | None:
         if self.needs_root and os.geteuid() != 0:
             return f"{self.path.stem} needs root"
-        path = f"{ROOT}/.venv/kubernetes/bin:{os.environ['PATH']}"
+        path = f"{ROOT}/.venv/kubernetes/bin:{ROOT}/.venv/applications/bin:{os.environ['PATH']}"
         missing = ", ".join(name for name in self.needs if not shutil.which(name, path=path))
-        return f"{missing} not found; install micromamba, mamba or conda, then run scripts/setup kubernetes" if missing else None
+        return f"{missing} not found; install micromamba, mamba or conda, then run scripts/test again" if missing else None
 
 
 @functools.cache
