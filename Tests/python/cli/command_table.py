@@ -92,7 +92,7 @@ ROWS = [
     Row("lab drop --from n1 TimeoutNow", RIGHT, effect=("lab show", "TimeoutNow")),
     Row("lab heal", RIGHT, effect=("lab show", "!RequestVote"), after="lab drop --from n1 RequestVote"),
     Row("lab timeout n1", RIGHT, "n1"),
-    Row("lab split-vote", RIGHT, "term"),
+    Row("lab split-vote", BOTH, "term"),
     Row("lab partition n1 / n5", RIGHT, effect=("lab show", "n1.*n5"), after="lab heal"),
     Row("logout", QUORUM, effect=("whoami as the caller", "token has ended"), after="lab heal"),
     Row("auth disable --user {caller}:secret", BOTH, effect=("auth status", "is off")),

@@ -40,12 +40,12 @@ extension Lab {
         let members = try await members()
         _ = try await faults(of: members)
         let before = try Self.newest(members)
-        guard let leader = members.first(where: { $0.name == before.leader }) else {
+        guard let leader = members.first(where: { $0.name == before.leader && $0.status != nil }) else {
             throw Failure("cannot split the vote: there is no leader", hint: "try again when there is a leader: \(command("heal"))")
         }
-        let others = members.filter { $0.name != leader.name && $0.status != nil }
+        let others = members.filter { $0.name != leader.name && $0.status != nil && $0.status?.role != .learner }
         guard others.count > 1 else {
-            throw Failure("\(others.count) other members are reachable: a split vote needs at least two")
+            throw Failure("\(others.count) other voters are reachable: a split vote needs at least two")
         }
         _ = try await cut([[leader.name], members.map(\.name).filter { $0 != leader.name }], members)
         await sleep(Self.deafness)
