@@ -146,6 +146,18 @@ struct MemoryTests {
         #expect(leader.endedReaders.isEmpty && !status.isShort)
     }
 
+    @Test("A compaction that passes a reader's version takes no memory, and so does not end it")
+    func compactionPassesReader() {
+        _ = result(.setHistory(HistoryChange(bytes: 1 << 30)))
+        let (reader, revision) = (freeze("a"), leader.replica!.replica.revision)
+        write("a", 0..<20)
+        measure(bounds.writers)
+        #expect(leader.replica!.replica.retainedRecordBytes(of: reader) < 10_000)
+        _ = result(.compact(to: revision + 1))
+        cluster.run(for: .milliseconds(100))
+        #expect(leader.endedReaders.isEmpty && leader.replica!.replica.retainedRecordBytes(of: reader) > 100_000)
+    }
+
     @Test("Writes wait for a snapshot, but not for one that hangs", arguments: [false, true])
     func delay(hangs: Bool) {
         (leader.isWorkHung, leader.turn.wantsSnapshot) = (true, true)

@@ -40,6 +40,7 @@ class Load:
         self.keys = -(-quota // (len(key(0)) + size + 192))
         self.batches = -(-self.keys // max(1, min(2000, (256 << 10) // size)))
         self.writes, self.is_over = [0] * self.batches, threading.Event()
+        self.turns = contextlib.nullcontext()
 
     def value(self, batch):
         return self.writes[batch].to_bytes(8) + self.filler
@@ -68,7 +69,8 @@ class Load:
     def overwriting(self):
         def overwrite(first):
             while not self.is_over.is_set():
-                self.write(random.randrange(first, self.batches, WRITERS))
+                with self.turns:
+                    self.write(random.randrange(first, self.batches, WRITERS))
         with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
             writers = [pool.submit(overwrite, first) for first in range(WRITERS)]
             try:
@@ -167,12 +169,15 @@ def test_full_members_stay_within_their_budget(memory, size):
                        *(store.kv.RangeStream(everything, timeout=900) for store in (first, second, third))]
             with concurrent.futures.ThreadPoolExecutor(len(readers)) as pool:
                 check(f"slow readers that finished: {list(pool.map(read_slowly, readers, [load] * len(readers)))}")
-            # Readers that keep reading all finish.
+            # Readers that keep reading all finish. Pacing holds no write for over a second, so four writers would still use up the room
+            # in a fixed time, which a backup on a busy machine exceeds.
+            load.turns = threading.Lock()
             for store in cluster.stores:
                 saved = sum(len(part.blob) for part in store.maintenance.Snapshot(rpc.SnapshotRequest(), timeout=900))
                 true(saved > load.keys * size, "a whole backup")
                 equal(sum(len(part.range_response.kvs) for part in store.kv.RangeStream(everything, timeout=900)), load.keys)
             check("backups and lists")
+            load.turns = contextlib.nullcontext()
             replace_a_follower(cluster)
             check("replaced")
         for member in cluster.members:

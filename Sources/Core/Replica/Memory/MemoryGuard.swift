@@ -86,7 +86,9 @@ struct MemoryGuard: ~Copyable {
         _ entry: Entry, _ snapshotter: inout Snapshotter, _ core: inout ReplicaCore, into effects: inout ReplicaEffects
     ) {
         guard !pins.isEmpty || core.keyspace.notesReplacements || entry.isSnapshotMark else { return }
-        pins.noteApplied(&core.keyspace)
+        let leap = pins.noteApplied(&core.keyspace)
+        // It takes no memory, so it must not end a reader before the next measurement.
+        if overhead + overcount > 0 { overcount += leap }
         follow(snapshotter, &core)
         if abs(growth(core) - reviewedGrowth) >= bounds.stride { review(&snapshotter, &core, into: &effects) }
     }

@@ -111,8 +111,9 @@ struct Pins: ~Copyable {
 
     // MARK: Changes
 
-    /// After each entry.
-    mutating func noteApplied(_ keyspace: inout Keyspace) {
+    /// After each entry. Returns by how much the count has leapt beyond the history that was dropped: once a compaction passes a
+    /// version, all its replaced records count, including those that the history still holds.
+    mutating func noteApplied(_ keyspace: inout Keyspace) -> Int {
         keyspace.takeReplacements { replacement in
             guard replacement.since <= newestRevision else { return }
             let change = Tally(recordBytes: replacement.bytes, sharedBytes: replacement.sharedBytes, keys: 1)
@@ -122,8 +123,10 @@ struct Pins: ~Copyable {
                 pins[place].own?.add(change)
             }
         }
+        let before = keyspace.compactedRevision > history.compacted ? totalBytes - droppedHistory : nil
         noteHistory(keyspace)
         keyspace.notesReplacements = !pins.isEmpty
+        return before.map { max(0, totalBytes - droppedHistory - $0) } ?? 0
     }
 
     /// A long entry has replaced the store. It does not name its keys, so they count for every version.
