@@ -96,6 +96,7 @@ final class VirtualCluster {
             let lost = Heard.greeted(id, .failure(failure))
             call(from: member, to: id, 0, lost) { other, call in
                 guard let greeting = other.replica?.node.hello(to: hello.from) else { return }
+                other.input.heard.append(.greetedBy(hello))
                 self.answer(call, other) { _ in .greeted(id, .success(greeting)) }
             }
             // Its answer is not waited for longer.

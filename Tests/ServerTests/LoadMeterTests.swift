@@ -23,14 +23,21 @@ import Wire
         for number in 0..<UInt64(1_000_000) {
             request(number % 4 == 0 ? "/tenants/\(number)/k" : "/\(number)/k", by: number + 10)
             if number % 20 == 0 { request("/hot/k") }
-            if number % 50_000 == 0 { request("/contended/k", by: 1, failed: 1) }
+            if number % 25 == 0 { request("/contended/k", by: 1, failed: 1) }
         }
         let periods = meter.periods(within: 60, at: .zero)
         #expect(periods[0].rows.values.allSatisfy { $0.count < LoadTable.capacity })
         let report = LoadReport(of: periods)
-        #expect(report.total[.requests] == 1_050_020)
+        #expect(report.total[.requests] == 1_090_000)
         #expect(report.rows[.prefix]?.prefix(3).map(\.name) == ["/contended/", "/tenants/", "/hot/"])
-        #expect(report.rows[.client]?.prefix(2).map { $0.counts[.requests] } == [20, 50_000])
+        #expect(report.rows[.client]?.prefix(2).map { $0.counts[.requests] } == [40_000, 50_000])
+    }
+
+    @Test("the only failed comparison among many requests does not decide the order")
+    func negligibleColumn() {
+        for number in 0..<1_000 { request(number % 3 == 0 ? "/second/k" : "/first/k") }
+        request("/rare/k", failed: 1)
+        #expect(LoadReport(of: meter.periods(within: 60, at: .zero)).rows[.prefix]?.map(\.name) == ["/first/", "/second/", "/rare/"])
     }
 
     @Test("the last 15 minutes are kept")

@@ -3,6 +3,7 @@
 import contextlib
 import re
 
+import httpx
 from expect import equal, eventually
 from http_member import HTTPCluster, leader_of, wait_until_ready
 from rig import ROOT
@@ -99,7 +100,16 @@ def open_page(browser, address, request):
         yield page
         if request.session.testsfailed > failures:
             page.page.screenshot(path=SCREENSHOTS / f"failed-{request.node.name}.png")
-    equal(page.errors, [])
+    equal([error for error in page.errors if not was_refused_by_a_starting_member(error)], [])
+
+
+def was_refused_by_a_starting_member(error):
+    """Until a member knows the cluster's addresses, it takes their pages for foreign ones. That must not last."""
+    if found := re.match(r"Access to \w+ at '(http://\S+)' from origin '(\S+)' has been blocked by CORS", error):
+        def is_permitted():
+            with httpx.stream("GET", found[1], headers={"Origin": found[2]}, trust_env=False, timeout=30) as response:
+                return response.headers.get("Access-Control-Allow-Origin") == found[2]
+        return eventually(is_permitted, error, ignoring=httpx.TransportError)
 
 
 def choose(page, key):

@@ -21,7 +21,7 @@ from sized import count, puts
 from stalled_watchers import stalled_watchers
 
 pytestmark = [
-    pytest.mark.suite(slow=True, stage="guest", seconds=2400, needs_root=True, needs=("kubelet", "kubeadm", "helm", "coredns"),
+    pytest.mark.suite(slow=True, stage="guest", seconds=1000, needs_root=True, needs=("kubelet", "kubeadm", "helm", "coredns"),
                       setup=("guest", "applications")),
     pytest.mark.timeout(2 * 3600), pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest is an amd64 machine")]
 
