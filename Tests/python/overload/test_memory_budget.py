@@ -114,6 +114,7 @@ def peaks_of(cluster):
 
 def read_slowly(responses, load):
     """Takes one response, and the rest after a quarter of the store has been overwritten. Returns whether it got all."""
+    began = time.monotonic()
     try:
         next(responses)
         goal = sum(load.writes) + load.batches // 4
@@ -121,7 +122,9 @@ def read_slowly(responses, load):
         for _ in responses:
             pass
     except grpc.RpcError as error:
-        true(error.code() in RETRYABLE and "--memory" in error.details(), str(error))
+        # With millions of keys, the pause can outlast the limit on stalled readers.
+        has_stalled = time.monotonic() - began >= 60 and error.details() == "nothing was read for 60 seconds"
+        true(error.code() in RETRYABLE and (has_stalled or "--memory" in error.details()), str(error))
         return False
     return True
 
