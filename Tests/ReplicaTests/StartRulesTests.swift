@@ -16,6 +16,7 @@ private struct Scene {
 
     var settings = StartSettings()
     var voters = [1, 2, 3]
+    var learners: [Configuration.Member] = []
     var removed: [MemberID] = []
     var entries: [Entry.Kind] = []
     var facts = DirectoryFacts()
@@ -51,7 +52,7 @@ private struct Scene {
         let disk = VirtualDisk()
         var limits = StorageLimits()
         (limits.segmentBytes, limits.maxFrameBytes) = (64 << 10, 8 << 10)
-        let first = Configuration(members: Self.members(voters).members, removed: removed)
+        let first = Configuration(members: Self.members(voters).members + learners, removed: removed)
         let identity = Identity(member: 1, name: "n1", cluster: 1, configuration: first.encode())
         let log = entries.enumerated().map { Entry(term: 1, index: Index(UInt64($0 + 1)), kind: $1, timeMs: 1, data: Bytes()) }
         let found = try Storage.rewrite(Storage.make(identity, in: disk, limits: limits), in: disk, limits: limits) {
@@ -184,6 +185,23 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         #expect(try scene.outcome() == "behind")
         scene.add([3], in: 1, of: [1, 2, 3], at: 9)
         #expect(try scene.outcome() == "set aside")
+    }
+
+    @Test("A sole voter runs after a power cut has taken an uncommitted change that its learner kept")
+    func lostProposal() throws {
+        func beside(_ fellow: Int, of voters: [Int], committed: Index = 0) throws -> String {
+            try outcome {
+                ($0.voters, $0.learners) = ([1], [.init(id: 2, name: "n2", address: "h:2", standing: .joining)])
+                $0.add([fellow], in: 1, of: voters, at: 9, [])
+                $0.answers[fellow]?.succession.through = committed
+            }
+        }
+        #expect(try beside(2, of: [1, 2]) == "run")
+        #expect(try beside(2, of: [1]) == "run")
+        #expect(try beside(2, of: [1, 2], committed: 9) == "behind")
+        #expect(try beside(2, of: [1, 2, 3]) == "behind")
+        #expect(try beside(2, of: [2, 3]) == "behind")
+        #expect(try beside(3, of: [1, 3]) == "behind")
     }
 
     @Test("A successor has this cluster's owner, has taken writes, and was not outlived")

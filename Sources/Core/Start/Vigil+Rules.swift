@@ -36,12 +36,15 @@ extension Vigil {
         node.hello.succession.entries(contradictedBy: fellow.hello.succession)
     }
 
-    /// A sole voter commits every entry itself, so nobody else can have more.
+    /// A sole voter commits every entry itself, so nobody else can have committed more.
     private func isAhead(_ fellow: Testimony) -> Bool {
         guard node.isSoleVoter, !fellow.isHeld, !node.configuration.removed.contains(fellow.hello.from),
             limits.sabotage != .soleVoterAsksNobody
         else { return false }
-        return max(fellow.hello.succession.through, fellow.configurationIndex) > node.lastIndex
+        // A leader sends entries before it syncs them, so after a power cut its learner may have one uncommitted change that it has lost.
+        let voters = fellow.configuration.voters
+        let mayBeOwnProposal = node.configuration[fellow.hello.from] != nil && voters.contains(node.hello.from) && voters.count <= 2
+        return fellow.hello.succession.through > node.lastIndex || fellow.configurationIndex > node.lastIndex && !mayBeOwnProposal
             || fellow.configurationIndex > node.hello.configuration?.index ?? 0 && dispute(with: fellow) != nil
     }
 
