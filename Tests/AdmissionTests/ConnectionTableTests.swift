@@ -20,6 +20,9 @@ final class ConnectionTableTests {
     private var now = Instant.zero
     private var evictions: [Eviction] = []
     private var evicted: [String] { evictions.map(\.name) }
+    private var admitted: [Seat] = []
+
+    deinit { for seat in admitted { seat.leave() } }
 
     @discardableResult
     private func connect(_ name: String, _ activity: Seat.Activity = .idle, host: UInt64 = 1) -> Seat {
@@ -28,6 +31,7 @@ final class ConnectionTableTests {
         client.activity = activity
         client.onEvict = { [unowned self] in evictions.append(Eviction(name: name, isUrgent: $0)) }
         seat.occupant = client
+        admitted.append(seat)
         return seat
     }
 

@@ -10,11 +10,13 @@ final class LedgerQueueTests {
     private var resumed = ""
 
     private func reserve(_ names: String, bytes: Int = 100, connection: UInt64 = 1) -> [LedgerQueue.Ticket] {
-        names.map { name in queue.reserve(bytes, for: Flow(tenant: 1, connection: connection), at: .zero) { self.resumed.append(name) } }
+        names.map { name in
+            queue.reserve(bytes, for: Flow(tenant: 1, connection: connection), at: .zero) { [unowned self] in resumed.append(name) }
+        }
     }
 
     private func wait(_ names: String, connection: UInt64 = 1) -> [LedgerQueue.Ticket] {
-        names.map { name in queue.wait(for: Flow(tenant: 1, connection: connection)) { self.resumed.append(name) } }
+        names.map { name in queue.wait(for: Flow(tenant: 1, connection: connection)) { [unowned self] in resumed.append(name) } }
     }
 
     /// One turn of a loop, which wakes the queue only if it asked for that. Returns the calls that resumed.

@@ -76,7 +76,7 @@ struct FairnessTests {
             refused += frames.count { $0.isReset && $0.errorCode == 7 }
         }
         #expect(refused == 10)
-        let other = ServerSession(core: server.core, peer: "other")
+        let other = server.connect(from: "other")
         (RawFrame.start + RawFrame.call(1, "/t.T/Chat")).withUnsafeBytes { _ = other.receive($0) }
         #expect(other.openCalls == 1)
         other.end()

@@ -23,7 +23,7 @@ struct LimitTests {
         openCalls(server.session, 150)
         #expect(server.session.inboundBytes > 900_000 && server.session.inboundBytes <= 1_000_000 + 11_000)
         #expect(server.output().count { $0.isHeaders } > 40)
-        let other = ServerSession(core: server.core, peer: "other")
+        let other = server.connect(from: "other")
         _ = RawFrame.start.withUnsafeBytes { other.receive($0) }
         openCalls(other, 80)
         #expect(server.session.failure?.contains("unfinished requests") == true)
@@ -96,7 +96,7 @@ struct LimitTests {
         var held: [ServerCall] = []
         server.core.register(ServerMethod(path: "/t.T/Hold", handler: .message { call, _ in held.append(call) }))
         func callAndClose(bytes count: Int) {
-            let session = ServerSession(core: server.core, peer: "other")
+            let session = server.connect(from: "other")
             let bytes = RawFrame.start + RawFrame.call(1, "/t.T/Hold") + RawFrame.message(1, [UInt8](repeating: 1, count: count))
             _ = bytes.withUnsafeBytes { session.receive($0) }
             session.end()

@@ -37,7 +37,7 @@ final class LongRequestTests {
     }
 
     private func connect(from peer: String, sending bytes: [UInt8]) {
-        let session = ServerSession(core: server.core, peer: peer)
+        let session = server.connect(from: peer)
         others.append(session)
         (RawFrame.start + bytes).withUnsafeBytes { _ = session.receive($0) }
     }

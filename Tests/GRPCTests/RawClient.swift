@@ -108,6 +108,7 @@ final class RawServer {
     let session: ServerSession
     /// Whether `feed` does what the loop's next turns would do.
     var startsLongRequests = true
+    private var otherSeats: [Seat] = []
 
     init(_ options: ServerOptions = ServerOptions(), now: Instant = Instant(nanoseconds: 1_000_000_000_000)) {
         core = ServerCore(options: options, slice: TimeSlice(), now: now)
@@ -130,6 +131,15 @@ final class RawServer {
         precondition(core.openCalls == 0, "calls are left")
         precondition(core.ledger.used(.outbound) == 0, "bytes are left")
         precondition(session.inboundBytes == 0, "input is left")
+        // A socket does this when it closes.
+        for seat in [session.seat] + otherSeats { seat.leave() }
+    }
+
+    /// Another session of the same server. The test must end it.
+    func connect(from peer: String) -> ServerSession {
+        let other = ServerSession(core: core, peer: peer)
+        otherSeats.append(other.seat)
+        return other
     }
 
     /// Feeds bytes and gives the frames that come back.
@@ -162,7 +172,7 @@ final class RawServer {
 }
 
 extension ServerSession {
-    convenience init(core: ServerCore, peer: String) {
+    fileprivate convenience init(core: ServerCore, peer: String) {
         let flow = Flow(tenant: UInt64(truncatingIfNeeded: peer.withoutPort.hashValue), connection: UInt64(core.connections.count + 1))
         self.init(core: core, seat: core.connections.admit(flow, at: core.now), peer: peer)
     }

@@ -34,7 +34,7 @@ struct UnreadTests {
         let server = RawServer(options)
         server.core.register(
             ServerMethod(path: "/t.T/Swell", handler: .message { call, _ in call.reply(Bytes(repeating: 1, count: 99_000)) }))
-        let squatters = (0..<30).map { ServerSession(core: server.core, peer: "squatter \($0)") }
+        let squatters = (0..<30).map { server.connect(from: "squatter \($0)") }
         let unread = RawFrame.start + RawFrame.call(1, "/t.T/Echo") + RawFrame.message(1, [UInt8](repeating: 1, count: 16_000))
         for squatter in squatters { _ = unread.withUnsafeBytes { squatter.receive($0) } }
         _ = server.advance(.seconds(2))
@@ -50,7 +50,7 @@ struct UnreadTests {
         var options = ServerOptions()
         options.ledger = Ledger(limits: [.outbound: 500_000])
         let server = RawServer(options)
-        let other = ServerSession(core: server.core, peer: "small")
+        let other = server.connect(from: "small")
         _ = RawFrame.start.withUnsafeBytes { other.receive($0) }
         server.feed(RawFrame.start)
         var stream: UInt32 = 1

@@ -94,7 +94,7 @@ final class VirtualCluster {
             if let holdings = self[Int(id.rawValue)].replica?.node.replica.holdings { member.input.heard.append(.surveyed(id, holdings)) }
         case .greet(let id, let hello):
             let lost = Heard.greeted(id, .failure(failure))
-            call(from: member, to: id, 0, lost) { other, call in
+            call(from: member, to: id, 0, lost) { [unowned self] other, call in
                 guard let greeting = other.replica?.node.hello(to: hello.from) else { return }
                 other.input.heard.append(.greetedBy(hello))
                 self.answer(call, other) { _ in .greeted(id, .success(greeting)) }
@@ -137,7 +137,9 @@ final class VirtualCluster {
     private func answer(_ call: UInt64, _ member: VirtualMember, _ answer: (UInt64) -> Heard) {
         guard let origin = calls[call] else { return }
         let heard = answer(origin.answer)
-        post(to: origin.from, from: member.number) { if self.calls.removeValue(forKey: call) != nil { $0.input.heard.append(heard) } }
+        post(to: origin.from, from: member.number) { [unowned self] in
+            if calls.removeValue(forKey: call) != nil { $0.input.heard.append(heard) }
+        }
     }
 
     /// Connections are gone: what was on them has no answer.

@@ -35,7 +35,8 @@ import VirtualDisk
     var onEffects: (borrowing NodeEffects) -> Void = { _ in }
     private let disk = VirtualDisk()
     private var now = Loop.now
-    private var connections: UInt64 = 0
+    /// They stay open, and keep their handlers.
+    private var connections: [FakeExchange] = []
 
     init(limits: [Ledger.Account: Int] = [:], memoryBytes: Int = .max, isFounded: Bool = true) async throws {
         let members = Configuration(members: [Configuration.Member(id: 1, name: "n1", address: "h:1")])
@@ -59,9 +60,10 @@ import VirtualDisk
 
     /// A call on a connection of its own.
     func call(_ dialect: Dialect = .native, by caller: Caller = .anonymous) -> Call {
-        connections += 1
-        let flow = Flow(tenant: 1, connection: connections)
-        return Call(store, FakeExchange(), caller: caller, visit: nil, flow: flow, deadline: .never, dialect: dialect)
+        let exchange = FakeExchange()
+        connections.append(exchange)
+        let flow = Flow(tenant: 1, connection: UInt64(connections.count))
+        return Call(store, exchange, caller: caller, visit: nil, flow: flow, deadline: .never, dialect: dialect)
     }
 
     func step() {
