@@ -93,7 +93,7 @@ struct CertificateDirectory {
         guard !hasAuthority else { throw Failure("\(path) already contains a certificate authority; choose another --dir") }
         try makeDirectory(path)
         try write(try convert { () throws(TLSFailure) in try CertificateMaker.authority(name, days: days) }, authority, authorityKey)
-        try writeRevocations(nil, adding: nil)
+        try writeRevocations(nil, adding: [])
         return [
             "\(authority)   authority certificate: copy it to all members and clients", "\(authorityKey)   signing key: keep it secret",
             "\(revocations)   revocation list: pass it to members with --crl",
@@ -134,18 +134,22 @@ struct CertificateDirectory {
         guard earlier?.split(separator: "\n").count(where: { $0.hasPrefix("-----BEGIN") }) ?? 1 == 1 else {
             throw Failure("\(revocations) must contain only this authority's list; combine lists in the members' --crl file instead")
         }
-        for certificate in try replacedCertificates(of: name) + [revoked] {
-            try writeRevocations(try text(revocations), adding: certificate)
-        }
+        try writeRevocations(earlier, adding: try replacedCertificates(of: name) + [revoked])
         return [
             "\(certificate(name)) is revoked, including earlier versions. Copy \(revocations) over each member's --crl file"
         ]
     }
 
-    func writeRevocations(_ earlier: String?, adding revoked: String?) throws(Failure) {
+    /// Replaces the file once, so that a member that watches it never loads a part of the change.
+    func writeRevocations(_ earlier: String?, adding revoked: [String]) throws(Failure) {
         let own = try ownPair()
-        try writeSmallFile(
-            revocations, try convert { () throws(TLSFailure) in try CertificateMaker(own).revocations(earlier, adding: revoked) })
+        let list = try convert { () throws(TLSFailure) in
+            let maker = try CertificateMaker(own)
+            var list = try maker.revocations(earlier, adding: nil)
+            for certificate in revoked { list = try maker.revocations(list, adding: certificate) }
+            return list
+        }
+        try writeSmallFile(revocations, list)
     }
 
     private func ownPair() throws(Failure) -> CertificateMaker.Pair {

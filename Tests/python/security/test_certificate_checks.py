@@ -1,7 +1,7 @@
 """`swiftwaterd --check-config` refuses certificates with which no cluster forms, and says why."""
 
 import pytest
-from expect import true
+from expect import equal, true
 from rig import Rig
 from tls import Certificates
 
@@ -72,3 +72,15 @@ def test_revoked(rig):
     certificates.member("n1")
     certificates.make("revoke", "n1")
     check(rig, "--crl revokes", [*certificates.flags("n1"), "--crl", certificates.file("ca.crl")])
+
+
+def test_revocation_is_all_or_nothing(rig):
+    certificates = Certificates(rig)
+    for _ in range(2):
+        certificates.member("n1")
+    revocations = certificates.directory / "ca.crl"
+    before = revocations.read_text()
+    (certificates.directory / "n1.crt").write_text("damaged")
+    done = rig.swiftwater("certs", "revoke", "n1", "--dir", certificates.directory)
+    true(done.returncode != 0 and "not signed by this authority" in done.stderr, done.stderr)
+    equal(revocations.read_text(), before)

@@ -115,7 +115,7 @@ extension Up {
     private func makeCertificates() throws(Failure) {
         let certificates = plan.certificates
         if !certificates.hasAuthority { _ = try certificates.makeAuthority("swiftwater up", days: 3650) }
-        if access(certificates.revocations, F_OK) != 0 { try certificates.writeRevocations(nil, adding: nil) }
+        if access(certificates.revocations, F_OK) != 0 { try certificates.writeRevocations(nil, adding: []) }
         for name in plan.members.map(\.name) + [UpPlan.clientName] where access(certificates.certificate(name), F_OK) != 0 {
             let hosts = ["127.0.0.1", "localhost", "::1"]
             _ = try certificates.make(name, for: name == UpPlan.clientName ? .client : .member(hosts: hosts), days: 3650)
