@@ -79,7 +79,7 @@ actor Life {
         }
         signals.append(SignalWatcher(loop, signal: SIGHUP) { [unowned self] in reloadRequested() })
         let (log, lines, failureCode) = (log, lines, failureCode)
-        EventLoop.Timer(loop) { lines.tellRepeats(at: Loop.now) }.start(onMultiplesOf: .milliseconds(250))
+        EventLoop.Timer(loop) { lines.tellRepeats(at: Loop.now) }.start(after: .zero, repeating: .milliseconds(250))
         do throws(StartFailure) {
             let startup = Startup(loop: loop, options: options, log: log, http: gateway) { methods, store in
                 NativeServices.register(on: methods)

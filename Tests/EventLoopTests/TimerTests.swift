@@ -55,31 +55,6 @@ struct TimerTests {
         }
     }
 
-    @Test("on multiples of a period comes before a later timer each time, until it is started otherwise")
-    func aligned() async throws {
-        try await withTestLoop { test in
-            let period: UInt64 = 20_000_000
-            let (overtaken, isActive): (Int, Bool) = try await test.until { loop, done in
-                var (calls, overtaken) = (0, 0)
-                let rival = Timer(loop) { overtaken += 1 }
-                let race = { rival.start(at: Instant(nanoseconds: (loop.now.nanoseconds / period + 1) * period) + .milliseconds(1)) }
-                var timer: Timer?
-                timer = Timer(loop) {
-                    calls += 1
-                    if calls < 4 { return race() }
-                    rival.stop()
-                    if calls == 4 { return timer!.start(after: .zero) }
-                    done((overtaken, timer!.isActive))
-                    timer?.close()
-                }
-                while loop.now.nanoseconds % period < period / 2 {}
-                timer?.start(onMultiplesOf: Interval(nanoseconds: period))
-                race()
-            }
-            #expect(overtaken == 0 && !isActive)
-        }
-    }
-
     @Test("repeats until it is stopped, and starts again")
     func repeats() async throws {
         try await withTestLoop { test in

@@ -18,7 +18,7 @@ final class EtcdStreams {
     init(_ store: Store) {
         (self.store, progressInterval) = (store, max(store.options.watchProgressInterval, .milliseconds(100)))
         let (checks, progress) = (Interval.milliseconds(200), Interval(nanoseconds: progressInterval.nanoseconds / 10))
-        EventLoop.Timer(store.loop, check).start(onMultiplesOf: checks)
+        EventLoop.Timer(store.loop, check).start(after: checks, repeating: checks)
         EventLoop.Timer(store.loop, requestDueProgress).start(after: progress, repeating: progress)
         store.watches.onEndAll = { [unowned self] in for stream in watching.values { stream.sayFarewell() } }
     }

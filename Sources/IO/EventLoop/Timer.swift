@@ -5,7 +5,6 @@ import CUV
 /// (a millisecond) and by what the loop is busy with.
 public final class Timer: Handle {
     private var handler: (() -> Void)?
-    private var alignedPeriod: Interval?
 
     private var timer: UnsafeMutablePointer<uv_timer_t>? {
         UnsafeMutableRawPointer(raw)?.assumingMemoryBound(to: uv_timer_t.self)
@@ -25,19 +24,10 @@ public final class Timer: Handle {
     /// Starts, or starts again. An instant in the past means at the next turn.
     public func start(at instant: Instant, repeating period: Interval? = nil) {
         guard let timer, isUsable else { return }
-        alignedPeriod = nil
         // Both in whole milliseconds of the same clock: rounding this one up makes the timer never early.
         let due = Interval(nanoseconds: min(instant.nanoseconds, .max - 1_000_000)).milliseconds
         let turn = uv_now(loop.uv)
         uv_timer_start(timer, timerFired, due > turn ? due - turn : 0, period?.milliseconds ?? 0)
-    }
-
-    /// Repeats whenever the clock passes a multiple of `period`, so that such timers share their wake-ups. Two calls may be less than a
-    /// period apart, if the earlier one was the first or was late.
-    public func start(onMultiplesOf period: Interval, firstAt first: Instant? = nil) {
-        let step = max(period, .milliseconds(1)).nanoseconds
-        start(at: first ?? Instant(nanoseconds: (loop.now.nanoseconds / step + 1) * step))
-        alignedPeriod = period
     }
 
     /// The handler is not called again until the next start.
@@ -55,7 +45,6 @@ public final class Timer: Handle {
 
     fileprivate func fire() {
         guard !isClosing else { return }
-        if let alignedPeriod { start(onMultiplesOf: alignedPeriod) }
         handler?()
     }
 }

@@ -86,13 +86,11 @@ public actor Member {
         engine.starter.follow(engine)
         timer = EventLoop.Timer(loop) { [unowned self] in armedFor = .never }
         turns = loop.onTurnEnd(.work) { [unowned self] in takeTurn() }
-        let check = EventLoop.Timer(loop) { [grpc, store] in
+        every(.milliseconds(250)) { [grpc, store] in
             store.engine.starter.tick(isReady: store.cluster.isReady)
             grpc.updateHealth()
             store.gate.renewTokensIfDue()
         }
-        check.start(onMultiplesOf: .milliseconds(250), firstAt: loop.now)
-        chores.append(check)
         every(.seconds(1)) { [peers, telemetry, directory, threads] in
             directory.raiseCopyFloor()
             threads.disk.reviewHeldFiles()

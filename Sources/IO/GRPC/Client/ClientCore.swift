@@ -88,7 +88,7 @@ final class ClientCore: @unchecked Sendable {
     func schedule(_ node: TimeoutNode, lifeSign: Instant) {
         lifeSigns.schedule(node, at: lifeSign)
         guard let lifeTimer, !lifeTimer.isActive else { return }
-        lifeTimer.start(onMultiplesOf: lifeSigns.tick)
+        lifeTimer.start(after: lifeSigns.tick, repeating: lifeSigns.tick)
     }
 
     // MARK: Calls

@@ -230,7 +230,7 @@ public final class GRPCServer: @unchecked Sendable {
             stopIfDone()
         }
         core.options.onEvent?(ConnectionEvent(peer: peer, kind: .opened))
-        if !lifeTimer.isActive { lifeTimer.start(onMultiplesOf: core.lifeSigns.tick) }
+        if !lifeTimer.isActive { lifeTimer.start(after: core.lifeSigns.tick, repeating: core.lifeSigns.tick) }
         link.start()
     }
 
