@@ -20,6 +20,17 @@ struct BandwidthProbeTests {
         #expect(answered.map(\.0) == [0, 100, 102, 104])
     }
 
+    @Test("A due answer waits 25 ms for other output, and needs no flush of its own if some comes")
+    func sharedFlush() {
+        var probe = BandwidthProbe()
+        let deadlines = [(0, true), (10, true), (110, false)].map { (time: UInt64, isPinged: Bool) in
+            if isPinged { _ = probe.holds(BandwidthProbe.payload) }
+            _ = probe.takeAnswer(unsentBytes: 100, now: .zero + .milliseconds(time))
+            return probe.deadline
+        }
+        #expect(deadlines == [nil, Instant.zero + .milliseconds(125), nil])
+    }
+
     @Test("Keep-alives are never held, nor is a second probe")
     func others() {
         var probe = BandwidthProbe()

@@ -76,6 +76,15 @@ final class TimeoutWheel {
         count -= 1
     }
 
+    /// The earliest time at which `advance` can expire something. Nil if the wheel is empty.
+    var nextOccupiedTick: Instant? {
+        let number = (currentTick + 1...currentTick + UInt64(slots.count)).first { number in
+            let head = slots[Int(number & UInt64(slots.count - 1))]
+            return head.next !== head
+        }
+        return number.map { .zero + Interval(nanoseconds: $0 * tick.nanoseconds) }
+    }
+
     /// Lets everything expire whose deadline is at or before `now`.
     func advance(to now: Instant) {
         let last = now.nanoseconds / tick.nanoseconds

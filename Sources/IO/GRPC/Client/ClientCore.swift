@@ -69,7 +69,7 @@ final class ClientCore: @unchecked Sendable {
         }
         lifeTimer = Timer(loop) { [unowned self] in
             lifeSigns.advance(to: loop.now)
-            if lifeSigns.count == 0 { lifeTimer?.stop() }
+            armLifeTimer()
         }
         turnEnd = loop.onTurnEnd { [unowned self] in flush() }
     }
@@ -87,8 +87,12 @@ final class ClientCore: @unchecked Sendable {
 
     func schedule(_ node: TimeoutNode, lifeSign: Instant) {
         lifeSigns.schedule(node, at: lifeSign)
-        guard let lifeTimer, !lifeTimer.isActive else { return }
-        lifeTimer.start(after: lifeSigns.tick, repeating: lifeSigns.tick)
+        armLifeTimer()
+    }
+
+    /// Keep-alives are seconds apart, so the loop sleeps through the ticks between them.
+    private func armLifeTimer() {
+        if let next = lifeSigns.nextOccupiedTick { lifeTimer?.start(at: next) }
     }
 
     // MARK: Calls

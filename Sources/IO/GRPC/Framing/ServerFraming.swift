@@ -131,7 +131,7 @@ class ServerFraming: HTTP2Session {
 
     final override func willFlush(at now: Instant) -> Instant? {
         if probe.takeAnswer(unsentBytes: outboundBytes, now: now) { answerPing(BandwidthProbe.payload) }
-        return probe.isUnanswered ? probe.answerAt : nil
+        return probe.deadline
     }
 
     private func answerPing(_ payload: UInt64) {

@@ -188,7 +188,7 @@ final class SessionLink: SessionCarrier {
 
     func flush() {
         guard tcp.isOpen, opening == nil || session.failure != nil else { return }
-        if let due = session.willFlush(at: tcp.loop.turnTime) { flushAgain(at: due) }
+        if let due = session.willFlush(at: tcp.loop.turnTime) { flushAgain(at: due) } else { flushTimer?.stop() }
         while !isBlocked, buffer.fill(from: session) {
             if let sealed = checks?.send(buffer.bytes) { isBlocked = !tcp.write(sealed) } else { isBlocked = !tcp.write(buffer.bytes) }
         }
