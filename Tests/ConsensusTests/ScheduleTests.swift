@@ -34,7 +34,7 @@ import Testing
     func coverage() {
         var met: [String: Int] = [:]
         var committed = 0
-        for seed in 401...424 {
+        for seed in 401...448 {
             let storm = Storm(voters: 3, others: seed % 3, changesMembers: true, takesSnapshots: true, seed: UInt64(seed))
             storm.cluster.observer = { member in
                 for event in member.effects.events { met[event.kind, default: 0] += 1 }
@@ -54,7 +54,7 @@ import Testing
         for kind in Event.kindsToMeet + ["load", "leader's read", "follower's read", "read without an answer"] {
             #expect(met[kind, default: 0] > 0, "no schedule met: \(kind)")
         }
-        #expect(committed > 24 * 350, "\(committed) entries were committed in all")
+        #expect(committed > 48 * 350, "\(committed) entries were committed in all")
     }
 
     private func storm(_ storm: Storm, steps: Int) {

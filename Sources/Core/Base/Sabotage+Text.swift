@@ -13,7 +13,7 @@ extension Sabotage {
         case .staleLeaderUnanswered: 9
         case .removedCampaigns, .leaderNotProtected: 10
         case .transferToLearner, .transferToLaggard, .transferInDoubt: 11
-        case .learnerRefusesVotes: 12
+        case .learnerRefusesVotes, .learnerRunsAhead: 12
         case .removedLeaderCountsItself, .removedLeaderStays: 13
         case .readBeforeNoop: 14
         case .readWithoutRound, .readPassesLongEntry, .readNumberReused, .ownWriteUnseen: 15
@@ -98,6 +98,7 @@ extension Sabotage {
         case .transferToLaggard: "leadership is handed over before the other has the whole log"
         case .transferInDoubt: "leadership is transferred before all accepted writes are committed"
         case .learnerRefusesVotes: "a learner that missed its promotion refuses its vote"
+        case .learnerRunsAhead: "a new leader sends entries to a learner before it has committed one of its own term"
         case .learnerCounts: "copies on learners count for a commit"
         case .removedLeaderCountsItself: "a leader counts its own copy of the entry that removes it"
         case .removedLeaderStays: "a leader goes on leading when its removal is committed"
@@ -254,6 +255,7 @@ extension Sabotage {
         case .transferToLearner, .transferToLaggard: "hashicorp/raft, issue 398; dissertation 3.10"
         case .transferInDoubt: "Swiftwater itself; dissertation 3.10"
         case .learnerRefusesVotes: "dissertation 4.1, 4.2.1"
+        case .learnerRunsAhead: "Swiftwater itself"
         case .learnerCounts: "dissertation 4.2.1"
         case .removedLeaderCountsItself, .removedLeaderStays: "dissertation 4.2.2"
         case .configurationNotRolledBack, .absenceMeansRemoval: "dissertation 4.1"

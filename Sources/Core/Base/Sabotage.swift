@@ -31,6 +31,7 @@
     case transferToLaggard = "transfer-to-laggard"
     case transferInDoubt = "transfer-in-doubt"
     case learnerRefusesVotes = "learner-refuses-votes"
+    case learnerRunsAhead = "learner-runs-ahead"
     case learnerCounts = "learner-counts"
     case removedLeaderCountsItself = "removed-leader-counts-itself"
     case removedLeaderStays = "removed-leader-stays"

@@ -71,9 +71,17 @@ extension Raft {
             && peers[place].round == leading.round && now - peers[place].entriesSentAt < parameters.heartbeatInterval / 4
     }
 
+    /// A learner gets only heartbeats until this term has a commit. Otherwise its log could be newer than every surviving voter's, and it
+    /// would refuse a candidate that holds its uncommitted promotion, and therefore needs its vote.
+    private func awaitsFirstCommit(_ place: Int) -> Bool {
+        commitIndex < leading.termStart && !electorate.includes(peers[place].id) && sabotage != .learnerRunsAhead
+    }
+
     private mutating func serve(_ place: Int, fresh: [Entry], into effects: inout Effects) {
         peers[place].sendAheadAt = .never
         switch peers[place].mode {
+        case _ where awaitsFirstCommit(place):
+            break
         case .probe:
             guard !peers[place].isProbing else { return }
             if !servesWithSnapshot(place, into: &effects) {

@@ -176,7 +176,8 @@ extension Sabotage {
             .transferToLearner, .transferToLaggard, .transferInDoubt, .learnerRefusesVotes, .learnerCounts, .removedLeaderCountsItself,
             .removedLeaderStays, .configurationNotRolledBack, .snapshotDropsLog, .olderSnapshotInstalled, .gapAfterRestart,
             .snapshotNotSynced, .snapshotNotCut, .logCutBeforeSnapshot, .answersNotInSnapshot, .historyNotInSnapshot,
-            .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial, .absenceMeansRemoval, .longEntryUndoesSnapshot:
+            .staleConfigurationInSnapshot, .wipedDiskRejoins, .changeWithoutTrial, .absenceMeansRemoval, .longEntryUndoesSnapshot,
+            .learnerRunsAhead:
             true
         default: false
         }

@@ -286,6 +286,7 @@ extension World {
             count(message, preVote: true)
             checkPatience(of: member, message)
         case .timeoutNow: checkTransfer(message, member)
+        case .appendEntries(let request) where !request.entries.isEmpty: checkReplication(message, member)
         case .appendEntriesReply(let reply):
             guard case .success(let match) = reply.result else { return }
             guard member.durable.hardState.term >= message.term else {

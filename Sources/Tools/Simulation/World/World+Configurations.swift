@@ -95,6 +95,14 @@ extension World {
         }
     }
 
+    /// Entries go to a learner only in a term that has a commit: a learner that is ahead of the voters can block every election.
+    func checkReplication(_ message: Message, _ member: SimulatedMember) {
+        guard !member.configuration.voters.contains(Int(message.to.rawValue)), let process = member.process,
+            let committedTerm = process.node.replica.term(at: process.node.replica.glance().commitIndex), committedTerm < message.term
+        else { return }
+        report("membership", member, "sends entries to learner n\(message.to.rawValue) before any commit in term \(message.term)")
+    }
+
     /// What a member takes for its configuration must be the newest of its log.
     func checkConfiguration(_ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process) {
         let index = Int(glance.configurationIndex.rawValue)
