@@ -34,7 +34,8 @@ CALLS = {
 
 
 def add_options(parser: ArgumentParser) -> None:
-    add_number(parser, "--updates", 100, "how many are counted")
+    # Four seconds of the members' time. Some checks run every one or two seconds, so a shorter count depends on when it starts.
+    add_number(parser, "--updates", 400, "how many are counted")
 
 
 class Slowed(Etcd):
