@@ -148,7 +148,10 @@ def count_system_calls(rig: Rig, count: int) -> float:
         ended = time.time()
         tracer.child.terminate()
         tracer.child.wait()
-        return sum(began <= float(at) <= ended for at in re.findall(r"^\d+ +([\d.]+) \w+\(", trace.read_text(), re.M)) / count
+        traced = re.findall(r"^\d+ +([\d.]+) (\w+)\(", trace.read_text(), re.M)
+    calls = collections.Counter(name for at, name in traced if began <= float(at) <= ended)
+    print("Most frequent system calls:", ", ".join(f"{name} {total / count:.1f}" for name, total in calls.most_common(10)))
+    return calls.total() / count
 
 
 def prepare_for_valgrind(rig: Rig) -> None:
