@@ -26,6 +26,8 @@ pytestmark = [pytest.mark.suite(seconds=60, heavy=True, io_threads=2, long_run=T
 SIZES = [(memory, size) for memory in (256, 2560) for size in (100, 4096, 1 << 20)] if IS_LONG_RUN else [(256, 4096)]
 WRITERS = 4
 RETRYABLE = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED)
+# How the limit on stalled readers ends a call: with a status, or with ENHANCE_YOUR_CALM if the status would wait behind unread data.
+STALLED = ("nothing was read for 60 seconds", "RST_STREAM with error code 11")
 
 
 def key(number):
@@ -123,7 +125,7 @@ def read_slowly(responses, load):
             pass
     except grpc.RpcError as error:
         # With millions of keys, the pause can outlast the limit on stalled readers.
-        has_stalled = time.monotonic() - began >= 60 and error.details() == "nothing was read for 60 seconds"
+        has_stalled = time.monotonic() - began >= 60 and any(text in error.details() for text in STALLED)
         true(error.code() in RETRYABLE and (has_stalled or "--memory" in error.details()), str(error))
         return False
     return True
