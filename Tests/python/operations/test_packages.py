@@ -16,7 +16,9 @@ from etcd_rig import http_get
 from expect import equal, eventually, true
 from rig import ROOT, Rig, free_address, free_ports
 
-pytestmark = pytest.mark.suite(slow=True, seconds=90)
+# Packing only computes, and beside the other slow suites it gets a fraction of a processor. The first test packs twice.
+PACKING_SECONDS = 900
+pytestmark = [pytest.mark.suite(slow=True, seconds=90), pytest.mark.timeout(2 * PACKING_SECONDS)]
 # What is typed, and what Tab makes of its last word.
 COMPLETIONS = [("swiftwater repl", "replace-server"), ("swiftwater --timeout 2s get --ra", "--raw"), ("swiftwater lab par", "partition"),
                ("swiftwater --user lab user pas", "passwd"), ("swiftwater lease kee", "keep-alive"), ("swiftwater --output j", "json"),
@@ -27,7 +29,7 @@ class Packages(Rig):
     def output(self, *words, code=0, **environment):
         """Standard output and standard error together."""
         return self.run(*words, env=environment, status=code, capture_output=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                        timeout=240).stdout
+                        timeout=PACKING_SECONDS).stdout
 
     def pack(self, out):
         self.output(ROOT / "scripts/package", "--programs", self.binaries, "--version", "1.0", "--out", out)

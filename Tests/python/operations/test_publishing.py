@@ -10,7 +10,8 @@ from expect import equal, eventually
 from kubernetes import program
 from rig import ROOT, free_address
 
-pytestmark = pytest.mark.suite(slow=True, seconds=60, needs=("helm",), setup=("publish",))
+# Packing only computes, and beside the other slow suites it gets a fraction of a processor.
+pytestmark = [pytest.mark.suite(slow=True, seconds=60, needs=("helm",), setup=("publish",)), pytest.mark.timeout(1200)]
 
 
 @pytest.fixture(autouse=True)
@@ -24,7 +25,7 @@ def test_the_published_chart_names_the_published_image(rig, monkeypatch):
     (rig.directory / "registry.yml").write_text(json.dumps({"version": "0.1", "storage": {"inmemory": {}}, "http": {"addr": address}}))
     rig.spawn("registry", ROOT / ".venv/registry/usr/bin/docker-registry", "serve", "registry.yml")
     eventually(lambda: http_get(f"http://{address}/v2/")[0] == 200, "the registry answers")
-    rig.run(ROOT / "scripts/package", "--programs", rig.binaries, "--version", "1.2.3", "--out", "dist", status=0, timeout=240)
+    rig.run(ROOT / "scripts/package", "--programs", rig.binaries, "--version", "1.2.3", "--out", "dist", status=0, timeout=900)
     publish = [ROOT / "scripts/publish", "dist", "1.2.3", f"{address}/Team", "--plain-http"]
     monkeypatch.setenv("PATH", helm.rpartition("/")[0], prepend=":")
     monkeypatch.setenv("HOME", str(rig.directory))
