@@ -151,7 +151,8 @@ def count_system_calls(rig: Rig, count: int) -> float:
         traced = re.findall(r"^\d+ +([\d.]+) (\w+)\(", trace.read_text(), re.M)
     calls = collections.Counter(name for at, name in traced if began <= float(at) <= ended)
     print("Most frequent system calls:", ", ".join(f"{name} {total / count:.1f}" for name, total in calls.most_common(10)))
-    return calls.total() / count
+    # libuv 1.44 spins on sched_yield until the thread that woke the loop returns from `write`, where strace holds it for a varying time.
+    return (calls.total() - calls["sched_yield"]) / count
 
 
 def prepare_for_valgrind(rig: Rig) -> None:
