@@ -26,13 +26,13 @@ COMPLETIONS = [("swiftwater repl", "replace-server"), ("swiftwater --timeout 2s 
 
 
 class Packages(Rig):
-    def output(self, *words, code=0, **environment):
+    def output(self, *words, code=0, timeout=240, **environment):
         """Standard output and standard error together."""
         return self.run(*words, env=environment, status=code, capture_output=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                        timeout=PACKING_SECONDS).stdout
+                        timeout=timeout).stdout
 
     def pack(self, out):
-        self.output(ROOT / "scripts/package", "--programs", self.binaries, "--version", "1.0", "--out", out)
+        self.output(ROOT / "scripts/package", "--programs", self.binaries, "--version", "1.0", "--out", out, timeout=PACKING_SECONDS)
 
 
 @pytest.fixture(scope="module")
