@@ -1,13 +1,14 @@
 """The rules for reverting Kubernetes' objects, on keys written as kube-apiserver does. test_kubernetes_on_call has the real one."""
 
 import json
+import time
 
 import pytest
 from etcd import rpc_pb2 as rpc
 from expect import equal
 from sized import Sized
 
-pytestmark = pytest.mark.suite(seconds=10)
+pytestmark = pytest.mark.suite(seconds=25)
 MARKED = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 
 
@@ -45,6 +46,30 @@ def test_only_the_namespace_returns_claims_and_owners_first(registry):
     assert "contents of volumes" in registry.revert(revision)["warnings"][0]
     equal(registry.objects(), ["claim", "cat", "pod", "service", "ns"])
     equal(registry.revert(revision)["written"], 0)
+
+
+@pytest.mark.parametrize("is_gone, order", [
+    (True, ["db", "set", "web", "replicas", "claim", "pod", "lease", "ns"]),
+    (False, ["ns", "db", "set", "claim", "web", "replicas", "pod", "lease"])], ids=["namespace-gone", "namespace-exists"])
+def test_the_garbage_collector_gets_time_to_see_an_owner_that_has_an_owner(registry, is_gone, order):
+    objects = [("a.io/dbs", "db", None), ("statefulsets", "set", "db"), ("pods", "pod", "set"), ("leases", "lease", "pod"),
+               ("persistentvolumeclaims", "claim", "set"), ("deployments", "web", None), ("replicasets", "replicas", "web")]
+    revision = max(registry.put(f"{resource}/shop/a", uid, owner) for resource, uid, owner in objects)
+    registry.cli("del", "--prefix", "/registry/")
+    if not is_gone:
+        registry.put("namespaces/shop", "ns")
+    began = time.monotonic()
+    registry.revert(revision)
+    assert time.monotonic() - began >= 6, "it pauses before the pod, and before the pod's lease"
+    equal(registry.objects(), order)
+
+
+def test_objects_that_own_each_other_return(registry):
+    registry.put("configmaps/shop/a", "a", owner="b")
+    revision = registry.put("configmaps/shop/b", "b", owner="a")
+    registry.cli("del", "--prefix", "/registry/")
+    registry.revert(revision)
+    equal(sorted(registry.objects()), ["a", "b", "ns"])
 
 
 def test_objects_under_another_uid_are_replaced_or_left_but_never_overwritten(registry):

@@ -28,6 +28,8 @@ struct RevertPlan: Sendable {
         var presentObject: KubernetesObject?
         /// The key holds another Kubernetes object of the same name, which must be deleted first.
         var isOtherObject = false
+        /// The writer pauses before each wave but the first; see `KubernetesOrder`.
+        var wave = 0
 
         init(_ key: Bytes, from now: KeyEntry?, to old: KeyEntry?, _ layout: KubernetesLayout) {
             (self.key, value, lease, modified, created) = (key, old?.value, old?.lease ?? 0, now?.modified ?? 0, old?.created ?? 0)

@@ -23,6 +23,8 @@ struct RevertWriter: Sendable {
     private static let mostReplacements = 10
     /// Longer than one pass of the namespace controller.
     private static let deletionPass = Interval.seconds(3)
+    /// Longer than a write takes to reach the garbage collector.
+    private static let betweenWaves = Interval.seconds(3)
 
     private let client: Client
     private let detaches: Bool
@@ -41,11 +43,16 @@ struct RevertWriter: Sendable {
             bar.clear()
         }
         let isOrdered = kubernetes.namespace != nil
-        var (outcome, rest) = (Outcome(), changes[...])
+        var (outcome, rest, wave) = (Outcome(), changes[...], 0)
         while !rest.isEmpty, outcome.failure == nil {
             guard !interruption.isRequested else {
                 outcome.failure = Failure("interrupted", code: .noAnswer)
                 break
+            }
+            if rest[rest.startIndex].wave > wave {
+                wave = rest[rest.startIndex].wave
+                blocking { await sleep(Self.betweenWaves) }
+                continue
             }
             var bytes = 0
             let grows = rest[rest.startIndex].growth > 0

@@ -69,7 +69,7 @@ struct KubernetesRevert: Sendable {
 
     /// Takes out the changes that must not be made. For a namespace, it puts the others in the order in which to write them.
     func review(_ changes: inout [RevertPlan.Change], _ survey: KubernetesSurvey) -> [LeftAlone] {
-        let (ordered, claimOwners) = (ownersFirst(changes), ownersOfClaims(changes))
+        let (ordered, claimOwners) = (KubernetesOrder(of: changes, layout, namespaceKey: namespaceKey).sorted(), ownersOfClaims(changes))
         var (left, written) = ([LeftAlone](), Set(ordered.map(\.key)))
         // A service that is left alone keeps its current address, which may be another's old one.
         while true {
@@ -128,23 +128,6 @@ struct KubernetesRevert: Sendable {
         )
         while let uid = next.popLast() { if found.insert(uid).inserted { next += owners[uid] ?? [] } }
         return found
-    }
-
-    /// The garbage collector deletes an object whose owner is missing. Encrypted objects name none, so the order of creation counts too.
-    /// Claims come first, before a controller makes empty ones. The namespace comes last: until then no controller can create anything.
-    /// But one that is being deleted comes before all else, so that its controller stops.
-    private func ownersFirst(_ changes: [RevertPlan.Change]) -> [RevertPlan.Change] {
-        let changes = changes.filter { $0.key.hasPrefix(layout.root) }
-        let places = Dictionary(changes.indices.compactMap { place in changes[place].pastObject.map { ($0.uid, place) } }) { $1 }
-        let ranks = changes.map { (layout.isClaim($0.key) ? 0 : $0.key != namespaceKey ? 1 : $0.mayEndDeletion ? -1 : 2, $0.created) }
-        var (ordered, seen) = ([RevertPlan.Change](), Set<Int>())
-        func add(_ place: Int) {
-            guard seen.insert(place).inserted else { return }
-            for owner in changes[place].pastObject?.owners ?? [] { places[owner].map(add) }
-            ordered.append(changes[place])
-        }
-        for place in changes.indices.sorted(by: { ranks[$0] < ranks[$1] }) { add(place) }
-        return ordered
     }
 
     /// Kubernetes would delete the objects again.
