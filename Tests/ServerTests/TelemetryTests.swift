@@ -17,16 +17,18 @@ import Testing
         #expect(rig.store.requests.counts == (reads: 1, writes: 1, answered: 2) && rig.store.requests.timed == 0)
     }
 
-    @Test("The dashboard's feed counts what it skips, and ends with the member")
-    func feed() async throws {
+    @Test("The dashboard's feed counts what it skips, and ends with the member", arguments: [false, true])
+    func feed(isFrequent: Bool) async throws {
         let rig = try await Rig()
         let tap = EventTap(rig.store.loop)
         var handfuls: [[Notice]?] = []
         _ = tap.join { handfuls.append($0) }
-        for _ in 0..<EventTap.rarePerInterval + 7 { tap.note(.diskFull) }
+        let limit = isFrequent ? 40 : EventTap.rarePerInterval
+        for _ in 0..<limit + 7 { tap.note(isFrequent ? .committed(through: 1) : .diskFull) }
         try await rig.run { !handfuls.isEmpty }
         tap.close()
         guard case .skipped(7) = handfuls[0]?.last?.what else { return _ = Issue.record("the skipped events were not counted") }
+        #expect(handfuls[0]?.count == limit + 1)
         #expect(handfuls.last! == nil && !tap.isWatched)
     }
 }

@@ -83,21 +83,28 @@ def test_an_election_is_told_in_full(members):
             true(wanted in seen, f"{wanted} in {seen}")
 
 
-def test_under_load_what_is_frequent_is_sampled(members):
-    leader, stopping, began = members[leader_of(members)], threading.Event(), time.monotonic()
+def test_under_load_what_is_frequent_is_sampled(shared, members):
+    """A paused follower receives its backlog in one burst, however slow the machine is."""
+    leader = leader_of(members)
+    follower, stopping, began = (leader + 1) % len(members), threading.Event(), time.monotonic()
 
     def write():
         while not stopping.is_set():
-            leader.v1("kv/set", {"key": "load", "value": {"data": "x"}}).raise_for_status()
+            shared[follower].pause()
+            try:
+                for _ in range(50):
+                    members[leader].v1("kv/set", {"key": "load", "value": {"data": "x"}}).raise_for_status()
+            finally:
+                shared[follower].resume()
+            members[follower].v1("kv/get", {"key": "load"}).raise_for_status()
 
-    with Events(leader) as events, concurrent.futures.ThreadPoolExecutor(4) as pool:
-        writers = [pool.submit(write) for _ in range(4)]
+    with Events(members[follower]) as events, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
         try:
             told = sum(name == "message" for _ in range(5) for name, _ in events.until(kind("skipped")))
         finally:
             stopping.set()
-    for writer in writers:
-        writer.result()
+    writer.result()
     # 40 frequent events in each 50 ms, and a few others.
     true(told < (20 * (time.monotonic() - began) + 1) * 45, f"{told} events were told")
 
