@@ -133,7 +133,8 @@ struct LabReportTests {
                 == true)
         let late = LabTimeline.Writer(name: "w", writes: [.init(from: 1.5, to: 1.6, outcome: .acknowledged)])
         #expect(
-            LabReporter.acknowledged(late, in: (1, 2)) && !LabReporter.acknowledged(late, in: (1.45, 2))
+            LabReporter.acknowledged(late, in: (1, 2)) && LabReporter.acknowledged(late, in: (1.45, 2))
+                && !LabReporter.acknowledged(late, in: (1.55, 2))
                 && !LabReporter.acknowledged(late, in: (0, 1.55)))
     }
 

@@ -23,9 +23,11 @@ extension LabReporter {
         ]
         for writer in writers { writer.start() }
         await sleep(Self.calm)
-        recorder.mark("the links between \(majority.joined(separator: ", ")) and \(minority.joined(separator: ", ")) are cut")
-        let parted = Loop.now
+        // The members cut their links one after another. Until the last has done so, the two may still reach a majority.
+        let cutting = Loop.now
         try await cut(majority, minority)
+        let parted = Loop.now
+        recorder.mark("the links between \(majority.joined(separator: ", ")) and \(minority.joined(separator: ", ")) are cut")
         await sleep(Self.partition)
         let probed = try await sides(majority, minority, number)
         let during = await statuses()
@@ -51,9 +53,11 @@ extension LabReporter {
             side(accounts[0], "The three", window, leaders: during, majority),
             side(accounts[1], "The two", window, leaders: during, minority),
         ]
-        if !leaderWithMajority { experiment.answer.append(overthrow(of: old, after: parted)) }
+        if !leaderWithMajority { experiment.answer.append(overthrow(of: old, after: cutting)) }
         experiment.answer.append(terms(old, during, minority: minority, new: new, took: LabRecorder.seconds(whole, since: healed)))
-        if leaderWithMajority { experiment.answer.append(gap(accounts[0], window.0, "When the partition began")) }
+        if leaderWithMajority {
+            experiment.answer.append(gap(accounts[0], LabRecorder.seconds(cutting, since: began), "When the partition began"))
+        }
         experiment.tables = [Self.table(during, majority, minority), probed.table]
         experiment.claims =
             try await self.account(of: writers) + [
@@ -88,10 +92,9 @@ extension LabReporter {
         return (table, minorityWorked)
     }
 
-    /// Whether a write was acknowledged that was asked for in this stretch of time, and a little after its beginning: what was on
-    /// its way when the links were cut may still have come through.
+    /// Whether a write was acknowledged that was both sent and answered within the window.
     static func acknowledged(_ writer: LabTimeline.Writer, in window: (Double, Double)) -> Bool {
-        writer.writes.contains { $0.outcome == .acknowledged && $0.from > window.0 + 0.1 && $0.to < window.1 }
+        writer.writes.contains { $0.outcome == .acknowledged && $0.from > window.0 && $0.to < window.1 }
     }
 
     /// What the writer of one side saw, and who led there.
