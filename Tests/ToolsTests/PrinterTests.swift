@@ -22,6 +22,7 @@ struct PrinterTests {
         status.appliedIndex = 9
         status.version = "0.2.0"
         status.memberID = 0xabc
+        status.health = ClusterHealth(.degraded, title: "Degraded", reason: "n3 is unreachable", advice: "Start n3.")
         return status
     }
 
@@ -52,6 +53,9 @@ struct PrinterTests {
                 n1    127.0.0.1:7401  leader        3  n1          1024    1023        9     0.42 ms
                 n2    [::1]:7402      candidate     3  -           1024    1023        9     12.0 ms
                 n3    127.0.0.1:7403  unreachable: connection refused
+
+                degraded: n3 is unreachable
+                Start n3.
 
                 """)
         #expect(printed.code == .done)
@@ -90,7 +94,11 @@ struct PrinterTests {
         )
         #expect(json.contains(#""last_log_index":1024,"commit_index":1023,"applied_index":9"#))
         #expect(json.contains(#""round_trip_ms":0.42}"#))
-        #expect(json.hasSuffix(#"{"name":"n3","address":"127.0.0.1:7403","reachable":false,"error":"connection refused"}]}"# + "\n"))
+        #expect(
+            json.contains(
+                #"{"name":"n3","address":"127.0.0.1:7403","reachable":false,"error":"connection refused","state":"unreachable"}],"#))
+        let health = #""health":{"level":"degraded","title":"Degraded","reason":"n3 is unreachable","advice":"Start n3.","rival":false}}"#
+        #expect(json.hasSuffix(health + "\n"))
     }
 
     @Test("members: who belongs to the cluster")

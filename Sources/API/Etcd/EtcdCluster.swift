@@ -83,7 +83,7 @@ extension Call {
     }
 
     fileprivate func change(_ request: Wire.ChangeRequest, removes: Bool = false, isNew: Bool = false) {
-        store.cluster.askLeader(self, request, removes: removes) { [self] response in
+        store.cluster.askLeader(removes ? .remove : .add, self, request) { [self] response in
             guard response.status != .notLeader, let changed = response.configuration?.configuration else {
                 return fail(EtcdStatus.noLeader)
             }

@@ -81,6 +81,8 @@ struct Routes {
         add("GET", "/admin/status", for: .user) { call, _ in call.respond(telemetry.report().adminFields) }
         let events = EventsAPI(telemetry)
         add("GET", "/v1/events", for: .user) { call, _ in events.open(call) }
+        add("GET", "/v1/cluster/events", for: .user) { call, _ in RecentAPI.events(call) }
+        add("GET", "/v1/cluster/samples", for: .user) { call, _ in RecentAPI.samples(call, telemetry.loadHistory) }
     }
 
     private mutating func addLaboratory(_ laboratory: Laboratory, _ services: Services) {

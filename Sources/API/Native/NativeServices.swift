@@ -48,6 +48,10 @@ public enum NativeServices {
             try call.codec.decodeStatusRequest(message)
             call.reply(call.codec.encode(call.store.cluster.status()))
         }
+        methods.unary(Wire.Path.clusterEvents) { call, message throws(Wire.DecodeFailure) in
+            try call.codec.decodeEventsRequest(message)
+            call.postpone { if !call.isClosed { call.reply(call.codec.encode(notable: call.store.cluster.notableEvents)) } }
+        }
         methods.unary(Wire.Path.clusterRequestLog) { call, message throws(Wire.DecodeFailure) in
             LogStream(call, try call.codec.decodeRequestLog(message)).begin()
         }
@@ -72,13 +76,13 @@ public enum NativeServices {
             call.store.setHistory(call, change) { call.reply(call.codec.encodeCompacted(revision: $0, compacted: $1)) }
         }
         methods.unary(Wire.Path.clusterTransferLeadership) { call, message throws(Wire.DecodeFailure) in
-            call.store.cluster.transferLeadership(call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
+            call.store.cluster.change(.transfer, call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
         }
         methods.unary(Wire.Path.clusterAddServer) { call, message throws(Wire.DecodeFailure) in
-            call.store.cluster.add(call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
+            call.store.cluster.change(.add, call, try call.codec.decodeChange(message)) { call.reply(call.codec.encode($0)) }
         }
         methods.unary(Wire.Path.clusterRemoveServer) { call, message throws(Wire.DecodeFailure) in
-            call.store.cluster.remove(call, try call.codec.decodeRemoval(message)) { call.reply(call.codec.encode($0)) }
+            call.store.cluster.change(.remove, call, try call.codec.decodeRemoval(message)) { call.reply(call.codec.encode($0)) }
         }
     }
 

@@ -45,5 +45,6 @@ public struct View: Sendable, Equatable {
         /// Its disk lost entries that it had acknowledged, up to this one; and whether it has them again.
         public var lostThrough: Index?
         public var hasRegained: Bool
+        public var isDiskFull: Bool
     }
 }

@@ -30,6 +30,9 @@ public struct Peer: Sendable {
     /// In a greeting of its own that came before its answer.
     var announcedQuota: Int?
 
+    /// Its process accepts connections, but the greeting failed.
+    public var isRefused: Bool { isConnected && !isGreeted && !complaint.isEmpty }
+
     init(_ member: Configuration.Member, now: Instant) {
         silentSince = now
         id = member.id

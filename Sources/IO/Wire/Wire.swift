@@ -52,6 +52,7 @@ public enum Wire {
         public static let clusterSetQuota = "/swiftwater.v1.Cluster/SetQuota"
         public static let clusterListQuotas = "/swiftwater.v1.Cluster/ListQuotas"
         public static let clusterTop = "/swiftwater.v1.Cluster/Top"
+        public static let clusterEvents = "/swiftwater.v1.Cluster/Events"
 
         public static let raftHello = "/swiftwater.v1.Raft/Hello"
         public static let raftRequestVote = "/swiftwater.v1.Raft/RequestVote"
@@ -82,7 +83,7 @@ public enum Wire {
             authChange,
             clusterStatus, clusterRequestLog, clusterAddServer, clusterRemoveServer, clusterTransferLeadership,
             clusterOpenSession, clusterBackup, clusterSetHistory, clusterFinalizeUpgrade, clusterRevisionAt,
-            clusterUsage, clusterSetQuota, clusterListQuotas, clusterTop,
+            clusterUsage, clusterSetQuota, clusterListQuotas, clusterTop, clusterEvents,
             raftHello, raftRequestVote, raftAppendEntries, raftInstallSnapshot, raftTimeoutNow, raftPropose,
             raftReadIndex, raftFetch, raftChangeMembers, raftTunnel,
         ]

@@ -36,6 +36,8 @@ public struct MemberReport: Sendable {
         public var address: String
         /// Whether our connection to it stands.
         public var isConnected = false
+        /// It runs, but does not take part in the cluster.
+        public var isRefused = false
         public var httpAddress: String?
         /// What a leader knows of it; nil on others.
         public var progress: View.Peer?

@@ -10,6 +10,7 @@ import Logging
 import Node
 import Platform
 import Replica
+import Start
 import Storage
 import TLS
 import Wire
@@ -17,6 +18,7 @@ import Wire
 /// Observes a member: its log lines, histograms, spans and the dashboard's feed. Its loop, disk and connections keep their own figures.
 public final class Telemetry {
     public let tap: EventTap
+    public private(set) var loadHistory = LoadHistory(at: Loop.now, wallMs: wallMilliseconds())
     let tracer: Tracer?
     private let engine: Engine
     private let loop: Loop
@@ -35,18 +37,22 @@ public final class Telemetry {
     private var routes: [String: CallDurations] = [:]
     private var waiting = WaitingTime()
     private var damages: Int
+    /// Only requests about keys count in the charts. The page's own polling would otherwise fill them.
+    private lazy var keyMethods = server.clientStatistics.keys.filter { $0.contains(".KV/") }.map { MethodPath($0) }
 
     init(_ store: Store, _ peers: Peers, _ server: GRPCServer, _ disk: DiskRunner, _ tracer: Tracer?, wasDamaged: Bool, log: Logger) {
         (self.store, self.peers, self.server, self.disk, self.tracer) = (store, peers, server, disk, tracer)
         (engine, loop, damages) = (store.engine, store.loop, wasDamaged ? 1 : 0)
         (tap, events, applied) = (EventTap(loop), EventLog(store, log: log), engine.node.replica.appliedIndex)
         (catchUps, space, slow) = (CatchUpLog(log), SpaceLog(log), SlowLog(store.options.slow, log: log))
-        // Events are built for the log, or for those who watch.
+        // Events are built for the log and the journal, and the routine ones for those who watch.
+        engine.node.replica.isWatched = true
         tap.onChange = { [engine, events] isWatched in
-            engine.node.replica.isWatched = isWatched || log.logLevel <= .error
             engine.node.replica.isRoutineWatched = isWatched || events.logsEveryEvent
         }
         tap.onChange(false)
+        store.cluster.journal.add(.start, "starts with version \(softwareVersion)\(wasDamaged ? ", after repairing its data" : "")")
+        recordMembers()
         if engine.node.replica.isRemoved { events.note(.removed(at: engine.node.replica.configurationIndex)) }
     }
 
@@ -70,11 +76,16 @@ public final class Telemetry {
         waiting.turn(store.requests.timed, start)
         slow.noteDisk(syncingSince: disk.syncingSince, at: start)
         if tap.isWatched { effects.group.send.forEach(tap.sent) }
-        for note in effects.notes { events.note(note) }
+        for note in effects.notes {
+            events.note(note)
+            store.cluster.journal.note(note, naming: engine.name)
+        }
         for event in effects.group.events {
             if case .toldOfLoss = event { damages += 1 }
             if tap.isWatched { tap.note(event) }
             events.note(event)
+            store.cluster.journal.note(event, naming: engine.name)
+            if case .configurationAdopted = event { recordMembers() }
         }
     }
 
@@ -83,6 +94,32 @@ public final class Telemetry {
         catchUps.review(engine)
         space.review(store)
         store.load.advance(to: loop.now)
+        let wallMs = wallMilliseconds()
+        if loadHistory.isDue(wallMs: wallMs) || store.cluster.leader == nil { recordConditions() }
+        if loadHistory.isDue(wallMs: wallMs) { loadHistory.add(loadTotals, wallMs: wallMs) }
+    }
+
+    private var loadTotals: LoadHistory.Totals {
+        var requests = server.durations(of: keyMethods)
+        for (route, durations) in routes where route.contains("/kv/") || route.contains("/keys/") { requests.add(durations.total) }
+        let (reads, writes, _) = store.requests.counts
+        return .init(time: loop.now, reads: reads, writes: writes, requests: requests, commits: commits.durations, syncs: disk.syncs)
+    }
+
+    private func recordMembers() {
+        store.cluster.journal.note(members: engine.node.replica.configuration.summary)
+    }
+
+    private func recordConditions() {
+        let refusals = store.requests.refusals
+        let total = refusals[.noSpace, default: 0] + refusals[.prefixQuota, default: 0] + store.requests.throttle.refusalCount
+        store.cluster.journal.note(refusals: total, at: loop.now)
+        let status = store.cluster.status()
+        // Every start and every election would be an outage otherwise.
+        guard let health = status.health, !status.leader.isEmpty || store.cluster.hasLostLeader else { return }
+        // A follower would only repeat or contradict its leader.
+        let isFollowing = !status.leader.isEmpty && status.role != .leader
+        store.cluster.journal.note(isFollowing ? nil : health)
     }
 
     /// A client's call has ended.
@@ -160,6 +197,7 @@ public final class Telemetry {
             var peer = MemberReport.Peer(id: member.id, name: member.name, address: member.clientAddress)
             if let connection = engine.node.peer(member.id) {
                 peer.isConnected = connection.isGreeted
+                peer.isRefused = connection.isRefused
                 peer.httpAddress = connection.httpAddress
             }
             if let progress = view.peers.first(where: { $0.id == member.id }) {

@@ -38,16 +38,17 @@ struct Bench: Sendable {
             await ticker.value
         }
         let shares = await onEach(pairs) { _, load, done in
-            let share = (load.statistics, load.elapsed)
+            let share = (load.statistics, load.elapsed, load.connectionFailure)
             load.close()
             done(share)
         }
         for thread in threads { thread.stop() }
         progress("")
         var statistics = BenchStatistics()
-        for (share, _) in shares { statistics.add(share) }
+        for (share, _, _) in shares { statistics.add(share) }
         if connected == 0 {
-            statistics.record(error: "could not connect to \(settings.endpoints.map(\.description).joined(separator: ", "))")
+            let endpoints = settings.endpoints.map(\.description).joined(separator: ", ")
+            statistics.record(error: "could not connect to \(endpoints) (\(shares.first?.2 ?? ""))")
         }
         let elapsed = shares.map { Double($0.1.nanoseconds) / 1e9 }.max() ?? 0
         return BenchReport(settings: settings, statistics: statistics, seconds: elapsed, connected: connected)

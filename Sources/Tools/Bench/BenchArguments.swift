@@ -66,6 +66,7 @@ struct BenchArguments: Tool {
         settings.credentials = try program.credentials(connection)
         let format = connection.output ?? .text
         if workload == .simple {
+            settings.endpoints = try program.liveEndpoints(connection)
             return blocking { [settings] in await Bench(settings: settings).run(progress: StatusLine.show) }.printed(format)
         }
         var workload = try kubernetesSettings(settings)

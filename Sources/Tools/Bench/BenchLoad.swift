@@ -92,6 +92,9 @@ final class BenchLoad: @unchecked Sendable {
         for _ in 0..<Self.connectWindow { connectNext() }
     }
 
+    /// Why the first client has no connection.
+    var connectionFailure: String { channels.isEmpty ? "" : channel(of: 0).lastFailure }
+
     func close() {
         pauseTimer?.close()
         watcher?.close()

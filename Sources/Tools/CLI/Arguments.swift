@@ -68,6 +68,10 @@ struct Arguments {
                 // A script's `set k --` can only mean that value. A shell may have dropped an empty variable after it.
                 let lacksValue = reference.arguments.last == .value && words.count == reference.arguments.count - 1
                 if !isOneShot, rest.isEmpty, lacksValue, !flags.contains("--list") { words.append(word) }
+            } else if reference.arguments.first == .lock, word.hasPrefix("--wait") {
+                // In `lock deploy helm upgrade --wait`, it belongs to the command.
+                let hasCommand = words.count > (reference.name == "lock" ? 1 : 2)
+                if hasCommand { words.append(word) } else { try readOption(word, &rest) }
             } else if takesFreeValues, !words.isEmpty, !(isComplete && isKnown(word)) {
                 try refuseKnownOption(word)
                 words.append(word)

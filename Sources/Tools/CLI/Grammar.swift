@@ -124,6 +124,16 @@ package struct Grammar: Sendable {
             return .request(.du(try UsageOrder(arguments)))
         case "quota":
             return .request(.quota(try QuotaOrder(arguments)))
+        case "health":
+            try arguments.expect(0...0)
+            return .request(arguments.flags.isEmpty ? .health : .endpointHealth(ofCluster: arguments.flags.contains("--cluster")))
+        case "events":
+            try arguments.expect(0...0)
+            guard let text = try arguments.text("--since") else { return .request(.events(within: nil)) }
+            guard let span = Durations.parse(text, hours: 365 * 24) else {
+                throw UsageError("--since takes a duration such as 10m, not '\(text)'")
+            }
+            return .request(.events(within: span))
         case "connect":
             // Also as `change address HOST PORT`.
             try arguments.expect(1...2)

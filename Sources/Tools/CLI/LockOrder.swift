@@ -1,6 +1,7 @@
 import Base
 import Client
 import Console
+import EventLoop
 import Keyspace
 
 /// What `lock` and `elect` do.
@@ -9,6 +10,8 @@ struct LockOrder: Equatable, Sendable {
     /// What a candidate says of itself; nil: tells who holds it, and each time that this changes.
     var value: Bytes?
     var ttl = Interval.seconds(10)
+    /// Nil: for as long as it takes.
+    var wait: Interval?
     /// A program and its arguments, to run as long as it is held; empty: until Ctrl-C.
     var command: [Bytes] = []
 
@@ -25,12 +28,18 @@ struct LockOrder: Equatable, Sendable {
         value = isElection ? rest.first : Bytes()
         command = Array(isElection ? rest.dropFirst() : rest)
         if let ttl = arguments.values["--ttl"] { self.ttl = try LeaseOrder.timeToLive(ttl, "--ttl") }
+        guard let text = try arguments.text("--wait") else { return }
+        guard value != nil else { throw UsageError("elect: --wait is for a candidate, which needs a VALUE") }
+        wait = ["0", "0s", "0ms"].contains(text) ? .zero : Durations.parse(text, hours: 365 * 24)
+        guard wait != nil else { throw UsageError("--wait takes 0 or a duration such as 30s, not '\(text)'") }
     }
 }
 
 extension CommandReference {
     private static let ttl = Option(
         name: "--ttl", value: "10s", meaning: "release the lock this long after its holder dies or disconnects (default 10s, minimum 1s)")
+    private static let wait = Option(
+        name: "--wait", value: "TIME", meaning: "give up after this long, with exit code 69; 0 does not wait (default: no limit)")
 
     static let lockCommands: [CommandReference] = [
         CommandReference(
@@ -41,7 +50,7 @@ extension CommandReference {
                 "token: it increases with each holder, so other systems can reject writes from an earlier one.",
                 "Without a command: prints the token, and holds the lock until Ctrl-C.",
             ],
-            options: [ttl], arguments: [.lock, .value],
+            options: [ttl, wait], arguments: [.lock, .value],
             examples: [("lock nightly-backup -- swiftwater backup /backups/tonight", "")]),
         CommandReference(
             name: "elect", chapter: .keys, synopsis: ["NAME VALUE [-- COMMAND…]", "NAME"],
@@ -49,7 +58,8 @@ extension CommandReference {
             details: [
                 "Works like lock, and publishes VALUE while leading. With only NAME, prints each leader's value."
             ],
-            options: [ttl], arguments: [.lock, .value], examples: [("elect scheduler host-7", "token 1043"), ("elect scheduler", "host-7")]),
+            options: [ttl, wait], arguments: [.lock, .value],
+            examples: [("elect scheduler host-7", "token 1043"), ("elect scheduler", "host-7")]),
     ]
 }
 
@@ -59,8 +69,10 @@ extension Runner {
             try await client.followHolder(of: order.name) { [self] holder in write(line(holder)) }
             return Printed()
         }
+        let deadline = order.wait.map { Loop.now + $0 } ?? .never
+        let interrupted = order.command.isEmpty ? Printed() : failed("interrupted: the command was not run", code: .unavailable)
         do {
-            return try await client.withLock(order.name, value: value, ttl: order.ttl) { [self] held in
+            return try await client.withLock(order.name, value: value, ttl: order.ttl, until: deadline) { [self] held in
                 guard order.command.isEmpty else { return Printed(code: try await run(order.command, holding: held)) }
                 var goesOn = write(line(held))
                 // Hours, until it is cancelled.
@@ -68,22 +80,24 @@ extension Runner {
                 return Printed()
             }
         } catch let error as ClientError {
-            if case .cancelled = error.kind { return Printed() }
+            if case .cancelled = error.kind { return interrupted }
             throw error
         } catch let failure as Failure {
             return Printed(errors: "\(failure)\n", code: failure.code)
         } catch LockLoss.outOfTouch {
             let ttl = Durations.whole(milliseconds: order.ttl.milliseconds)
-            return lost("no member responded for \(ttl): another client may hold \(order.name) by now")
+            return failed("no member responded for \(ttl): another client may hold \(order.name) by now")
         } catch LockLoss.ended {
-            return lost("\(order.name) is lost: its lease expired or its key was deleted")
+            return failed("\(order.name) is lost: its lease expired or its key was deleted")
+        } catch is LockTimeout {
+            return failed("gave up waiting: another client holds \(order.name)", code: .unavailable)
         } catch {
-            return Printed()
+            return interrupted
         }
     }
 
-    private func lost(_ message: String) -> Printed {
-        Printed(errors: style == .json ? JSONText.of([("error", message)]).text + "\n" : message + "\n", code: .clusterError)
+    private func failed(_ message: String, code: ExitCode = .clusterError) -> Printed {
+        Printed(errors: style == .json ? JSONText.of([("error", message)]).text + "\n" : message + "\n", code: code)
     }
 
     private func run(_ command: [Bytes], holding lock: HeldLock) async throws -> ExitCode {

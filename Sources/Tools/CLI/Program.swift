@@ -36,7 +36,9 @@ package struct Program: Sendable {
         do { printed = try dispatch(words) } catch { printed = Failure("\(error)", code: .usage).printed }
         _ = writeAll(printed.output)
         writeErrors(isJSON ? printed.withErrorAsJSON.errors : printed.errors)
-        return printed.code
+        guard let failure = outputFailure?.printed else { return printed.code }
+        writeErrors(isJSON ? failure.withErrorAsJSON.errors : failure.errors)
+        return printed.code == .done ? failure.code : printed.code
     }
 
     /// What a command line asks for, before anything is done.
@@ -147,6 +149,10 @@ package struct Program: Sendable {
             let text = try ScriptLines().remainingText()
             return try one(.request(try Grammar(.commandLine).transaction(file: skipped + text)), connection)
         case .request(let request):
+            var connection = connection
+            if request == .endpointHealth(ofCluster: false), connection.endpoints == nil, try environmentEndpoints() == nil {
+                connection.endpoints = [Self.defaultEndpoint]
+            }
             let client = try client(try Lab.connection(connection, for: request, environment(Self.environmentVariable)))
             let runner = Runner(client: client, style: connection.output == .json ? .json : .plain, write: writeAll)
             let work = { @Sendable in
@@ -175,6 +181,10 @@ package struct Program: Sendable {
         var options = connection.timeout.map { ClientOptions(timeout: $0) } ?? ClientOptions()
         try authenticate(&options, for: connection)
         options.learnsEndpoints = others == nil
+        options.onWatchOutage = { error in
+            let text = error.map { "the watch is not connected, and keeps trying: \($0)" } ?? "the watch is connected"
+            writeErrors((connection.output == .json ? JSONText.of([(error == nil ? "message" : "error", text)]).text : text) + "\n")
+        }
         return Client(endpoints: try cluster(connection, options) + (others ?? []), options: options)
     }
 
@@ -182,6 +192,19 @@ package struct Program: Sendable {
     package func cluster(_ connection: Grammar.Connection, _ options: ClientOptions) throws(UsageError) -> [Endpoint] {
         let named = connection.endpoints == nil ? try environmentEndpoints()?.endpoints : connection.endpoints
         return named ?? Self.defaultCluster(options)
+    }
+
+    /// The endpoints that the user named, or else one member of the default cluster that answers.
+    package func liveEndpoints(_ connection: Grammar.Connection) throws(UsageError) -> [Endpoint] {
+        guard connection.endpoints == nil, try environmentEndpoints() == nil else { return try endpoints(connection) }
+        let client = try client(connection)
+        return blocking {
+            // If nobody answers, the caller finds that out at the default endpoint.
+            let hasAnswered = (try? await client.confirmQuorum()) != nil
+            let endpoint = hasAnswered ? await client.inOrder[0] : Self.defaultEndpoint
+            await client.close()
+            return [endpoint]
+        }
     }
 
     /// The members of the default endpoint's cluster. If that member is down, they are looked for on the ports that `up` assigns.

@@ -29,6 +29,9 @@ enum Request: Equatable, Sendable {
     case quota(QuotaOrder)
     case lock(LockOrder)
     case status
+    case health
+    case endpointHealth(ofCluster: Bool)
+    case events(within: Interval?)
     case members
     /// `limit` nil: all that there are. `node` nil: whichever member answers.
     case requestLog(from: UInt64, limit: UInt64?, node: String?)

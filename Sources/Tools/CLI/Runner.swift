@@ -64,8 +64,7 @@ package struct Runner: Sendable {
             case .compact(let revision):
                 let (newest, compacted) = try await client.compact(to: revision)
                 return ResultPrinter(style).printed(revision: newest, compacted: compacted)
-            case .history:
-                return ClusterPrinter(style).history(try await client.status())
+            case .history: return ClusterPrinter(style).history(try await client.status())
             case .setHistory(let change):
                 let (newest, compacted) = try await client.setHistory(change)
                 return ResultPrinter(style).printed(revision: newest, compacted: compacted)
@@ -74,8 +73,10 @@ package struct Runner: Sendable {
             case .du(let order): return try await usage(order)
             case .quota(let order): return try await run(order)
             case .lock(let order): return try await lock(order)
-            case .status:
-                return ClusterPrinter(style).status(await client.statusOfAll())
+            case .status: return ClusterPrinter(style).status(await currentReports())
+            case .health: return await health()
+            case .endpointHealth(let ofCluster): return try await endpointHealth(ofCluster: ofCluster)
+            case .events(let span): return try await events(within: span)
             case .members:
                 let status = try await client.status()
                 return ClusterPrinter(style).members(status.members, unstarted: status.reservations, leader: status.leader)
@@ -89,8 +90,7 @@ package struct Runner: Sendable {
                 return try await removeServer(name, isForced: isForced)
             case .transferLeadership(let name):
                 return ClusterPrinter(style).change(try await client.transferLeadership(to: name))
-            case .finalizeUpgrade:
-                return try await finalizeUpgrade()
+            case .finalizeUpgrade: return try await finalizeUpgrade()
             case .watch(let order): return try await watch(order)
             case .lab(let order):
                 return await Lab(client: client, style: style).carryOut(order)

@@ -11,6 +11,7 @@ struct WatchOrder: Equatable, Sendable {
     /// The first revision whose changes are wanted; 0: those from now on.
     var from: UInt64 = 0
     var wantsPrevious = false
+    var startsWithValues = false
     var only: KeyChange.Kind?
     /// What the shell runs for each change, instead of a line for it.
     var command: Bytes?
@@ -36,32 +37,44 @@ struct WatchOrder: Equatable, Sendable {
         case let other?: throw UsageError("--only must be set or del, not '\(other)'")
         }
         command = arguments.values["--exec"]
+        startsWithValues = arguments.flags.contains("--initial")
+        if startsWithValues, from > 0 || only == .delete { throw UsageError("watch: --initial excludes --from and --only del") }
     }
 }
 
 extension Runner {
     /// Until it is cancelled, or nobody reads what it prints.
     func watch(_ order: WatchOrder) async throws(ClientError) -> Printed {
-        var errors = ""
         if style != .json, order.keys.only == nil, order.keys.bounds.start.array.last == UInt8(ascii: "*") {
             writeErrors("watch takes a prefix, not a wildcard pattern: this * matches only a literal *\n")
         }
-        var changes = client.changes(of: order.keys, from: order.from, withPrevious: order.wantsPrevious, only: order.only)
-            .makeAsyncIterator()
-        while let change = try await changes.next() {
-            if let command = order.command {
-                do throws(Failure) {
-                    let ending = try await ChangeCommand(command, change).run()
-                    if ending != .exited(0), !Task.isCancelled { writeErrors("revision \(change.revision): the command \(ending)\n") }
-                } catch {
-                    errors = "\(error)\n"
-                    break
-                }
-            } else {
-                guard write(ChangePrinter(style, tellsPrevious: order.wantsPrevious).line(change)) else { break }
+        var from = order.from
+        if order.startsWithValues {
+            let (entries, revision) = try await client.entries(of: order.keys)
+            for entry in entries.sorted(by: { $0.modified < $1.modified }) where !Task.isCancelled {
+                if let end = await report(KeyChange(key: entry.key, revision: entry.modified, now: entry), for: order) { return end }
             }
+            from = revision + 1
         }
-        return Printed(errors: errors, code: errors.isEmpty ? .done : .clusterError)
+        var changes = client.changes(of: order.keys, from: from, withPrevious: order.wantsPrevious, only: order.only).makeAsyncIterator()
+        while let change = try await changes.next() {
+            if let end = await report(change, for: order) { return end }
+        }
+        return Printed()
+    }
+
+    /// Nil while the watch goes on.
+    private func report(_ change: KeyChange, for order: WatchOrder) async -> Printed? {
+        guard let command = order.command else {
+            return write(ChangePrinter(style, tellsPrevious: order.wantsPrevious).line(change)) ? nil : Printed()
+        }
+        do throws(Failure) {
+            let ending = try await ChangeCommand(command, change).run()
+            if ending != .exited(0), !Task.isCancelled { writeErrors("revision \(change.revision): the command \(ending)\n") }
+            return nil
+        } catch {
+            return Printed(errors: "\(error)\n", code: .clusterError)
+        }
     }
 }
 

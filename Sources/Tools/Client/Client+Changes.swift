@@ -40,6 +40,7 @@ extension Client {
                     continue
                 }
                 try judge(end)
+                if let endpoint = watch.endpoint { watch.outage?.attempts.note(endpoint, ClientError.text(end.status)) }
                 // All who have lost the same member come to the others.
                 if watch.endpoint == nil { await pause(backoff(after: 1)) }
                 continue
@@ -67,9 +68,14 @@ extension Client {
 
     /// Asks the next member, or waits when all were asked in vain.
     private func connect(_ watch: Watch) async {
+        reviewOutage(of: watch)
         var unasked = watch.unasked ?? inOrder
         let endpoint = await nextMember(of: &unasked, othersAnswer: false, until: loop.now + options.timeout)
         guard let endpoint else {
+            if var outage = watch.outage {
+                note(unasked: unasked, in: &outage.attempts)
+                watch.outage = outage
+            }
             watch.unasked = nil
             watch.rounds += 1
             return await pause(backoff(after: watch.rounds))
@@ -84,10 +90,19 @@ extension Client {
         call.finishSending()
     }
 
+    private func reviewOutage(of watch: Watch) {
+        let outage = watch.outage ?? Watch.Outage(since: loop.now)
+        watch.outage = outage
+        guard !outage.isReported, loop.now - outage.since >= options.timeout else { return }
+        watch.outage?.isReported = true
+        options.onWatchOutage?(ClientError(.noAnswer, attempts: ordered(outage.attempts), elapsed: loop.now - outage.since))
+    }
+
     /// The first message comes at once, and the next ones in time.
     private func hasAnswered(_ watch: Watch) {
         watch.reader?.patience = options.watchSilence
         watch.rounds = 0
+        if watch.outage.take()?.isReported == true { options.onWatchOutage?(nil) }
         if let endpoint = watch.endpoint.take() {
             prefer(endpoint)
             watch.unasked = inOrder.filter { $0 != endpoint } + [endpoint]
@@ -139,6 +154,14 @@ public struct Changes: AsyncSequence, Sendable {
 ///
 /// Confined to the client's loop.
 final class Watch: @unchecked Sendable {
+    fileprivate struct Outage {
+        let since: Instant
+        var attempts: [ClientError.Attempt] = []
+        var isReported = false
+    }
+
+    /// Nil while a member serves it.
+    fileprivate var outage: Outage?
     /// What to ask for next: from the revision after the last that was told whole.
     private(set) var request: Wire.WatchRequest
     /// Of a revision that is not told whole.

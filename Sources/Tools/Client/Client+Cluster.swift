@@ -6,12 +6,20 @@ import Wire
 
 /// What one member says of itself, or why it says nothing.
 public struct MemberReport: Sendable {
+    package enum Presence: String, Sendable {
+        case serving, unreachable
+        /// It is held or starting, or cannot check the caller without a leader.
+        case notServing = "not serving"
+        case wantsSignIn = "sign-in required"
+    }
+
     /// Empty when neither it nor another member told it.
     public var name: String
     public var endpoint: Endpoint
     public var answer: Result<Wire.Status, ClientError>
     /// From a question to its answer, on a connection that was open already.
     public var roundTrip: Interval
+    package var presence = Presence.unreachable
 
     /// Nil when it says nothing.
     public var status: Wire.Status? { try? answer.get() }
@@ -22,6 +30,7 @@ public struct MemberReport: Sendable {
         self.endpoint = endpoint
         self.answer = answer
         self.roundTrip = roundTrip
+        if hasAnswered { presence = .serving }
     }
 }
 
@@ -90,7 +99,11 @@ extension Client {
                 attempts.note(endpoint, ClientError.text(result.status))
                 let isRefused = result.status.code == .unauthenticated || result.status.code == .permissionDenied
                 let error = ClientError(isRefused ? .rejected(result.status) : .noAnswer, attempts: attempts, elapsed: roundTrip)
-                return MemberReport(name: "", endpoint: endpoint, answer: .failure(error), roundTrip: roundTrip)
+                var report = MemberReport(name: "", endpoint: endpoint, answer: .failure(error), roundTrip: roundTrip)
+                // Only a member sends these, whereas the channel makes up a status for a broken connection.
+                if result.trailers[Verdict.notAppliedTrailer] == "1" || result.status.reason == .unjudged { report.presence = .notServing }
+                if isRefused { report.presence = .wantsSignIn }
+                return report
             }
             answer = Result { () throws(ClientError) in try read(result.message, isWrite: false, codec.decodeStatus) }
         }

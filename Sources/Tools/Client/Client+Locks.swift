@@ -1,4 +1,5 @@
 import Base
+import EventLoop
 import GRPC
 import Keyspace
 import Wire
@@ -19,6 +20,9 @@ public enum LockLoss: Error, Sendable, Equatable {
     case outOfTouch
 }
 
+/// Another client held the lock for the whole wait.
+package struct LockTimeout: Error {}
+
 // Locks and elections as etcd's clients have them: each waiter has a key with a lease under the name, and the oldest key holds.
 extension Client {
     /// Waits until nobody holds `name` who came earlier, runs `body`, and gives the lock back. When the lock is lost `body` is cancelled,
@@ -29,13 +33,23 @@ extension Client {
         _ name: Bytes, value: Bytes = Bytes(), ttl: Interval = .seconds(10),
         _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
+        try await withLock(name, value: value, ttl: ttl, until: .never, body)
+    }
+
+    /// Throws `LockTimeout` at the deadline, but takes a free lock even after it.
+    package func withLock<Value: Sendable>(
+        _ name: Bytes, value: Bytes, ttl: Interval, until deadline: Instant, _ body: @escaping @Sendable (HeldLock) async throws -> Value
+    ) async throws -> Value {
         let lease = try await grant(ttl: ttl)
         let key = Self.queue(name).appending(Bytes(utf8: String(lease.id, radix: 16)))
         do {
             guard case .written(let token) = try await set(key, .data(value), ifRevision: 0, lease: .granted(id: lease.id)) else {
                 throw unexpected
             }
-            let result = try await run(body, whileHolding: HeldLock(key: key, token: token), name, lease)
+            let result = try await whileKeeping(HeldLock(key: key, token: token), lease) { lock in
+                try await self.waitForTurn(lock, name, until: deadline)
+                return try await body(lock)
+            }
             await giveBack(lease)
             return result
         } catch {
@@ -50,8 +64,8 @@ extension Client {
         case cancelled
     }
 
-    private func run<Value: Sendable>(
-        _ body: @escaping @Sendable (HeldLock) async throws -> Value, whileHolding lock: HeldLock, _ name: Bytes, _ lease: Lease
+    private func whileKeeping<Value: Sendable>(
+        _ lock: HeldLock, _ lease: Lease, _ body: @escaping @Sendable (HeldLock) async throws -> Value
     ) async throws -> Value {
         let steps = await withTaskGroup(of: Step<Value>.self) { group in
             group.addTask {
@@ -72,7 +86,6 @@ extension Client {
             }
             group.addTask {
                 do {
-                    try await self.waitForTurn(lock, name)
                     return .done(.success(try await body(lock)))
                 } catch {
                     return .done(.failure(error))
@@ -92,14 +105,20 @@ extension Client {
         throw CancellationError()
     }
 
-    private func waitForTurn(_ lock: HeldLock, _ name: Bytes) async throws {
+    private func waitForTurn(_ lock: HeldLock, _ name: Bytes, until deadline: Instant) async throws {
         while true {
             let (queue, revision) = try await entries(of: .prefix(Self.queue(name)), withValues: false)
             guard queue.contains(where: { $0.created == lock.token }) else { throw LockLoss.ended }
             let earlier = queue.filter { $0.created < lock.token }
             guard let next = earlier.max(by: { $0.created < $1.created }) else { return }
-            // Each waits for the one before it alone: when a lock is free, one wakes up.
-            try await waitUntilGone(next.key, since: revision)
+            guard loop.now < deadline else { throw LockTimeout() }
+            try await withThrowingTaskGroup { group in
+                // Each waits for the one before it alone: when a lock is free, one wakes up.
+                group.addTask { try await self.waitUntilGone(next.key, since: revision) }
+                if deadline != .never { group.addTask { try await Task.sleep(nanoseconds: (deadline - Loop.now).nanoseconds) } }
+                defer { group.cancelAll() }
+                try await group.next()
+            }
         }
     }
 

@@ -6,7 +6,7 @@ import GRPC
 // that is frozen or cut off delays a call by `connectStagger`, and a write is never sent to two members for it.
 extension Client {
     /// The members in the order in which a call asks them: from the one that last answered on.
-    var inOrder: [Endpoint] {
+    package var inOrder: [Endpoint] {
         let first = preferred % endpoints.count
         return Array(endpoints[first...] + endpoints[..<first])
     }

@@ -36,12 +36,7 @@ extension Client {
 
     /// The load of the last `seconds` on one member.
     public func load(at member: Endpoint, seconds: UInt64) async throws(ClientError) -> LoadReport {
-        let result = await attemptSignedIn(
-            member, MethodPath(Wire.Path.clusterTop), codec.encodeTopRequest(seconds: seconds), timeout: options.timeout)
-        guard !result.isOK else { return try read(result.message, isWrite: false, codec.decodeLoadReport) }
-        var attempts: [ClientError.Attempt] = []
-        attempts.note(member, ClientError.text(result.status))
-        let verdict = Verdict(result.status, neverSent: result.neverSent, trailers: result.trailers, isSafe: true)
-        throw ClientError(verdict == .rejected ? .rejected(result.status) : .noAnswer, attempts: attempts)
+        let answer = try await ask(member, MethodPath(Wire.Path.clusterTop), codec.encodeTopRequest(seconds: seconds))
+        return try read(answer, isWrite: false, codec.decodeLoadReport)
     }
 }

@@ -18,6 +18,7 @@ public actor Client {
 
     /// Where to ask, in this order; never empty. Members that a status told us of come after those given.
     private(set) var endpoints: [Endpoint]
+    package nonisolated let givenEndpoints: [Endpoint]
     private var channels: [Endpoint: Channel] = [:]
     let codec = Wire.Codec()
     /// The endpoint that last answered: where the next call begins.
@@ -44,6 +45,7 @@ public actor Client {
     public init(endpoints: [Endpoint], options: ClientOptions = ClientOptions()) {
         precondition(!endpoints.isEmpty, "a client needs at least one endpoint")
         self.endpoints = endpoints
+        givenEndpoints = endpoints
         self.options = options
         thread = LoopThread(name: "client")
         thread.start()

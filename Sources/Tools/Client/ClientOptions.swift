@@ -32,6 +32,8 @@ public struct ClientOptions: Sendable {
     public var statusTimeout = Interval.seconds(2)
     /// How long a member may say nothing to a watch before another one is asked: it speaks every ten seconds.
     public var watchSilence = Interval.seconds(30)
+    /// Called with the reasons once no member has served a watch for `timeout`, and with nil when one does again.
+    package var onWatchOutage: (@Sendable (ClientError?) -> Void)?
     /// For members with TLS: whom to believe, and who we are.
     public var credentials: CredentialStore?
     /// Names the user, before a certificate does: `Client.signIn` gives one.

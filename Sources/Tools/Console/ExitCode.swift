@@ -16,6 +16,8 @@ public struct ExitCode: RawRepresentable, Sendable, Comparable {
 
     /// `simulate`: a seed fails.
     package static let seedFailed = ExitCode.noSuchKey
+    /// `endpoint health`, as in etcdctl.
+    package static let unhealthyEndpoint = ExitCode.noSuchKey
 
     public static func < (a: ExitCode, b: ExitCode) -> Bool { a.rawValue < b.rawValue }
 }

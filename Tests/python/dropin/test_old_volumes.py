@@ -25,6 +25,7 @@ def assert_tells(member, phrase):
         said = [json.loads(line)["msg"] for line in member.log().splitlines() if phrase in line]
         return said and said[-1] in http_get(f"{member.client_url}/readyz")[1] and said[-1] in status(member)
     eventually(is_told, f"{member.name} tells '{phrase}'", pause=0.2)
+    assert f"{member.endpoint}  unreachable" not in status(member)
     assert not [line for line in ERASING if line in member.log()]
 
 

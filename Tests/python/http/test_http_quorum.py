@@ -22,8 +22,7 @@ def test_what_one_member_acknowledged_the_others_read(members):
 def test_leadership_is_handed_over_on_request(members):
     old = leader_of(members)
     target = (old + 1) % len(members)
-    equal(members[target].v1("cluster/transfer-leadership", {"name": f"n{target + 1}"}).json()["status"], "NOT_LEADER")
-    equal(members[old].v1("cluster/transfer-leadership", {"name": f"n{target + 1}"}).json()["status"], "OK")
+    equal(members[target].v1("cluster/transfer-leadership", {"name": f"n{target + 1}"}).json()["status"], "OK")
     eventually(lambda: leader_of(members) == target, "the other leads")
     equal(members[old].v1("cluster/transfer-leadership", {}).json()["status"], "NOT_LEADER")
 

@@ -1,6 +1,5 @@
 """The cluster's commands: status, the log, membership."""
 
-import grpc
 import pytest
 from expect import equal, eventually, true
 from grpc import StatusCode
@@ -99,33 +98,20 @@ def test_request_log_pages(member):
 
 
 def test_membership_changes(member):
-    """What cannot be done is refused and changes nothing; one that does not lead says who does."""
+    """What cannot be done is refused and changes nothing, at any member."""
     before = member.status()
     for call in (lambda: member.cluster.AddServer(cluster_pb2.AddServerRequest(name="n9", address=free_address()), timeout=60),
                  lambda: member.cluster.RemoveServer(cluster_pb2.RemoveServerRequest(name="n9"), timeout=60)):
-        if before.leader == before.name:
-            fails(call, StatusCode.FAILED_PRECONDITION)
-        else:
-            answer = call()
-            equal(answer.status, cluster_pb2.CHANGE_STATUS_NOT_LEADER)
-            equal(answer.leader_hint, before.leader_address)
+        fails(call, StatusCode.FAILED_PRECONDITION)
     equal(member.status().members, before.members)
 
 
 def test_transfer_leadership(member):
-    """To this member, unless the cluster cannot do it yet and says so."""
+    """To this member, which may be a follower."""
     status = member.status()
     name = status.name
     request = cluster_pb2.TransferLeadershipRequest(name=name)
-    try:
-        answer = member.cluster.TransferLeadership(request, timeout=60)
-        if answer.status == cluster_pb2.CHANGE_STATUS_NOT_LEADER:
-            # One that does not lead says who does.
-            leader = next(other for other in member.others if other.endpoint == answer.leader_hint)
-            answer = leader.cluster.TransferLeadership(request, timeout=60)
-    except grpc.RpcError as error:
-        equal(error.code(), StatusCode.UNIMPLEMENTED)
-        return
+    answer = member.cluster.TransferLeadership(request, timeout=60)
     equal(answer.status, cluster_pb2.CHANGE_STATUS_OK)
     eventually(lambda: member.role(member.status()) == "LEADER", f"{name} does not lead")
     member.set(member.key(), b"under the new leader")

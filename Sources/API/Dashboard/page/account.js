@@ -29,7 +29,7 @@ function signIn() {
       const attempt = { user: form.elements.user.value, password: form.elements.password.value, cookie: true };
       const answer = await post('', 'sign-in', attempt).catch(() => null);
       if (!answer?.ok) return text($('#sign-in-note'), answer ? (await answer.json()).message : 'the member is not responding');
-      for (const origin of await otherHosts()) post(origin, 'sign-in', attempt).catch(() => {}); // it is shown as unreachable
+      for (const origin of await otherHosts()) post(origin, 'sign-in', attempt).catch(() => {}); // it is shown as wanting a sign-in
       form.reset();
       document.body.classList.remove('signed-out');
       return resolve();

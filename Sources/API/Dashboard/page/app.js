@@ -27,12 +27,13 @@ const FRAME_MS = 30;
 const may = await enter();
 const history = new History();
 const story = new Story();
-const feed = new Feed(history, story, leaveIfSignedOut);
+const feed = new Feed(history, story, leaveIfSignedOut, recall);
+const load = new Load(history, feed);
 const api = new API(feed);
 const clock = new Clock(history);
 // A view that the user may not see is never created, so it sends no requests.
 const views = {
-  cluster: new ClusterView(history, api, clock, story, new Load(history, feed)),
+  cluster: new ClusterView(history, api, clock, story, load),
   top: may.administers && may.readsAll && new TopView(history, feed, api),
   log: may.administers && may.readsAll && new LogView(history, feed, api),
   keys: new KeysView(history, api, clock, may.roots),
@@ -73,8 +74,19 @@ function show() {
   views[chosen].opened?.(query);
 }
 
-function drawHealth({ tone, title, summary, advice, time }) {
+// Fills the time in which the page did not hear a member from that member's memory.
+async function recall(name, since) {
+  const until = Date.now();
+  story.recall(name, await feed.recall(name, 'events'), since, until);
+  const samples = await feed.recall(name, 'samples');
+  load.recall(name, samples);
+  // The period that is under way joins them to the page's own.
+  if (samples) setTimeout(async () => load.recall(name, await feed.recall(name, 'samples')), samples.period_ms + 1_000);
+}
+
+function drawHealth({ tone, level = '', title, summary, advice, time }) {
   for (const node of [$('#health'), $('#condition')]) attribute(node, 'data-tone', tone);
+  text($('#level'), title.toLowerCase() === level ? '' : level);
   text($('#health h2'), title);
   text($('#condition'), clock.isNow ? title : `${title} at ${moment(time)}`);
   text($('#summary'), summary);

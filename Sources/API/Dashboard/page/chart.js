@@ -4,7 +4,7 @@ import { h, moment, s, text } from './dom.js';
 import { PATIENCE_MS, SAMPLE_MS } from './load.js';
 
 const MARGIN = { left: 54, right: 6, top: 10, bottom: 20 };
-const TIME_STEPS = [10_000, 15_000, 20_000, 30_000, 60_000, 120_000, 300_000];
+const TIME_STEPS = [10_000, 15_000, 20_000, 30_000, 60_000, 120_000, 300_000, 600_000, 1_200_000];
 const TIME_LABEL_PX = 80;
 
 // At most four round steps from zero that reach `most`.

@@ -99,6 +99,7 @@ export class ClusterView {
     const stamp = [Math.floor(time / 1_000), $('#range :checked').value, this.pointedAt, innerWidth].join();
     if (stamp === this.charted) return;
     this.charted = stamp;
-    for (const chart of this.charts) chart.draw(this.load.samples.between(from, time), from, time, this.pointedAt);
+    const samples = this.load.between(from, time);
+    for (const chart of this.charts) chart.draw(samples, from, time, this.pointedAt);
   }
 }

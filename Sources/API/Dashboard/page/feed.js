@@ -30,9 +30,10 @@ export const pageOf = ({ name, http_address: address }) => (relay ? relayed(name
 export const SHOWN = { withCredentials: true };
 
 export class Feed {
-  // `lost` is called when the stream of the member ends that served the page.
-  constructor(history, story, lost) {
-    Object.assign(this, { history, story, lost });
+  // `lost` is called when the stream of the member ends that served the page. `found` gets the name of each member whose stream opens, and
+  // the time when the page last heard it.
+  constructor(history, story, lost, found) {
+    Object.assign(this, { history, story, lost, found });
     this.sources = new Map(); // by origin
     this.origins = new Map(); // member's name → origin
     this.heard = new Map(); // member's name → when
@@ -59,7 +60,8 @@ export class Feed {
     for (const origin of new Set([HOME, ...this.origins.values()])) this.open(origin);
   }
 
-  open(origin) {
+  // `expected` names the member that has announced this origin.
+  open(origin, expected) {
     if (this.hasLeft || this.sources.has(origin)) return;
     const source = new EventSource(`${origin}/v1/events`, SHOWN);
     this.sources.set(origin, source);
@@ -72,12 +74,13 @@ export class Feed {
         source.close();
         return;
       }
+      this.origins.set(state.name, origin);
+      if (name === null) this.found(state.name, this.heard.get(state.name) ?? 0);
       name = state.name;
-      this.origins.set(name, origin);
       this.heard.set(name, now);
       this.history.addState(name, state, now);
       for (const member of state.members) {
-        if (member.name !== name && pageOf(member)) this.open(pageOf(member));
+        if (member.name !== name && pageOf(member)) this.open(pageOf(member), member.name);
       }
     });
     source.addEventListener('message', (message) => {
@@ -90,12 +93,33 @@ export class Feed {
       source.close();
       if (name) this.silence(name);
       if (origin === HOME) this.lost();
+      else if (expected) this.checkSignIn(origin, expected);
       setTimeout(() => {
         if (this.sources.get(origin) !== source) return;
         this.sources.delete(origin);
-        this.open(origin);
+        this.open(origin, expected);
       }, RETRY_MS);
     });
+  }
+
+  // An EventSource does not tell why it failed.
+  async checkSignIn(origin, name) {
+    const isUp = this.reachable.some((other) => this.state(other).members.some((peer) => peer.name === name && peer.connected));
+    const answer = isUp ? await fetch(`${origin}/v1/auth/whoami`, { credentials: 'include', signal: AbortSignal.timeout(LOOK_MS) }).catch(() => null) : null;
+    if (answer?.status === 401) this.history.wantSignIn.add(name); else this.history.wantSignIn.delete(name);
+  }
+
+  // What a member remembers, and how far our clock is ahead of its own. Null from an older member, or without an answer.
+  async recall(name, what) {
+    try {
+      const asked = Date.now();
+      const answer = await fetch(`${this.origin(name)}/v1/cluster/${what}`, { credentials: 'include', signal: AbortSignal.timeout(PATIENCE_MS) });
+      if (!answer.ok) return null;
+      const body = await answer.json();
+      return { ...body, offset: Math.min(Math.max(body.now_ms, asked), Date.now()) - body.now_ms };
+    } catch {
+      return null;
+    }
   }
 
   // The silence counts from the member's last word, so that the recording does not show it alive for longer.

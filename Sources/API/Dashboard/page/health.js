@@ -1,19 +1,16 @@
-// Judges the cluster at one moment from the reports of all members. Every view draws this one judgement: docs/use/dashboard.md has its rules.
+// The cluster at one moment, from the reports of all members. The verdict is the members' own (HealthCheck.swift): the page only picks the
+// one that counts, and adds what it alone can see.
 
-import { count, listed } from './dom.js';
+import { listed } from './dom.js';
 
 // The streams of the other members get this long to open.
 const CONNECTING_MS = 1_500;
 // A member's last messages to its peers may be this much newer than its last word to the page.
 const LAST_MESSAGES_MS = 400;
-const ARCHIVE_BEHIND_MS = 60_000;
 
 const ROLES = { FOLLOWER: 'follower', CANDIDATE: 'candidate', PRE_CANDIDATE: 'pre-candidate', LEARNER: 'learner' };
-const SLOWNESS = {
-  disk: { role: 'slow disk', fact: (ms) => `has a slow disk (${ms} ms per sync)` },
-  processor: { role: 'starved', fact: (ms) => `is short of processor time (it waits ${ms} ms to run)` },
-};
-const LOCAL_READS = 'Local reads still work but may be stale.';
+const SLOWNESS = { disk: 'slow disk', processor: 'starved' };
+const TONES = { healthy: 'good', degraded: 'warn', down: 'bad', Electing: 'warn', 'Store full': 'bad', 'Rival cluster': 'bad' };
 
 const names = (members) => listed(members.map(({ name }) => name));
 const say = (members, one, many) => `${names(members)} ${members.length === 1 ? one : many}`;
@@ -31,6 +28,7 @@ export class Health {
     this.isConnecting = !listening?.isOn || (time - listening.time < CONNECTING_MS && this.answering.length < this.members.length);
     this.term = Math.max(0, ...history.lastStates(time).map(({ leader, term }) => (leader ? term : 0)));
     for (const member of this.members) member.isAlive = Boolean(member.state) || this.isOverheard(member);
+    for (const member of this.members) member.wantsSignIn = history.wantSignIn.has(member.name);
     this.findLeader();
     for (const member of this.members) member.isCutOff = this.isCutOff(member);
     for (const member of this.members) [member.role, member.tone] = this.role(member);
@@ -81,68 +79,42 @@ export class Health {
     const { state } = member;
     if (member === this.leader) return ['★ leader', 'leader'];
     if (!state && this.isConnecting) return ['unknown', 'idle'];
+    if (!state && member.wantsSignIn) return ['sign-in required', 'warn'];
+    if (!state && this.answering.some((other) => other.state.members.some((peer) => peer.name === member.name && peer.not_serving))) {
+      return ['not taking part', 'bad'];
+    }
     if (!state) return member.isAlive || (!member.last && !this.leader?.state) ? ['not visible', 'idle'] : ['unreachable', 'bad'];
     if (member.isCutOff) return ['cut off', 'bad'];
-    if (member.slowness && member.follows) return [SLOWNESS[member.slowness.cause].role, 'warn'];
+    if (member.slowness && member.follows) return [SLOWNESS[member.slowness.cause], 'warn'];
     if (state.role === 'LEADER') return [state.term < this.term ? 'deposed' : 'unconfirmed', 'warn'];
     return [ROLES[state.role] ?? state.role, this.leader && member.follows ? 'idle' : 'warn'];
   }
 
-  // `title` names the condition, `summary` gives the facts, `advice` says what still works.
+  // `title` names the condition, `summary` gives the facts, `advice` says what still works and what to do.
   verdict() {
     if (this.isUnrecorded) return { tone: 'idle', title: 'Not recorded', summary: 'Recording was paused while this tab was hidden', advice: '' };
     if (this.isConnecting) return { tone: 'idle', title: 'Connecting', summary: 'Connecting to the cluster …', advice: '' };
     if (!this.answering.length) {
-      return { tone: 'bad', title: 'No contact', summary: 'No member is responding', advice: 'Either the cluster is down or this browser cannot reach it.' };
+      return { tone: 'bad', level: 'down', title: 'No contact', summary: 'No member is responding', advice: 'Either the cluster is down or this browser cannot reach it.' };
     }
-    return this.leader ? this.verdictWithLeader() : this.verdictWithoutLeader();
+    const [best] = this.answering.map(({ state }) => state).filter(({ health }) => health)
+      .sort((a, b) => b.health.priority - a.health.priority || b.term - a.term);
+    if (!best) return { tone: 'idle', title: 'No verdict', summary: 'The members that respond run an older version', advice: 'Run swiftwater health.' };
+    const { level, title, reason: summary, advice } = best.health;
+    const verdict = { tone: TONES[title] ?? TONES[level] ?? 'idle', level, title, summary, advice };
+    const cutOff = this.members.filter(({ isCutOff }) => isCutOff);
+    if (title === 'Degraded' && cutOff.length) {
+      return { ...verdict, title: 'Partitioned', summary: `${summary}; ${say(cutOff, 'is cut off and serves', 'are cut off and serve')} only local reads` };
+    }
+    const unseen = this.members.filter(({ state }) => !state);
+    if (level !== 'healthy' || !unseen.length) return verdict;
+    const cause = unseen.every(({ wantsSignIn }) => wantsSignIn) ? 'is not signed in at' : 'cannot reach';
+    return { ...verdict, tone: 'idle', title: 'Partial view', advice: `This browser ${cause} ${names(unseen)}. ${advice}` };
   }
 
   // The share of the quota in use; 0 without a quota.
   get quotaUse() {
     const state = this.leader?.state ?? this.answering[0]?.state;
     return state?.quota_bytes ? state.store_bytes / state.quota_bytes : 0;
-  }
-
-  get attendance() { return `${this.answering.length} of ${count(this.members.length, 'member')} responding`; }
-
-  verdictWithoutLeader() {
-    const summary = this.answering.length < this.members.length ? `No leader; ${this.attendance}` : 'No leader';
-    const areTooFew = this.voters.filter(({ isAlive, last }) => isAlive || !last).length < this.majority;
-    if (!areTooFew && !this.answering.every((member) => !member.voter || this.isStranded(member))) {
-      return { tone: 'warn', title: 'Electing', summary, advice: `Writes and consistent reads wait for the next leader. ${LOCAL_READS}` };
-    }
-    // The silent members may have a majority of their own, out of this browser's sight.
-    const where = this.answering.length < this.members.length ? ` on ${names(this.answering)}` : '';
-    const advice = `Writes and consistent reads fail${where} until ${this.majority} of ${count(this.voters.length, 'voter')} can reach each other. ${LOCAL_READS}`;
-    return { tone: 'bad', title: 'No majority', summary, advice };
-  }
-
-  verdictWithLeader() {
-    const { members, spare } = this;
-    const verdict = (tone, title, facts, advice) => ({ tone, title, summary: `${this.leader.name} leads in term ${this.term}; ${facts}`, advice });
-    const [following, cutOff, silent, dead, full] = [
-      (one) => one.follows, (one) => one.isCutOff, (one) => !one.state, (one) => !one.isAlive, (one) => one.state?.disk_full,
-    ].map((test) => members.filter(test));
-    const works = `Reads and writes work. ${spare > 0 ? `The cluster can lose ${count(spare, 'voter')}.` : 'Losing a voter would cause an outage.'}`;
-    if (this.quotaUse >= 1) {
-      return verdict('bad', 'Store full', this.attendance, 'Reads and deletes work. Writes that grow the store fail until you delete keys or raise the quota.');
-    }
-    if (cutOff.length) {
-      return verdict('warn', 'Partitioned', `${say(cutOff, 'is', 'are')} cut off`,
-        `Reads and writes work through ${names(following)}. ${say(cutOff, 'serves', 'serve')} only local reads, which may be stale.`);
-    }
-    if (full.length) return verdict('warn', 'Disk full', `${say(full, 'has', 'have')} no disk space left`, 'Reads work. Writes need a majority with disk space.');
-    if (dead.length && this.leader.state) return verdict('warn', 'Degraded', this.attendance, `${say(dead, 'is', 'are')} unreachable. ${works}`);
-    if (silent.length) return verdict('idle', 'Partial view', this.attendance, `This browser cannot reach ${names(silent)}. Reads and writes work.`);
-    if (following.length < members.length) return verdict('warn', 'Degraded', `${say(members.filter((one) => !one.follows), 'is', 'are')} not following it`, works);
-    const slow = members.filter(({ slowness }) => slowness).map(({ name, slowness }) => `${name} ${SLOWNESS[slowness.cause].fact(slowness.time_ms)}`);
-    if (slow.length) return verdict('warn', 'Slow member', listed(slow), 'Reads and writes work, at full speed while the other voters are a majority.');
-    const archive = this.leader.state?.archive;
-    if (archive?.lag_ms > ARCHIVE_BEHIND_MS + (archive?.interval_ms ?? 0) || (archive?.lag_ms && archive.problem)) {
-      return verdict('warn', 'Archive behind', this.attendance, 'Reads and writes work. A restore from the archive would lack the latest writes.');
-    }
-    if (archive?.problem) return verdict('warn', 'Archive failing', this.attendance, `Reads and writes work. The archive reports: ${archive.problem}`);
-    return verdict('good', 'Healthy', members.length > 1 ? `all ${members.length} members responding` : 'it is the only member', works);
   }
 }

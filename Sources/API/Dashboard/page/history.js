@@ -9,10 +9,11 @@ const SAME_CLOCK_MS = 100;
 const CLOCK_JUMP_MS = 5_000;
 const BALLOT_EVENTS = new Set(['pre_campaign', 'campaign', 'vote_received']);
 
-// Records in the order of their `time`: at most about `most`, and none much older than KEPT_MS.
+// Records in the order of their `time`: at most about `most`, and none much older than `keptMs`.
 export class Timeline {
-  constructor(most) {
+  constructor(most, keptMs = KEPT_MS) {
     this.most = most;
+    this.keptMs = keptMs;
     this.records = [];
   }
 
@@ -21,8 +22,8 @@ export class Timeline {
   add(record) {
     const { records } = this;
     records.splice(this.countUpTo(record.time), 0, record);
-    if (records.length > this.most * 1.1 || records[1]?.time < record.time - KEPT_MS * 1.1) {
-      records.splice(0, Math.max(records.length - this.most, this.countUpTo(record.time - KEPT_MS) - 1));
+    if (records.length > this.most * 1.1 || records[1]?.time < record.time - this.keptMs * 1.1) {
+      records.splice(0, Math.max(records.length - this.most, this.countUpTo(record.time - this.keptMs) - 1));
     }
   }
 
@@ -63,6 +64,7 @@ export class History {
     this.tracks = new Map();
     this.cuts = new Timeline(1_000); // links that the laboratory has cut
     this.listening = new Timeline(100); // a hidden tab does not listen
+    this.wantSignIn = new Set(); // members that refuse this browser
     this.began = null;
   }
 
@@ -74,6 +76,7 @@ export class History {
   addState(name, state, time) {
     if (this.began === null) this.listening.add({ time, isOn: true });
     this.began ??= time;
+    this.wantSignIn.delete(name);
     const { states, heard } = this.track(name);
     const before = states.newest;
     states.add({

@@ -1,4 +1,5 @@
 // Samples the load of the whole cluster: rates from the members' states, percentiles from the histograms of their /metrics.
+// The members' own samples fill the time in which the page took none.
 
 import { Timeline } from './history.js';
 
@@ -7,6 +8,7 @@ export const SAMPLE_MS = 2_000;
 export const PATIENCE_MS = 6_000;
 export const PERCENTILES = [50, 95, 99];
 
+const HOUR_MS = 3_600_000;
 const BUCKET = /^swiftwater_(request|commit|fsync)_duration_seconds_bucket\{.*\ble="([^"]+)".*\} (\S+)$/gm;
 // Only requests about keys count, in any protocol. The page's own polling would otherwise fill the chart.
 const ABOUT_KEYS = /method="[^"]*\b(kv|keys)\//i;
@@ -32,12 +34,47 @@ export function percentile(buckets, percent) {
   return high === Infinity ? low : low + (high - low) * (rank - below) / (upTo - below);
 }
 
+// One point of all charts. `rate` gives a counter's rate, and `buckets` a histogram's growth.
+function point(time, rate, buckets) {
+  const [request, commit, fsync] = ['request', 'commit', 'fsync'].map(buckets).map((grown) => PERCENTILES.map((percent) => percentile(grown, percent)));
+  return { time, rates: [rate('writes'), rate('reads')], request, commit, fsync };
+}
+
+// Adds up the members' samples of one period.
+function combine(time, samples, bounds) {
+  const sum = (figure) => samples.reduce((total, sample) => total + figure(sample), 0);
+  return point(time, (counter) => sum((sample) => 1_000 * sample[counter] / sample.duration_ms), (name) => {
+    let upTo = 0;
+    return new Map(bounds.map((bound, place) => [bound, upTo += sum((sample) => sample[name][place] ?? 0)]));
+  });
+}
+
 export class Load {
   constructor(history, feed) {
     Object.assign(this, { history, feed });
-    this.samples = new Timeline(600);
+    this.samples = new Timeline(HOUR_MS / SAMPLE_MS, HOUR_MS);
+    this.periods = new Map(); // end of a period → member's name → its sample
+    this.recalled = [];
     this.readings = [];
     setInterval(() => { this.sampling ??= this.sample().finally(() => { this.sampling = null; }); }, SAMPLE_MS);
+  }
+
+  between(from, to) {
+    const isMissing = ({ time }) => !this.samples.between(time - SAMPLE_MS, time + SAMPLE_MS).length;
+    const recalled = this.recalled.filter(({ time }) => time > from && time <= to).filter(isMissing);
+    return [...recalled, ...this.samples.between(from, to)].sort((a, b) => a.time - b.time);
+  }
+
+  recall(name, memory) {
+    if (!memory) return;
+    const shift = Math.round(memory.offset / memory.period_ms) * memory.period_ms;
+    for (const sample of memory.samples) {
+      const time = sample.time_ms + shift;
+      this.periods.set(time, (this.periods.get(time) ?? new Map()).set(name, sample));
+    }
+    for (const time of this.periods.keys()) if (time < Date.now() - HOUR_MS) this.periods.delete(time);
+    const bounds = [...memory.bounds_us.map((bound) => bound / 1e6), Infinity];
+    this.recalled = [...this.periods].map(([time, samples]) => combine(time, [...samples.values()], bounds));
   }
 
   // Null if the member does not answer; the head of the page says so.
@@ -61,11 +98,11 @@ export class Load {
     if (!pairs.length) return;
     const rate = (counter) => pairs.reduce((sum, [{ state: now }, { state: before }]) =>
       sum + 1_000 * (now[counter] - before[counter]) / (now.uptime_ms - before.uptime_ms), 0);
-    const percentiles = (name) => {
+    const buckets = (name) => {
       const grown = new Map();
       for (const [now, before] of pairs) for (const [bound, count] of now[name]) add(grown, bound, count - (before[name].get(bound) ?? 0));
-      return PERCENTILES.map((percent) => percentile(grown, percent));
+      return grown;
     };
-    this.samples.add({ time, rates: [rate('writes'), rate('reads')], request: percentiles('request'), commit: percentiles('commit'), fsync: percentiles('fsync') });
+    this.samples.add(point(time, rate, buckets));
   }
 }

@@ -1,9 +1,9 @@
 // The list of what happened: the members' events and the changes in the cluster's health, as sentences.
 
 import { $, h, moment, number } from './dom.js';
-import { KEPT_MS, Timeline } from './history.js';
+import { Timeline } from './history.js';
 
-const SHOWN = 80;
+const SHOWN = 500;
 // A sentence that comes again within this time is counted, not listed again.
 const FOLD_MS = 60_000;
 
@@ -31,12 +31,18 @@ const SENTENCES = {
 };
 const TONES = { became_leader: 'good', space_returned: 'good', stepped_down: 'warn', truncated: 'warn', disk_full: 'bad' };
 
+// Members remember events from earlier days.
+function day(time) {
+  const date = new Date(time);
+  return date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })} `;
+}
+
 function fold(records) {
   const rows = [], open = new Map();
   for (const record of records) {
     const sentence = `${record.name} ${record.words}`;
     // A recovery ends an episode: the same trouble afterwards is news.
-    if (record.tone === 'good') open.clear();
+    if (record.tone === 'good' || record.isRecalled) open.clear();
     const row = open.get(sentence);
     if (row && record.time - row.until < FOLD_MS) {
       Object.assign(row, { times: row.times + 1, until: record.time });
@@ -50,7 +56,7 @@ function fold(records) {
 
 export class Story {
   constructor() {
-    this.told = new Timeline(5_000);
+    this.told = new Timeline(5_000, Infinity);
     this.cutOff = new Set();
   }
 
@@ -60,12 +66,18 @@ export class Story {
     if (words) this.told.add({ time, name, words, tone: TONES[event.kind] ?? 'idle' });
   }
 
+  recall(name, memory, since, until) {
+    for (const { time_ms: wallMs, text: words, warning } of memory?.events ?? []) {
+      const time = wallMs + memory.offset;
+      if (time > since && time <= until) this.told.add({ time, name, words, tone: warning ? 'warn' : 'idle', isRecalled: true });
+    }
+  }
+
   // Tells how `health` differs from the last one. No member reports its own death.
   observe(health) {
     if (health.isConnecting) return;
     const tell = (name, words, tone, time = health.time) => this.told.add({ time, name, words, tone });
     const before = this.before ?? health;
-    if (!this.before) tell('This page', 'starts recording', 'idle');
     this.before = health;
     for (const { name } of before.members) if (!health.member(name)) tell(name, 'leaves the cluster', 'warn');
     for (const { name, state, time, isCutOff, follows } of health.members) {
@@ -84,12 +96,12 @@ export class Story {
   }
 
   draw(time) {
-    const records = this.told.between(time - KEPT_MS, time);
+    const records = this.told.between(0, time);
     const stamp = `${records.length} ${records.at(-1)?.time}`;
     if (stamp === this.drawn) return;
     this.drawn = stamp;
     $('#happened').replaceChildren(...fold(records).slice(-SHOWN).reverse().map((row) => h('li', { 'data-tone': row.tone },
-      h('time', {}, moment(row.time)),
+      h('time', {}, day(row.time), moment(row.time)),
       h('span', {}, h('b', {}, row.name), ` ${row.words} `, row.times > 1 ? h('span', { class: 'badge' }, `${number(row.times)} times, until ${moment(row.until)}`) : null))));
   }
 }

@@ -57,12 +57,13 @@ extension MemberReport {
             "http_address": httpAddress,
             "history": ["age_ms": history.limits.ageMs, "bytes": history.limits.bytes, "bytes_in_use": history.bytes] as JSONObject,
             "archive": status.archive?.fields,
+            "health": status.health?.fields,
         ]
     }
 
     private func fields(about member: Configuration.Member) -> JSONObject {
         guard let peer = peers.first(where: { $0.id == member.id }) else { return ["http_address": httpAddress] }
-        let link: JSONObject = ["http_address": peer.httpAddress, "connected": peer.isConnected]
+        let link: JSONObject = ["http_address": peer.httpAddress, "connected": peer.isConnected, "not_serving": peer.isRefused]
         // Only a leader knows the others' progress.
         guard let progress = peer.progress else { return link }
         let mode =
@@ -98,6 +99,10 @@ extension Wire.ArchiveStatus {
             "interval_ms": intervalMs,
         ]
     }
+}
+
+extension ClusterHealth {
+    fileprivate var fields: JSONObject { ["level": level.name, "title": title, "reason": reason, "advice": advice, "priority": priority] }
 }
 
 extension Wire.Role {

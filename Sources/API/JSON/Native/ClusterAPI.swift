@@ -41,7 +41,7 @@ enum ClusterAPI {
             guard !request.isLearner, !request.isForced else {
                 throw BadRequest("the fields 'learner' and 'force' are not allowed in this request")
             }
-            call.store.cluster.transferLeadership(call, request) { call.respond($0.fields) }
+            call.store.cluster.change(.transfer, call, request) { call.respond($0.fields) }
         }
     }
 
@@ -51,7 +51,7 @@ enum ClusterAPI {
             guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
             guard HostPort(request.address.bareAddress) != nil else { throw BadRequest("'address' must be HOST:PORT") }
             guard !request.isForced else { throw BadRequest("the field 'force' is not allowed in this request") }
-            call.store.cluster.add(call, request) { call.respond($0.fields) }
+            call.store.cluster.change(.add, call, request) { call.respond($0.fields) }
         }
     }
 
@@ -59,7 +59,7 @@ enum ClusterAPI {
         call.decode(body, change) { request in
             guard !request.name.isEmpty else { throw BadRequest("the body lacks 'name'") }
             guard !request.isLearner else { throw BadRequest("the field 'learner' is not allowed in this request") }
-            call.store.cluster.remove(call, request) { call.respond($0.fields) }
+            call.store.cluster.change(.remove, call, request) { call.respond($0.fields) }
         }
     }
 

@@ -252,7 +252,7 @@ public struct Raft: ~Copyable {
                 View.Peer(
                     id: $0.id, match: $0.match, next: $0.next, mode: $0.mode, inflightMessages: $0.inflight.count,
                     lastContact: $0.lastContact, catchUpRound: $0.catchUp?.round, catchUpTarget: $0.catchUp?.target,
-                    lostThrough: $0.loss?.through, hasRegained: $0.loss?.isMended ?? false)
+                    lostThrough: $0.loss?.through, hasRegained: $0.loss?.isMended ?? false, isDiskFull: $0.isDiskFull)
             },
             departing: departing, isRemoved: isRemoved)
     }

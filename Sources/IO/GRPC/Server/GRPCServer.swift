@@ -118,6 +118,13 @@ public final class GRPCServer: @unchecked Sendable {
         Dictionary(uniqueKeysWithValues: core.methods.values.filter { $0.policy.access == .client }.map { ("\($0.path)", $0.statistics) })
     }
 
+    /// The calls of these methods together.
+    public func durations(of paths: [MethodPath]) -> Durations {
+        paths.reduce(into: Durations()) { sum, path in
+            if let statistics = core.methods[path.bytes]?.statistics, statistics.started > 0 { sum.add(statistics.durations.total) }
+        }
+    }
+
     // MARK: Running
 
     /// Listens; port 0 lets the system choose. The port it got. May be called for several addresses.

@@ -60,6 +60,8 @@ extension Wire {
         public var quotaBytes: UInt64 = 0
         /// Nil without `--archive`.
         public var archive: ArchiveStatus?
+        /// Nil from versions that give no verdict.
+        public var health: ClusterHealth?
 
         public var isStoreFull: Bool { quotaBytes > 0 && storeBytes >= quotaBytes }
 
@@ -183,7 +185,7 @@ extension Wire {
         public var isForced: Bool
         /// AddServer: the new member asks for itself.
         public var isFromNewcomer = false
-        /// For a removal: a follower asks its leader, instead of naming it.
+        /// For a removal: see `pass_on` in cluster.proto.
         public var mayBePassedOn = false
 
         public init(name: String, address: String, isLearner: Bool = false, isForced: Bool = false) {

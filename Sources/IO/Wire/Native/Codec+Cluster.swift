@@ -43,6 +43,7 @@ extension Wire.Codec {
         (message.pointee.obstacle, message.pointee.rivals) = (arena.copy(status.obstacle), arena.copy(status.rivals))
         (message.pointee.n_slow_members, message.pointee.slow_members) = build(status.slowMembers.map(build(slow:)))
         message.pointee.archive = status.archive.map(build(archive:))
+        message.pointee.health = status.health.map(build(health:))
         return pack(message)
     }
 
@@ -102,6 +103,7 @@ extension Wire.Codec {
             (status.featureLevel, status.supportedFeatureLevel) = (message.feature_level, message.supported_feature_level)
             (status.storeBytes, status.quotaBytes) = (message.store_bytes, message.quota_bytes)
             status.archive = try message.archive?.pointee.status
+            status.health = try message.health?.pointee.decoded
             for number in 0..<message.n_lost_entries {
                 let loss = message.lost_entries[number]!.pointee
                 status.lostEntries.append(

@@ -13,7 +13,7 @@ import Wire
 extension Cluster {
     public typealias Changed = (Wire.ChangeResponse) -> Void
 
-    public func add(_ call: Call, _ request: Wire.ChangeRequest, then reply: @escaping Changed) {
+    func add(_ call: Call, _ request: Wire.ChangeRequest, then reply: @escaping Changed) {
         let then: Changed = { [self] response in
             var response = response
             if request.isFromNewcomer {
@@ -45,12 +45,7 @@ extension Cluster {
                 address: address.description, isLearner: request.isLearner, isOwnRequest: request.isFromNewcomer))
     }
 
-    public func remove(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
-        if request.mayBePassedOn, let leader, engine.node.reaches(leader) {
-            return askLeader(
-                call, Wire.ChangeRequest(name: request.name, address: request.address, isForced: request.isForced), removes: true,
-                then: then)
-        }
+    func remove(_ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
         guard isLeader else { return then(response(.notLeader, to: call)) }
         call.visit?.note("remove member \(request.name.prefix(64))")
         if let failure = wrongAddress(in: request) { return call.fail(failure) }
@@ -69,24 +64,6 @@ extension Cluster {
         guard target != memberID else { return then(response(.ok, to: call)) }
         if target != nil { call.visit?.note("hand leadership to \(request.name)") }
         call.store.requests.submit(.transferLeadership(to: target), for: call, waiter(call, then))
-    }
-
-    /// Has the leader add or remove a member, for a client that may ask any member.
-    public func askLeader(_ call: Call, _ request: Wire.ChangeRequest, removes: Bool, then: @escaping Changed) {
-        // The leader will see this member's certificate, not the client's: so the client is judged here, by the present roles.
-        call.store.authorize(call, for: .administer) { [self] in
-            if isLeader { return removes ? remove(call, request, then: then) : add(call, request, then: then) }
-            guard let leader = leader.flatMap({ configuration[$0] }) else { return call.fail(.noLeader) }
-            let path = MethodPath(removes ? Wire.Path.clusterRemoveServer : Wire.Path.clusterAddServer)
-            let message = removes ? call.codec.encode(removal: request) : call.codec.encode(request)
-            let token = call.visit?.token ?? call.exchange.metadata("token") ?? call.exchange.metadata("authorization")
-            let patience = call.deadline == .never ? .seconds(60) : call.deadline - loop.now
-            callOut(for: call, to: engine.node.route(to: leader.endpoint), token: token, path, message, within: patience) { result in
-                guard result.status.isOK else { return call.fail(result.status) }
-                let response = result.decoded { (span) throws(Wire.DecodeFailure) in try call.codec.decodeChangeResponse(span) }
-                call.value(of: response.mapError { _ in .noLeader }).map(then)
-            }
-        }
     }
 
     /// Gives the name of a server that runs at `address` and waits to be added; nil when its place is to be reserved instead.
@@ -150,9 +127,13 @@ extension Cluster {
         }
     }
 
-    private func response(_ status: Wire.ChangeStatus, _ message: String = "", to call: Call) -> Wire.ChangeResponse {
-        // To gRPC all of these are OK.
+    /// To gRPC, every status is OK.
+    func noteOutcome(_ status: Wire.ChangeStatus, of call: Call) {
         if status != .ok { call.visit?.outcome = status == .notLeader ? "NOT_LEADER" : "DEADLINE_EXCEEDED" }
+    }
+
+    func response(_ status: Wire.ChangeStatus, _ message: String = "", to call: Call) -> Wire.ChangeResponse {
+        noteOutcome(status, of: call)
         let placed = PlacedConfiguration(index: engine.node.replica.configurationIndex, configuration: configuration.forClients)
         return Wire.ChangeResponse(
             status: status, leaderHint: leader.flatMap { configuration[$0]?.clientAddress } ?? "", configuration: placed, message: message)

@@ -1,6 +1,7 @@
 import Archive
 import Base
 import Consensus
+import DequeModule
 import EventLoop
 import Keyspace
 import LogFormat
@@ -30,6 +31,7 @@ public final class Cluster {
     private var leaderlessSince: Instant?
     private var firstLeaderAt: Instant?
     var archiveStatus: () -> Wire.ArchiveStatus? = { nil }
+    var journal = EventJournal()
 
     init(_ loop: Loop, _ engine: Engine, options: MemberOptions) {
         (self.loop, self.engine, self.options, startedAt) = (loop, engine, options, loop.now)
@@ -55,6 +57,7 @@ public final class Cluster {
 
     public var configuration: Configuration { engine.node.replica.configuration }
     public func listedID(of id: MemberID) -> MemberID { id == memberID ? listedID : configuration[id]?.listedID ?? id }
+    public var notableEvents: [NotableEvent] { Array(journal.events) }
     public var isLeader: Bool { engine.node.replica.role == .leader }
     /// This member lags because its disk hangs or is full.
     public var lagsByDisk: Bool { engine.node.replica.lagsByDisk }
@@ -144,6 +147,7 @@ public final class Cluster {
         (status.obstacle, status.rivals) = (engine.obstacle ?? "", engine.starter.start.rivals ?? "")
         status.slowMembers = engine.node.replica.slowMembers.map { Wire.SlowMember(name: engine.name(of: $0), slowness: $1) }
         status.archive = archiveStatus()
+        status.health = health(given: status, view)
         return status
     }
 

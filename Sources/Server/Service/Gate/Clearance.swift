@@ -56,7 +56,8 @@ extension Clearance {
     package static func policy(of method: String) -> MethodPolicy {
         var policy = Clearance(method: method).policy
         // For `--join`, and for changes that a follower passes on: see `MemberCalls`.
-        policy.isAlsoForPeers = [Wire.Path.clusterAddServer, Wire.Path.clusterRemoveServer].contains(method)
+        policy.isAlsoForPeers = [Wire.Path.clusterAddServer, Wire.Path.clusterRemoveServer, Wire.Path.clusterTransferLeadership].contains(
+            method)
         return policy
     }
 
@@ -71,7 +72,7 @@ extension Clearance {
         ],
         "swiftwater.v1.Lease": [.user: ["KeepAlive"], .data: ["Grant", "Revoke", "TimeToLive", "List"]],
         "swiftwater.v1.Cluster": [
-            .user: ["Status", "OpenSession", "RevisionAt"], .backup: ["Backup", "RequestLog"], .polledLog: ["Top"],
+            .user: ["Status", "OpenSession", "RevisionAt", "Events"], .backup: ["Backup", "RequestLog"], .polledLog: ["Top"],
             .data: ["Usage", "ListQuotas"],
             .administer: ["AddServer", "RemoveServer", "TransferLeadership", "SetHistory", "FinalizeUpgrade", "SetQuota"],
         ],

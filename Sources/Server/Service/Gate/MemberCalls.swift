@@ -24,6 +24,9 @@ struct MemberCalls {
         return metadata
     }
 
+    /// A change travels one hop at most.
+    static func isForwarded(_ call: Call) -> Bool { (call.exchange as? ServerCall)?.metadata.bytes(callerField) != nil }
+
     private func isConfigured(_ call: ServerCall) -> Bool { call.certificate.flatMap { store.cluster.configuration[name: $0.name] } != nil }
     private func namesUser(_ call: ServerCall) -> Bool { store.engine.node.replica.auth[call.certifiedCaller] != nil }
 

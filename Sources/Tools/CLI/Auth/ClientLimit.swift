@@ -12,6 +12,7 @@ struct ClientLimit: Sendable {
 
     func set(with client: Client) async throws(ClientError) -> Printed {
         var printed = Printed(line: isJSON ? "{}" : "OK")
+        let old = try await client.describeAuth(all: true).users.first { $0.name == name }?.quota
         if quota != Quota(), case let auth = try await client.describeAuth(), !auth.isOn {
             let (word, isEnforced) = (Quoting.word(name), try await client.hasRateLimits())
             let isKnown = try await isRecent(client)
@@ -20,7 +21,7 @@ struct ClientLimit: Sendable {
                     errors: "a limit without authentication needs all members upgraded, and then swiftwater upgrade finalize\n",
                     code: .clusterError)
             }
-            if try await client.describeAuth(all: true).users.contains(where: { $0.name == name }) {
+            if old != nil {
                 if !isKnown {
                     printed.errors = "authentication is off, and top shows no client named \(word): the limit slows nobody yet\n"
                 }
@@ -30,7 +31,14 @@ struct ClientLimit: Sendable {
             }
         }
         try await client.changeAuth(.change(.user(name, .limit(quota))))
+        if let old, quota != Quota() { printed.errors += droppedLimit(of: old) }
         return printed
+    }
+
+    private func droppedLimit(of old: Quota) -> String {
+        func note(_ option: String) -> String { "removed the earlier limit \(option); to keep both limits, give both options\n" }
+        if old.requests > 0, quota.requests == 0 { return note("--requests \(old.requests)") }
+        return old.bytes > 0 && quota.bytes == 0 ? note("--bytes \(Sizes.short(old.bytes))") : ""
     }
 
     private func isRecent(_ client: Client) async throws(ClientError) -> Bool {

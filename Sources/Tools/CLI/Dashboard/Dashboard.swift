@@ -41,6 +41,8 @@ struct DashboardArguments: Tool {
         let mode = allowWrites ? "It can change the cluster." : "It is read-only; --allow-writes lets it change the cluster."
         let json = JSONText.of([("url", url), ("read_only", !allowWrites)]).text
         _ = writeAll(Printed(lines: connection.output == .json ? [json] : ["The dashboard: \(url)", "\(mode) Ctrl-C stops it."]).output)
+        // Without its address, nobody could use it.
+        guard outputFailure == nil else { return Printed() }
         _ = stopped.take()
         return Printed()
     }

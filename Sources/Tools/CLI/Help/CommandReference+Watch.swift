@@ -11,6 +11,7 @@ extension CommandReference {
         options: [
             Option(name: "--key", value: "KEY", meaning: "watch a single key"),
             Option(name: "--from", value: "REVISION", meaning: "start at this revision (also --rev)"),
+            Option(name: "--initial", value: nil, meaning: "first report each existing key as a set"),
             Option(name: "--previous", value: nil, meaning: "include the previous value: REVISION set K V was W"),
             Option(name: "--only", value: "set|del", meaning: "report only this type of change"),
             Option(name: "--exec", value: "COMMAND", meaning: "run COMMAND for each change"), impliedPrefix,

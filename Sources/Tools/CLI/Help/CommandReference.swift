@@ -202,7 +202,9 @@ extension CommandReference {
             details: [
                 "Queries each member directly, so disagreements are visible.",
                 "Members that do not respond are listed as unreachable, with the reason.",
+                "Ends with the verdict of the health command, but exits with 0 as long as one member reports.",
             ]),
+        health, events,
         CommandReference(
             name: "members", chapter: .cluster, synopsis: [""], summary: "list members and their addresses"),
         CommandReference(

@@ -4,7 +4,7 @@ import Base
 enum Habits {
     private static let commands: [([String], [Bytes])] = [
         (["member", "list"], ["members"]), (["endpoint", "status"], ["status"]), (["snapshot", "save"], ["backup"]),
-        (["dbsize"], ["keys", "--count"]), (["change", "address"], ["connect"]),
+        (["dbsize"], ["keys", "--count"]), (["change", "address"], ["connect"]), (["endpoint", "health"], ["health", "--each"]),
     ]
 
     private static let options = [

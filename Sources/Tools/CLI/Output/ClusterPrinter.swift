@@ -20,9 +20,11 @@ package struct ClusterPrinter: Sendable {
         // Older members report neither their feature level nor their quota.
         let hasLevels = reports.contains { $0.status?.featureLevel ?? 0 > 0 }
         let upgrade = UpgradeState(reports.compactMap(\.status))
+        let health = HealthReport(reports)
         guard style != .json else {
             var fields: [(String, any JSONValue)] = [("members", reports.map(Self.json))]
             if hasLevels { fields.append(("can_finalize", upgrade == .canBeFinalized)) }
+            fields.append(("health", health.json))
             return Printed(line: JSONText.of(fields).text, code: code)
         }
         var table = TextTable([
@@ -41,16 +43,17 @@ package struct ClusterPrinter: Sendable {
                     ] + (hasLevels ? [Self.quotaUse(status)] : []),
                     note: Self.note(on: name, in: reports) ?? status.certificateSecondsLeft.flatMap(Self.warning))
             case .failure(let failure):
-                table.add([name, "\(report.endpoint)"], note: "unreachable: \(failure.brief)")
+                table.add([name, "\(report.endpoint)"], note: "\(report.presence.rawValue): \(failure.brief)")
             }
         }
         let statuses = reports.compactMap(\.status)
-        return Printed(lines: table.lines + Self.alarmLines(statuses) + upgrade.lines + Self.archiveLines(statuses), code: code)
+        let details = Self.alarmLines(statuses, beside: health.verdict) + upgrade.lines + Self.archiveLines(statuses)
+        return Printed(lines: table.lines + details + [""] + health.lines, code: code)
     }
 
     /// What needs an operator. Members that say the same share a line.
-    private static func alarmLines(_ statuses: [Wire.Status]) -> [String] {
-        let texts = (statuses.map(\.obstacle) + statuses.map(\.rivals)).filter { !$0.isEmpty }
+    private static func alarmLines(_ statuses: [Wire.Status], beside verdict: ClusterHealth) -> [String] {
+        let texts = (statuses.map(\.obstacle) + statuses.map(\.rivals)).filter { !$0.isEmpty && !verdict.reason.hasSuffix($0) }
         return texts.enumerated().filter { texts.firstIndex(of: $1) == $0 }.flatMap { _, text in
             ["", "\(statuses.filter { [$0.obstacle, $0.rivals].contains(text) }.map(\.name).joined(separator: ", ")): \(shown(text))"]
         }
@@ -108,7 +111,7 @@ package struct ClusterPrinter: Sendable {
         var members: [(String, any JSONValue)] = [("name", report.name), ("address", "\(report.endpoint)")]
         switch report.answer {
         case .failure(let failure):
-            members += [("reachable", false), ("error", failure.brief)]
+            members += [("reachable", false), ("error", failure.brief), ("state", report.presence.rawValue)]
         case .success(let status):
             members += [
                 ("reachable", true), ("role", role(status)), ("term", status.term), ("leader", status.leader),

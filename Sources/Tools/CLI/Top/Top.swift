@@ -63,7 +63,7 @@ struct ClusterLoad: Sendable {
                 _ = try member.answer.get()
                 reports.append(try await client.load(at: member.endpoint, seconds: seconds))
             } catch {
-                missing.append((member.name.isEmpty ? "\(member.endpoint)" : member.name, error))
+                missing.append((member.label, error))
             }
         }
         if reports.isEmpty, let first = missing.first { throw first.error }

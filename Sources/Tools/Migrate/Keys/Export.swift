@@ -76,7 +76,7 @@ extension Runner {
             return printed
         }
         let (keys, bytes, failure) = state.withLock { $0 }
-        if let failure { return failure.printed }
+        if let failure { return target.isClosedPipe ? Printed(code: failure.code) : failure.printed }
         do { try target.commit() } catch { return error.printed }
         let json = JSONText.of([("keys", keys), ("bytes", bytes), ("revision", revision)]).text
         let text = "exported \(countedKeys(keys)) (\(ProgressBar.size(bytes))) at revision \(revision)"

@@ -8,6 +8,11 @@ struct ExportTarget: Sendable {
     private var replacement: (draft: String, path: String)?
 
     var isTerminal: Bool { isatty(descriptor) == 1 }
+    /// As after `export | head`.
+    var isClosedPipe: Bool {
+        var state = pollfd(fd: descriptor, events: 0, revents: 0)
+        return poll(&state, 1, 0) == 1 && state.revents & Int16(POLLERR) != 0
+    }
     var isFile: Bool { replacement != nil }
 
     /// `-` is standard output.

@@ -232,6 +232,186 @@ void   swiftwater__v1__status_response__free_unpacked
   assert(message->base.descriptor == &swiftwater__v1__status_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   swiftwater__v1__health__init
+                     (Swiftwater__V1__Health         *message)
+{
+  static const Swiftwater__V1__Health init_value = SWIFTWATER__V1__HEALTH__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__health__get_packed_size
+                     (const Swiftwater__V1__Health *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__health__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__health__pack
+                     (const Swiftwater__V1__Health *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__health__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__health__pack_to_buffer
+                     (const Swiftwater__V1__Health *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__health__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__Health *
+       swiftwater__v1__health__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__Health *)
+     protobuf_c_message_unpack (&swiftwater__v1__health__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__health__free_unpacked
+                     (Swiftwater__V1__Health *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__health__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__events_request__init
+                     (Swiftwater__V1__EventsRequest         *message)
+{
+  static const Swiftwater__V1__EventsRequest init_value = SWIFTWATER__V1__EVENTS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__events_request__get_packed_size
+                     (const Swiftwater__V1__EventsRequest *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__events_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__events_request__pack
+                     (const Swiftwater__V1__EventsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__events_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__events_request__pack_to_buffer
+                     (const Swiftwater__V1__EventsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__events_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__EventsRequest *
+       swiftwater__v1__events_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__EventsRequest *)
+     protobuf_c_message_unpack (&swiftwater__v1__events_request__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__events_request__free_unpacked
+                     (Swiftwater__V1__EventsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__events_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__events_response__init
+                     (Swiftwater__V1__EventsResponse         *message)
+{
+  static const Swiftwater__V1__EventsResponse init_value = SWIFTWATER__V1__EVENTS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__events_response__get_packed_size
+                     (const Swiftwater__V1__EventsResponse *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__events_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__events_response__pack
+                     (const Swiftwater__V1__EventsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__events_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__events_response__pack_to_buffer
+                     (const Swiftwater__V1__EventsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__events_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__EventsResponse *
+       swiftwater__v1__events_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__EventsResponse *)
+     protobuf_c_message_unpack (&swiftwater__v1__events_response__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__events_response__free_unpacked
+                     (Swiftwater__V1__EventsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__events_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   swiftwater__v1__notable_event__init
+                     (Swiftwater__V1__NotableEvent         *message)
+{
+  static const Swiftwater__V1__NotableEvent init_value = SWIFTWATER__V1__NOTABLE_EVENT__INIT;
+  *message = init_value;
+}
+size_t swiftwater__v1__notable_event__get_packed_size
+                     (const Swiftwater__V1__NotableEvent *message)
+{
+  assert(message->base.descriptor == &swiftwater__v1__notable_event__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t swiftwater__v1__notable_event__pack
+                     (const Swiftwater__V1__NotableEvent *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &swiftwater__v1__notable_event__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t swiftwater__v1__notable_event__pack_to_buffer
+                     (const Swiftwater__V1__NotableEvent *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &swiftwater__v1__notable_event__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Swiftwater__V1__NotableEvent *
+       swiftwater__v1__notable_event__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Swiftwater__V1__NotableEvent *)
+     protobuf_c_message_unpack (&swiftwater__v1__notable_event__descriptor,
+                                allocator, len, data);
+}
+void   swiftwater__v1__notable_event__free_unpacked
+                     (Swiftwater__V1__NotableEvent *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &swiftwater__v1__notable_event__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   swiftwater__v1__archive_status__init
                      (Swiftwater__V1__ArchiveStatus         *message)
 {
@@ -2166,7 +2346,7 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor =
   (ProtobufCMessageInit) swiftwater__v1__status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[32] =
+static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_descriptors[33] =
 {
   {
     "role",
@@ -2552,6 +2732,18 @@ static const ProtobufCFieldDescriptor swiftwater__v1__status_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "health",
+    34,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__StatusResponse, health),
+    &swiftwater__v1__health__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned swiftwater__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = address */
@@ -2563,6 +2755,7 @@ static const unsigned swiftwater__v1__status_response__field_indices_by_name[] =
   18,   /* field[18] = compacted_revision */
   22,   /* field[22] = feature_level */
   13,   /* field[13] = first_log_index */
+  32,   /* field[32] = health */
   19,   /* field[19] = history */
   3,   /* field[3] = last_log_index */
   2,   /* field[2] = leader */
@@ -2591,7 +2784,7 @@ static const ProtobufCIntRange swiftwater__v1__status_response__number_ranges[2 
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 32 }
+  { 0, 33 }
 };
 const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
 {
@@ -2601,11 +2794,234 @@ const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor =
   "Swiftwater__V1__StatusResponse",
   "swiftwater.v1",
   sizeof(Swiftwater__V1__StatusResponse),
-  32,
+  33,
   swiftwater__v1__status_response__field_descriptors,
   swiftwater__v1__status_response__field_indices_by_name,
   2,  swiftwater__v1__status_response__number_ranges,
   (ProtobufCMessageInit) swiftwater__v1__status_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__health__field_descriptors[5] =
+{
+  {
+    "level",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Health, level),
+    &swiftwater__v1__health_level__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "title",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Health, title),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Health, reason),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "advice",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Health, advice),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__Health, priority),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__health__field_indices_by_name[] = {
+  3,   /* field[3] = advice */
+  0,   /* field[0] = level */
+  4,   /* field[4] = priority */
+  2,   /* field[2] = reason */
+  1,   /* field[1] = title */
+};
+static const ProtobufCIntRange swiftwater__v1__health__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__health__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.Health",
+  "Health",
+  "Swiftwater__V1__Health",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__Health),
+  5,
+  swiftwater__v1__health__field_descriptors,
+  swiftwater__v1__health__field_indices_by_name,
+  1,  swiftwater__v1__health__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__health__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define swiftwater__v1__events_request__field_descriptors NULL
+#define swiftwater__v1__events_request__field_indices_by_name NULL
+#define swiftwater__v1__events_request__number_ranges NULL
+const ProtobufCMessageDescriptor swiftwater__v1__events_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.EventsRequest",
+  "EventsRequest",
+  "Swiftwater__V1__EventsRequest",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__EventsRequest),
+  0,
+  swiftwater__v1__events_request__field_descriptors,
+  swiftwater__v1__events_request__field_indices_by_name,
+  0,  swiftwater__v1__events_request__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__events_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__events_response__field_descriptors[1] =
+{
+  {
+    "events",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Swiftwater__V1__EventsResponse, n_events),
+    offsetof(Swiftwater__V1__EventsResponse, events),
+    &swiftwater__v1__notable_event__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__events_response__field_indices_by_name[] = {
+  0,   /* field[0] = events */
+};
+static const ProtobufCIntRange swiftwater__v1__events_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__events_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.EventsResponse",
+  "EventsResponse",
+  "Swiftwater__V1__EventsResponse",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__EventsResponse),
+  1,
+  swiftwater__v1__events_response__field_descriptors,
+  swiftwater__v1__events_response__field_indices_by_name,
+  1,  swiftwater__v1__events_response__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__events_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor swiftwater__v1__notable_event__field_descriptors[4] =
+{
+  {
+    "time_ms",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__NotableEvent, time_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kind",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__NotableEvent, kind),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "text",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__NotableEvent, text),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "warning",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Swiftwater__V1__NotableEvent, warning),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned swiftwater__v1__notable_event__field_indices_by_name[] = {
+  1,   /* field[1] = kind */
+  2,   /* field[2] = text */
+  0,   /* field[0] = time_ms */
+  3,   /* field[3] = warning */
+};
+static const ProtobufCIntRange swiftwater__v1__notable_event__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor swiftwater__v1__notable_event__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.NotableEvent",
+  "NotableEvent",
+  "Swiftwater__V1__NotableEvent",
+  "swiftwater.v1",
+  sizeof(Swiftwater__V1__NotableEvent),
+  4,
+  swiftwater__v1__notable_event__field_descriptors,
+  swiftwater__v1__notable_event__field_indices_by_name,
+  1,  swiftwater__v1__notable_event__number_ranges,
+  (ProtobufCMessageInit) swiftwater__v1__notable_event__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor swiftwater__v1__archive_status__field_descriptors[9] =
@@ -5005,6 +5421,38 @@ const ProtobufCEnumDescriptor swiftwater__v1__standing__descriptor =
   swiftwater__v1__standing__enum_values_by_name,
   1,
   swiftwater__v1__standing__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue swiftwater__v1__health_level__enum_values_by_number[4] =
+{
+  { "HEALTH_LEVEL_UNSPECIFIED", "SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_UNSPECIFIED", 0 },
+  { "HEALTH_LEVEL_HEALTHY", "SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_HEALTHY", 1 },
+  { "HEALTH_LEVEL_DEGRADED", "SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_DEGRADED", 2 },
+  { "HEALTH_LEVEL_DOWN", "SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_DOWN", 3 },
+};
+static const ProtobufCIntRange swiftwater__v1__health_level__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex swiftwater__v1__health_level__enum_values_by_name[4] =
+{
+  { "HEALTH_LEVEL_DEGRADED", 2 },
+  { "HEALTH_LEVEL_DOWN", 3 },
+  { "HEALTH_LEVEL_HEALTHY", 1 },
+  { "HEALTH_LEVEL_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor swiftwater__v1__health_level__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "swiftwater.v1.HealthLevel",
+  "HealthLevel",
+  "Swiftwater__V1__HealthLevel",
+  "swiftwater.v1",
+  4,
+  swiftwater__v1__health_level__enum_values_by_number,
+  4,
+  swiftwater__v1__health_level__enum_values_by_name,
+  1,
+  swiftwater__v1__health_level__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue swiftwater__v1__entry_kind__enum_values_by_number[15] =

@@ -21,6 +21,10 @@ typedef struct Swiftwater__V1__Reservation Swiftwater__V1__Reservation;
 typedef struct Swiftwater__V1__Configuration Swiftwater__V1__Configuration;
 typedef struct Swiftwater__V1__StatusRequest Swiftwater__V1__StatusRequest;
 typedef struct Swiftwater__V1__StatusResponse Swiftwater__V1__StatusResponse;
+typedef struct Swiftwater__V1__Health Swiftwater__V1__Health;
+typedef struct Swiftwater__V1__EventsRequest Swiftwater__V1__EventsRequest;
+typedef struct Swiftwater__V1__EventsResponse Swiftwater__V1__EventsResponse;
+typedef struct Swiftwater__V1__NotableEvent Swiftwater__V1__NotableEvent;
 typedef struct Swiftwater__V1__ArchiveStatus Swiftwater__V1__ArchiveStatus;
 typedef struct Swiftwater__V1__RevisionAtRequest Swiftwater__V1__RevisionAtRequest;
 typedef struct Swiftwater__V1__RevisionAtResponse Swiftwater__V1__RevisionAtResponse;
@@ -107,6 +111,19 @@ typedef enum _Swiftwater__V1__Standing {
   SWIFTWATER__V1__STANDING__STANDING_JOINING = 3
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__STANDING)
 } Swiftwater__V1__Standing;
+typedef enum _Swiftwater__V1__HealthLevel {
+  SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_UNSPECIFIED = 0,
+  SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_HEALTHY = 1,
+  /*
+   * The cluster serves, but needs attention.
+   */
+  SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_DEGRADED = 2,
+  /*
+   * No write can succeed.
+   */
+  SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_DOWN = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(SWIFTWATER__V1__HEALTH_LEVEL)
+} Swiftwater__V1__HealthLevel;
 /*
  * What an entry of the log is for. A member that meets a kind it does not know stops rather than skip it.
  */
@@ -405,10 +422,85 @@ struct  Swiftwater__V1__StatusResponse
    */
   size_t n_slow_members;
   Swiftwater__V1__SlowMember **slow_members;
+  /*
+   * Absent from 0.3.0 and earlier.
+   */
+  Swiftwater__V1__Health *health;
 };
 #define SWIFTWATER__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__status_response__descriptor) \
-    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL }
+    , SWIFTWATER__V1__ROLE__ROLE_UNSPECIFIED, 0, {0,NULL}, 0, 0, 0, 0,NULL, {0,NULL}, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0, {0,NULL}, 0, 0,NULL, 0, NULL, 0, 0,NULL, 0, 0, 0, 0, 0,NULL, {0,NULL}, NULL, {0,NULL}, {0,NULL}, 0,NULL, NULL }
+
+
+/*
+ * One member's verdict on its cluster. The texts are for people.
+ */
+struct  Swiftwater__V1__Health
+{
+  ProtobufCMessage base;
+  Swiftwater__V1__HealthLevel level;
+  /*
+   * A short name for the condition, such as "No majority".
+   */
+  ProtobufCBinaryData title;
+  ProtobufCBinaryData reason;
+  /*
+   * What still works, and the next step.
+   */
+  ProtobufCBinaryData advice;
+  /*
+   * Among several members' verdicts, take the one with the highest priority, and then the one from the newest term.
+   */
+  uint32_t priority;
+};
+#define SWIFTWATER__V1__HEALTH__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__health__descriptor) \
+    , SWIFTWATER__V1__HEALTH_LEVEL__HEALTH_LEVEL_UNSPECIFIED, {0,NULL}, {0,NULL}, {0,NULL}, 0 }
+
+
+struct  Swiftwater__V1__EventsRequest
+{
+  ProtobufCMessage base;
+};
+#define SWIFTWATER__V1__EVENTS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__events_request__descriptor) \
+     }
+
+
+struct  Swiftwater__V1__EventsResponse
+{
+  ProtobufCMessage base;
+  /*
+   * Oldest first.
+   */
+  size_t n_events;
+  Swiftwater__V1__NotableEvent **events;
+};
+#define SWIFTWATER__V1__EVENTS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__events_response__descriptor) \
+    , 0,NULL }
+
+
+struct  Swiftwater__V1__NotableEvent
+{
+  ProtobufCMessage base;
+  /*
+   * Since 1970, by the member's clock.
+   */
+  uint64_t time_ms;
+  /*
+   * "start", "election", "member", "disk", "quota" or "health". Later versions may add kinds.
+   */
+  ProtobufCBinaryData kind;
+  /*
+   * For people. It reads as a sentence after the member's name.
+   */
+  ProtobufCBinaryData text;
+  protobuf_c_boolean warning;
+};
+#define SWIFTWATER__V1__NOTABLE_EVENT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&swiftwater__v1__notable_event__descriptor) \
+    , 0, {0,NULL}, {0,NULL}, 0 }
 
 
 /*
@@ -744,7 +836,7 @@ struct  Swiftwater__V1__RemoveServerRequest
    */
   protobuf_c_boolean force;
   /*
-   * A follower passes the request on to its leader, instead of naming it. Versions before 0.3.0 ignore this.
+   * A follower of version 0.3.0, or one that is not ready, passes the request on only if this is set.
    */
   protobuf_c_boolean pass_on;
 };
@@ -773,7 +865,7 @@ struct  Swiftwater__V1__TransferLeadershipRequest
 {
   ProtobufCMessage base;
   /*
-   * Who shall lead; empty: whichever other voter has most of the log.
+   * Who shall lead; empty: whichever other voter has most of the log. A follower answers an empty name with NOT_LEADER.
    */
   ProtobufCBinaryData name;
   /*
@@ -1226,6 +1318,82 @@ Swiftwater__V1__StatusResponse *
                       const uint8_t       *data);
 void   swiftwater__v1__status_response__free_unpacked
                      (Swiftwater__V1__StatusResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__Health methods */
+void   swiftwater__v1__health__init
+                     (Swiftwater__V1__Health         *message);
+size_t swiftwater__v1__health__get_packed_size
+                     (const Swiftwater__V1__Health   *message);
+size_t swiftwater__v1__health__pack
+                     (const Swiftwater__V1__Health   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__health__pack_to_buffer
+                     (const Swiftwater__V1__Health   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__Health *
+       swiftwater__v1__health__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__health__free_unpacked
+                     (Swiftwater__V1__Health *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__EventsRequest methods */
+void   swiftwater__v1__events_request__init
+                     (Swiftwater__V1__EventsRequest         *message);
+size_t swiftwater__v1__events_request__get_packed_size
+                     (const Swiftwater__V1__EventsRequest   *message);
+size_t swiftwater__v1__events_request__pack
+                     (const Swiftwater__V1__EventsRequest   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__events_request__pack_to_buffer
+                     (const Swiftwater__V1__EventsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__EventsRequest *
+       swiftwater__v1__events_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__events_request__free_unpacked
+                     (Swiftwater__V1__EventsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__EventsResponse methods */
+void   swiftwater__v1__events_response__init
+                     (Swiftwater__V1__EventsResponse         *message);
+size_t swiftwater__v1__events_response__get_packed_size
+                     (const Swiftwater__V1__EventsResponse   *message);
+size_t swiftwater__v1__events_response__pack
+                     (const Swiftwater__V1__EventsResponse   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__events_response__pack_to_buffer
+                     (const Swiftwater__V1__EventsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__EventsResponse *
+       swiftwater__v1__events_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__events_response__free_unpacked
+                     (Swiftwater__V1__EventsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Swiftwater__V1__NotableEvent methods */
+void   swiftwater__v1__notable_event__init
+                     (Swiftwater__V1__NotableEvent         *message);
+size_t swiftwater__v1__notable_event__get_packed_size
+                     (const Swiftwater__V1__NotableEvent   *message);
+size_t swiftwater__v1__notable_event__pack
+                     (const Swiftwater__V1__NotableEvent   *message,
+                      uint8_t             *out);
+size_t swiftwater__v1__notable_event__pack_to_buffer
+                     (const Swiftwater__V1__NotableEvent   *message,
+                      ProtobufCBuffer     *buffer);
+Swiftwater__V1__NotableEvent *
+       swiftwater__v1__notable_event__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   swiftwater__v1__notable_event__free_unpacked
+                     (Swiftwater__V1__NotableEvent *message,
                       ProtobufCAllocator *allocator);
 /* Swiftwater__V1__ArchiveStatus methods */
 void   swiftwater__v1__archive_status__init
@@ -1928,6 +2096,18 @@ typedef void (*Swiftwater__V1__StatusRequest_Closure)
 typedef void (*Swiftwater__V1__StatusResponse_Closure)
                  (const Swiftwater__V1__StatusResponse *message,
                   void *closure_data);
+typedef void (*Swiftwater__V1__Health_Closure)
+                 (const Swiftwater__V1__Health *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__EventsRequest_Closure)
+                 (const Swiftwater__V1__EventsRequest *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__EventsResponse_Closure)
+                 (const Swiftwater__V1__EventsResponse *message,
+                  void *closure_data);
+typedef void (*Swiftwater__V1__NotableEvent_Closure)
+                 (const Swiftwater__V1__NotableEvent *message,
+                  void *closure_data);
 typedef void (*Swiftwater__V1__ArchiveStatus_Closure)
                  (const Swiftwater__V1__ArchiveStatus *message,
                   void *closure_data);
@@ -2044,6 +2224,7 @@ typedef void (*Swiftwater__V1__TopResponse_Closure)
 
 extern const ProtobufCEnumDescriptor    swiftwater__v1__role__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__standing__descriptor;
+extern const ProtobufCEnumDescriptor    swiftwater__v1__health_level__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__entry_kind__descriptor;
 extern const ProtobufCEnumDescriptor    swiftwater__v1__change_status__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__member__descriptor;
@@ -2051,6 +2232,10 @@ extern const ProtobufCMessageDescriptor swiftwater__v1__reservation__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__configuration__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__status_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__health__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__events_request__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__events_response__descriptor;
+extern const ProtobufCMessageDescriptor swiftwater__v1__notable_event__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__archive_status__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__revision_at_request__descriptor;
 extern const ProtobufCMessageDescriptor swiftwater__v1__revision_at_response__descriptor;

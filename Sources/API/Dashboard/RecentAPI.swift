@@ -1,0 +1,39 @@
+import Base
+import EventLoop
+import Platform
+import Server
+import Wire
+
+/// `/v1/cluster/events` and `/v1/cluster/samples`: what this member remembers, for a page that was not open at the time.
+enum RecentAPI {
+    /// Roughly, of one event or sample as JSON.
+    private static let itemBytes = 256
+
+    static func events(_ call: Call) {
+        respond(to: call, with: call.store.cluster.notableEvents, as: "events", beside: [:]) {
+            ["time_ms": $0.timeMs, "kind": $0.kind, "text": $0.text, "warning": $0.isWarning]
+        }
+    }
+
+    static func samples(_ call: Call, _ history: LoadHistory) {
+        let scales: JSONObject = ["period_ms": LoadHistory.periodMs, "bounds_us": Durations.bounds.map { $0.nanoseconds / 1_000 }]
+        respond(to: call, with: history.samples, as: "samples", beside: scales) {
+            [
+                "time_ms": $0.timeMs, "duration_ms": $0.durationMs, "reads": $0.reads, "writes": $0.writes, "request": $0.requests,
+                "commit": $0.commits, "fsync": $0.syncs,
+            ]
+        }
+    }
+
+    private static func respond<Item: Sendable>(
+        to call: Call, with items: [Item], as name: String, beside others: JSONObject, _ fields: @escaping @Sendable (Item) -> JSONObject
+    ) {
+        let bytes = items.count * itemBytes
+        call.exchange.countUnsent(bytes)
+        call.convert(bytes: bytes) {
+            Reply.json(200, others + ["now_ms": wallMilliseconds(), name: JSONOutput.each(items, fields)])
+        } then: {
+            call.web.respond($0)
+        }
+    }
+}

@@ -1,0 +1,86 @@
+import Base
+import Consensus
+import EventLoop
+import GRPC
+import Keyspace
+import Node
+import Wire
+
+// Any member takes a change of members or of leadership, checks the client's rights, and passes it to the leader.
+extension Cluster {
+    public enum ChangeKind {
+        case add, remove, transfer
+
+        fileprivate var path: String {
+            switch self {
+            case .add: Wire.Path.clusterAddServer
+            case .remove: Wire.Path.clusterRemoveServer
+            case .transfer: Wire.Path.clusterTransferLeadership
+            }
+        }
+    }
+
+    /// Answers NOT_LEADER if this member neither leads nor can pass the request on.
+    public func change(_ kind: ChangeKind, _ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        guard canForward(kind, call, request) else { return changeHere(kind, call, request, then: then) }
+        askLeader(kind, call, request, then: then)
+    }
+
+    public func askLeader(_ kind: ChangeKind, _ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        // The leader will see this member's certificate, not the client's: so the client is judged here, by the present roles.
+        call.store.authorize(call, for: .administer) { [self] in
+            guard !isLeader, let leader = leader.flatMap({ configuration[$0] }) else { return changeHere(kind, call, request, then: then) }
+            call.visit?.note(subject(of: kind, request))
+            var forwarded = request
+            forwarded.mayBePassedOn = false
+            let message = kind == .remove ? call.codec.encode(removal: forwarded) : call.codec.encode(forwarded)
+            let header = call.visit?.token ?? call.exchange.metadata("token") ?? call.exchange.metadata("authorization")
+            let token = header?.split(separator: " ").last.map(String.init)
+            let patience = call.deadline == .never ? .seconds(60) : call.deadline - loop.now
+            callOut(for: call, to: engine.node.route(to: leader.endpoint), token: token, MethodPath(kind.path), message, within: patience) {
+                self.relay($0, of: kind, to: call, then: then)
+            }
+        }
+    }
+
+    private func canForward(_ kind: ChangeKind, _ call: Call, _ request: Wire.ChangeRequest) -> Bool {
+        guard let leader, engine.node.reaches(leader), !MemberCalls.isForwarded(call) else { return false }
+        // "Whoever is best" asks this member to give up its own leadership.
+        if kind == .transfer, request.name.isEmpty { return false }
+        // A newcomer may add only itself, which the leader checks by its certificate.
+        let showsNewCertificate = call.visit?.memberName.map { configuration[name: $0] == nil } == true
+        if request.isFromNewcomer || showsNewCertificate { return false }
+        // A member that lags could not check the client's rights.
+        return isReady || request.mayBePassedOn
+    }
+
+    private func changeHere(_ kind: ChangeKind, _ call: Call, _ request: Wire.ChangeRequest, then: @escaping Changed) {
+        switch kind {
+        case .add: add(call, request, then: then)
+        case .remove: remove(call, request, then: then)
+        case .transfer: transferLeadership(call, request, then: then)
+        }
+    }
+
+    private func relay(_ result: UnaryResult, of kind: ChangeKind, to call: Call, then: Changed) {
+        // The peer listener of 0.3.0 refuses transfers.
+        let isTooOld = kind == .transfer && result.status.code == .permissionDenied
+        if result.neverSent || isTooOld { return then(response(.notLeader, to: call)) }
+        guard result.isOK else {
+            return call.fail(result.status, trailers: result.trailers[Metadata.notAppliedName] == "1" ? .notApplied : Metadata())
+        }
+        let decoded = result.decoded { (span) throws(Wire.DecodeFailure) in try call.codec.decodeChangeResponse(span) }
+        guard let response = call.value(of: decoded.mapError { Failure(.unknown, $0.reason) }) else { return }
+        noteOutcome(response.status, of: call)
+        then(response)
+    }
+
+    /// For the audit trail. Only this member's line is sure to name the client.
+    private func subject(of kind: ChangeKind, _ request: Wire.ChangeRequest) -> String {
+        switch kind {
+        case .add: "add member \(request.name.prefix(64)) at \(request.address.abridged)"
+        case .remove: "remove member \(request.name.prefix(64))"
+        case .transfer: "hand leadership to \(request.name.prefix(64))"
+        }
+    }
+}

@@ -1,0 +1,53 @@
+import Base
+import Consensus
+import DequeModule
+import EventLoop
+import Testing
+import Wire
+
+@testable import Server
+
+@Suite("What a member remembers")
+struct RecentTests {
+    @Test(
+        "An election names its cause, however many attempts it took",
+        arguments: [
+            (Event.electionTimedOut, "n1 was silent for an election timeout"), (.leaderHungUp(1), "n1 closed its connection"),
+            (.campaign(term: 2, transfer: true), "n1 handed over"),
+        ])
+    func causes(trigger: Event, cause: String) {
+        var journal = EventJournal()
+        let attempts = (0..<1_000).flatMap { _ in [trigger, .preCampaign(term: 2), .becameFollower(term: 1, leader: nil)] }
+        for event in [.becameFollower(term: 1, leader: 1)] + attempts + [.becameLeader(term: 2)] {
+            journal.note(event) { "n\($0.rawValue)" }
+        }
+        #expect(journal.events.count <= 3)
+        #expect(journal.events.last?.text == "becomes leader in term 2, because \(cause)")
+    }
+
+    @Test("Events are bounded in number and size, and constant refusals do not displace the others")
+    func bounds() {
+        var journal = EventJournal()
+        for second in 1...UInt64(3_600) { journal.note(refusals: second, at: .zero + .seconds(second)) }
+        #expect(journal.events.count == 6)
+        for number in 1...600 { journal.add(.disk, "\(number) " + String(repeating: "x", count: 1_000)) }
+        #expect(journal.events.count == 500 && journal.events[0].text.hasPrefix("101 "))
+        #expect(journal.events.allSatisfy { $0.text.count == EventJournal.maxTextBytes })
+    }
+
+    @Test("Samples hold the growth in each period of the last hour")
+    func samples() {
+        var history = LoadHistory(at: .zero, wallMs: 300)
+        var totals = LoadHistory.Totals(time: .zero)
+        for second in 1...UInt64(7_200) {
+            totals.time = .zero + .seconds(second)
+            totals.writes += 3
+            totals.syncs.note(.microseconds(150))
+            if history.isDue(wallMs: second * 1_000 + 300) { history.add(totals, wallMs: second * 1_000 + 300) }
+        }
+        #expect(history.samples.count == 720)
+        #expect(
+            history.samples[0]
+                == .init(timeMs: 3_605_000, durationMs: 5_000, reads: 0, writes: 15, requests: [], commits: [], syncs: [0, 5]))
+    }
+}
