@@ -37,6 +37,7 @@ CHECKS = {
     "lint": "scripts/lint",
     "generated": "scripts/generate-proto --check",
     "library-proto": "scripts/generate-library-proto --check",
+    "python-proto": "scripts/generate-python-proto --check",
     "manifests": "scripts/resolve-manifests",
 }
 # BIN stands for the directory of the programs.

@@ -25,7 +25,7 @@ SANITIZED_SUITES = [name for name, suite in SUITES.items() if suite.sanitized]
 
 STAGES = {stage.name: stage for stage in [
     Stage("basic", "linters, the Swift tests, a few seeds, and each feature's main path on real members",
-          ["format", "lint", "generated", "library-proto", "few-seeds", *plan.SWIFT, *BASIC_SUITES], marks="main_path"),
+          ["format", "lint", "generated", "library-proto", "python-proto", "few-seeds", *plan.SWIFT, *BASIC_SUITES], marks="main_path"),
     Stage("extended", "faults, floods, edge cases, Kubernetes, more seeds, and the planted bugs",
           ["sabotages", "simulate", *EXTENDED_SUITES], marks="not main_path"),
     Stage("slow", "the Helm chart on Kubernetes, etcd's installers, applications, the HTTP fuzzer, and the Swift libraries",

@@ -11,7 +11,7 @@ from kubernetes import program
 from rig import ROOT, free_address
 
 # Packing only computes, and beside the other slow suites it gets a fraction of a processor.
-pytestmark = [pytest.mark.suite(slow=True, seconds=60, needs=("helm",), setup=("publish",)), pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.suite(slow=True, seconds=60, needs=("helm",), setup=("publish", "wheel")), pytest.mark.timeout(1200)]
 
 
 @pytest.fixture(autouse=True)
@@ -38,7 +38,7 @@ def test_the_published_chart_names_the_published_image(rig, monkeypatch):
     for name in "swiftwater", "swiftwater-etcd":
         (rig.directory / f"dist/{name}_1.2.3_{other}.oci.tar").write_bytes(image.archive(layer, image.gzipped(layer), {}, "1.2.3"))
     rig.run(*publish, status=0)
-    equal(rig.run("sha256sum", "--check", "SHA256SUMS", cwd=rig.directory / "dist", status=0).stdout.count(": OK"), 8)
+    equal(rig.run("sha256sum", "--check", "SHA256SUMS", cwd=rig.directory / "dist", status=0).stdout.count(": OK"), 9)
     rendered = rig.run(helm, "template", f"oci://{address}/team/charts/swiftwater", "--plain-http", status=0).stdout
     [named] = set(re.findall(r'image: "(.*)"', rendered))
     for reference in named, f"{address}/team/swiftwater-etcd:1.2.3":

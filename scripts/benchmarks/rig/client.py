@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import grpc  # type: ignore[import-untyped]
+import grpc
 
 from .base import ROOT, RequestFailure
 
@@ -45,7 +45,7 @@ class Client:
             self.tls = ssl.create_default_context(cafile=authority)
             self.tls.load_cert_chain(certificate, key)
             secrets = grpc.ssl_channel_credentials(authority.read_bytes(), key.read_bytes(), certificate.read_bytes())
-            self.channel = grpc.secure_channel(address, secrets, CHANNEL_OPTIONS)
+            self.channel: Any = grpc.secure_channel(address, secrets, CHANNEL_OPTIONS)
         else:
             self.channel = grpc.insecure_channel(address, CHANNEL_OPTIONS)
 

@@ -1,0 +1,139 @@
+"""The Python package on a healthy cluster."""
+
+import itertools
+import os
+import subprocess
+import threading
+import tomllib
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import python_package
+from expect import eventually
+from rig import PATIENCE
+
+pytestmark = pytest.mark.suite(basic=True)
+sw = python_package.load()
+txn = sw.txn
+
+
+@pytest.fixture
+def db(shared):
+    with sw.Client(",".join(shared.endpoints)) as client:
+        client.delete_range("")
+        yield client
+
+
+def test_the_package_has_the_version_of_the_programs(rig):
+    project = tomllib.loads((python_package.SOURCE.parent / "pyproject.toml").read_text())["project"]
+    assert rig.swiftwater("--version").stdout.split() == ["swiftwater", project["version"]]
+
+
+@pytest.mark.parametrize("value", [b"", b"\0\xff", [], ["", "ü"]])
+def test_a_value_comes_back_as_it_was_stored(db, value):
+    revision = db.set("ключ", value)
+    assert db.entry("ключ") == sw.Entry("ключ".encode(), value, revision, revision, 1, 0)
+    assert (db.get("ключ"), db.length("ключ"), db.delete("ключ")) == (value, len(value), value)
+    assert (db.get("ключ"), db.entry("ключ"), db.delete("ключ"), db.get("ключ", at=revision)) == (None, None, None, value)
+
+
+def test_ranges_span_many_messages(db):
+    revision = [db.set(f"a/{number}", bytes(1 << 20)) for number in range(6)][-1]
+    listing = db.range("a/")
+    assert ([entry.key for entry in listing], listing.revision) == (db.keys(), revision)
+    assert len(db.transact(txn.range("a/")).results[0]) == db.count("a/") == 6
+    assert [entry.key for entry in db.range(start="a/2", end="a/4", keys_only=True)] == [b"a/2", b"a/3"]
+    assert (db.delete_range(start="a/1"), db.keys("a/"), db.range("none")) == (5, [b"a/0"], [])
+
+
+def test_a_transaction_runs_one_branch(db):
+    done = db.transact(txn.set("a", "x"), txn.append("a", "y"), txn.get("a"), txn.get("b"), when=[txn.absent("a")])
+    assert done and done.results == [done.revision, 2, b"xy", None]
+    assert db.transact(when=[txn.exists("a"), txn.value("a", "==", "xy"), txn.revision("a", "==", done.revision), txn.version("a", ">", 0)])
+    failed = db.transact(txn.set("a", "z"), when=[txn.absent("a")], otherwise=[txn.delete("a")])
+    assert not failed and failed.results == [b"xy"]
+
+
+def test_mistakes_raise_and_change_nothing(db):
+    db.set("a", "x")
+    for error, mistake in [
+        (TypeError, lambda: db.set("a", 5)), (ValueError, lambda: db.set("a", "y", ttl=0)), (ValueError, db.delete_range),
+        (ValueError, lambda: db.delete_range("a", end="b")), (sw.Refused, lambda: db.append_item("a", "y")),
+        (sw.Refused, lambda: db.set("a", bytes(2 << 20))), (sw.Refused, lambda: db.set("a", bytes(9 << 20))),
+        (sw.LeaseLost, lambda: db.set("a", "y", lease=12345)), (ValueError, lambda: sw.Client("n1")), (ValueError, lambda: sw.Client("")),
+    ]:
+        with pytest.raises(error):
+            mistake()
+    assert db.get("a") == b"x"
+
+
+def test_more_threads_than_a_session_remembers_share_a_client(db):
+    with ThreadPoolExecutor(300) as pool:
+        assert sorted(pool.map(lambda _: db.append("count", "x"), range(900))) == list(range(1, 901))
+
+
+def test_a_client_that_was_used_before_a_fork_refuses_to_write(db, monkeypatch):
+    monkeypatch.setattr(os, "getpid", lambda: 1)
+    with pytest.raises(sw.Error, match="fork"):
+        db.set("a", "x")
+
+
+def test_a_watch_starts_before_it_is_read_and_ends_when_told(db):
+    watch = db.watch("w/", with_previous=True)
+    revision = db.transact(*(txn.set(f"w/{number}", bytes(1 << 20)) for number in range(3))).revision
+    db.delete("w/0")
+    assert [change.revision for change in itertools.islice(watch, 3)] == [revision] * 3
+    assert next(watch) == sw.Change(b"w/0", None, revision + 1, bytes(1 << 20))
+    threading.Timer(0.1, watch.close).start()
+    assert list(watch) == list(db.watch("w/", duration=0.1)) == []
+
+
+def test_a_compacted_watch_raises(db, shared):
+    first, _, last = (db.set("a", "x") for _ in range(3))
+    shared.cli("compact", last)
+    with pytest.raises(sw.Compacted) as raised:
+        next(db.watch("a", from_revision=first))
+    assert raised.value.revision == last
+
+
+def test_a_lease_outlives_its_ttl_and_its_holder_learns_of_a_revocation(db, shared):
+    told = threading.Event()
+    with pytest.raises(sw.LeaseLost, match="revoked"), db.lease(4, on_lost=told.set) as lease:
+        db.set("kept", "x", lease=lease)
+        db.set("timer", "x", ttl=5)
+        eventually(lambda: db.keys() == [b"kept"], "only the key without renewals expires")
+        shared.cli("lease", "revoke", hex(lease.id))
+        assert told.wait(PATIENCE) and lease.lost.is_set()
+
+
+def test_locks_exclude_those_of_the_command_line(db, shared):
+    with db.lock("door") as first:
+        assert shared.cli("lock", "--wait", "0", "door", "--", "echo", "ran", status=69) == ""
+        other = shared.spawn("lock", shared.binaries / "swiftwater", "--endpoints", shared[0].endpoint, "lock", "door",
+                             stdout=subprocess.PIPE)
+    token = int(other.child.stdout.readline().split()[1])
+    for wait in 0, 0.2:
+        with pytest.raises(sw.LockTimeout):
+            db.lock("door", wait=wait)
+    assert db.count("door/") == 1
+    threading.Timer(0.2, other.stop).start()
+    with db.lock("door") as last:
+        assert first.token < token < last.token
+        assert db.transact(when=[last.fence]) and not db.transact(when=[first.fence])
+    assert not first.lost.is_set()
+
+
+def test_a_holder_learns_that_its_key_was_deleted(db):
+    told = threading.Event()
+    with pytest.raises(sw.LockLost), db.lock("door", ttl=600, on_lost=told.set) as lock:
+        db.delete(lock.key)
+        assert told.wait(PATIENCE)
+
+
+def test_closing_releases_locks_and_ends_watches_and_threads(db, shared):
+    with ThreadPoolExecutor() as pool, sw.Client(shared.endpoints) as other:
+        lock, changes = other.lock("door", ttl=600), pool.submit(list, other.watch("quiet"))
+    assert (db.keys(), lock.lost.is_set(), changes.result()) == ([], True, [])
+    with pytest.raises(sw.Error, match="closed"):
+        other.get("a")
+    eventually(lambda: not [each for each in threading.enumerate() if each.name.startswith("swiftwater")], "the threads end")

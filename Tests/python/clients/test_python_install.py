@@ -1,0 +1,68 @@
+"""The Python package as users install it, with the oldest and the newest runtimes, under the job queue of Examples/."""
+
+import shutil
+import sys
+
+import pytest
+import python_package
+from expect import eventually
+from rig import ROOT
+from tls import SecureCluster
+
+pytestmark = [pytest.mark.suite(slow=True, seconds=150, setup=("wheel",)), pytest.mark.timeout(900)]
+sw = python_package.load()
+QUEUE = ROOT / "Examples/python/job_queue.py"
+JOBS = 2000
+
+
+def from_wheel(rig):
+    rig.run(sys.executable, "-c", "import pathlib, python_wheel; python_wheel.make('1.2.3+4.05', pathlib.Path.cwd())",
+            env={"PYTHONPATH": ROOT / "packaging/tools"}, status=0)
+    return [*rig.directory.glob("python/*.whl")]
+
+
+def from_git_with_old_runtimes(rig):
+    shutil.copytree(python_package.SOURCE.parent, rig.directory / "repository/swiftwater-python")
+    rig.run("sh", "-c", "cd repository && git init && git add . && git -c user.name=test -c user.email= commit -m test", status=0)
+    oldest_grpc = ["grpcio==1.49.1"] if sys.version_info < (3, 12) else []
+    return [f"git+file://{rig.directory}/repository#subdirectory=swiftwater-python", "protobuf==3.20.2", *oldest_grpc]
+
+
+@pytest.mark.parametrize("requirements", [from_wheel, from_git_with_old_runtimes])
+def test_a_job_queue_records_each_job_once_through_kills_freezes_and_a_restart(rig, requirements):
+    assert len(QUEUE.read_text().splitlines()) <= 25
+    python = rig.directory / "venv/bin/python"
+    rig.run(sys.executable, "-m", "venv", "venv", status=0)
+    rig.run(python, "-m", "pip", "install", *requirements(rig), status=0, timeout=600)
+    modules = [f"swiftwater.v1.{path.stem}_pb2_grpc" for path in ROOT.glob("proto/swiftwater/v1/*.proto")]
+    rig.run(python, "-c", f"import {', '.join(modules)}", status=0)
+    with SecureCluster(client="root", failover=True) as cluster:
+        ca, cert, key = cluster.cli_flags[1::2]
+        db = cluster.enter_context(sw.Client(cluster.endpoints, ca=ca, cert=cert, key=key))
+        db.users.add("root")
+        db.users.grant("root", "root")
+        db.users.add("worker", "secret")
+        db.users.add_role("queue")
+        db.users.grant("worker", "queue")
+        for prefix in "jobs/", "locks/", "results":
+            db.users.permit("queue", "readwrite", prefix)
+        db.users.set_authentication(True)
+        db.transact(*(sw.txn.set(f"jobs/{number}", f"job {number}") for number in range(JOBS)))
+        queue = cluster.spawn("queue", python, QUEUE, ",".join(cluster.endpoints), f"ca={ca}", "user=worker", "password=secret")
+
+        def progress(members):
+            with sw.Client([member.endpoint for member in members], ca=ca, cert=cert, key=key) as observer:
+                goal = observer.length("results") + 30
+                eventually(lambda: queue.assert_running() or observer.length("results") >= goal, "the workers go on", pause=0.02)
+
+        for member in cluster.members * 2:
+            cluster.cli("transfer-leadership", member.name, "--timeout", "60s")
+            is_first_round = member.log_start == 0
+            member.kill() if is_first_round else member.pause()
+            progress([other for other in cluster.members if other is not member])
+            member.start() if is_first_round else member.resume()
+            member.wait_until_ready()
+        cluster.kill()
+        progress(cluster.start().members)
+        assert queue.wait_for_exit(300) == 0
+        assert sorted(db.get("results")) == sorted(f"JOB {number}" for number in range(JOBS))

@@ -1,0 +1,113 @@
+"""Members, users and roles."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from time import monotonic
+from typing import Any, Literal, cast
+
+from ._errors import OutcomeUnknown, Unavailable
+from ._retry import Retry
+from ._transport import Transport
+from ._values import Data, to_bytes
+from .v1 import auth_pb2 as auth
+from .v1 import cluster_pb2 as cluster
+
+
+def _call_once(transport: Transport, name: str, request: Any, deadline: float) -> Any:
+    """No session covers these calls, so a read finds a member that answers before they are sent."""
+    transport.call("Cluster/Status", cluster.StatusRequest(), Retry(deadline))
+    return transport.call(name, request, Retry(deadline, "once", patience=3600))
+
+
+@dataclass(frozen=True)
+class Member:
+    name: str
+    address: str
+    is_voter: bool
+    is_leader: bool
+
+
+class Members:
+    """`Client.members`. Changes need an administrator."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+
+    def status(self) -> cluster.StatusResponse:
+        """The view of the member that answers, with its verdict on the cluster's `health`."""
+        return cast(cluster.StatusResponse, self._transport.call("Cluster/Status", cluster.StatusRequest()))
+
+    def list(self) -> list[Member]:
+        status = self.status()
+        members = sorted(status.members, key=lambda each: each.name)
+        return [Member(each.name, each.address, each.voter, each.name == status.leader) for each in members]
+
+    def add(self, name: str, address: str, *, learner: bool = False) -> None:
+        """Adds a server that runs with --join, or makes a learner a voter."""
+        self._change("Cluster/AddServer", cluster.AddServerRequest(name=name, address=address, learner=learner))
+
+    def remove(self, name: str) -> None:
+        self._change("Cluster/RemoveServer", cluster.RemoveServerRequest(name=name))
+
+    def transfer_leadership(self, name: str) -> None:
+        self._change("Cluster/TransferLeadership", cluster.TransferLeadershipRequest(name=name))
+
+    def _change(self, name: str, request: Any) -> None:
+        deadline = monotonic() + self._transport.timeout
+        while (response := _call_once(self._transport, name, request, deadline)).status == cluster.CHANGE_STATUS_NOT_LEADER:
+            self._transport.leave(self._transport.preferred)
+            self._transport.closed.wait(0.1)
+            if monotonic() >= deadline:
+                raise Unavailable(f"no member could pass the change on to the leader ({response.leader_hint or 'none is known'})")
+        if response.status != cluster.CHANGE_STATUS_OK:
+            raise OutcomeUnknown(f"the change is not complete: {response.message}")
+
+
+class Users:
+    """`Client.users`. Once authentication is on, these calls need the role `root`."""
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+
+    def list(self) -> dict[str, list[str]]:
+        """The roles of each user."""
+        response = self._transport.call("Auth/DescribeAuth", auth.DescribeAuthRequest(all=True))
+        return {user.name: [*user.roles] for user in response.users}
+
+    def add(self, user: str, password: str = "") -> None:
+        """A user without a password needs a certificate."""
+        self._change("ADD_USER", user=user, password=password)
+
+    def delete(self, user: str) -> None:
+        self._change("DELETE_USER", user=user)
+
+    def set_password(self, user: str, password: str) -> None:
+        self._change("SET_PASSWORD", user=user, password=password)
+
+    def grant(self, user: str, role: str) -> None:
+        self._change("GRANT_ROLE", user=user, role=role)
+
+    def revoke(self, user: str, role: str) -> None:
+        self._change("REVOKE_ROLE", user=user, role=role)
+
+    def add_role(self, role: str) -> None:
+        self._change("ADD_ROLE", role=role)
+
+    def delete_role(self, role: str) -> None:
+        self._change("DELETE_ROLE", role=role)
+
+    def permit(self, role: str, access: Literal["read", "write", "readwrite"], prefix: Data) -> None:
+        start = to_bytes(prefix)
+        stem = start.rstrip(b"\xff")
+        end = stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"
+        kind = "PERMISSION_KIND_" + access.upper().replace("READWRITE", "READ_WRITE")
+        self._change("GRANT_PERMISSION", role=role, permission=auth.Permission(kind=kind, key=start or b"\0", range_end=end))
+
+    def set_authentication(self, enabled: bool) -> None:
+        """Enabling it needs a user `root` with the role `root`."""
+        self._change("ENABLE" if enabled else "DISABLE")
+
+    def _change(self, action: str, **fields: Any) -> None:
+        request = auth.ChangeAuthRequest(action=f"AUTH_ACTION_{action}", **fields)
+        _call_once(self._transport, "Auth/ChangeAuth", request, monotonic() + self._transport.timeout)

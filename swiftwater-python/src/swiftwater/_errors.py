@@ -1,0 +1,42 @@
+class Error(Exception):
+    """The base of this package's exceptions."""
+
+
+class Unavailable(Error):
+    """No member served the call in time. Nothing was changed."""
+
+
+class OutcomeUnknown(Error):
+    """A write was sent, but no member confirmed it in time. It may have been applied, or may still be."""
+
+
+class Refused(Error):
+    """The cluster rejected the call. Nothing was changed.
+
+    `code` names the gRPC status, such as "PERMISSION_DENIED". `reason` tells errors with the same code apart, and may be empty.
+    """
+
+    def __init__(self, message: str, code: str = "", reason: str = "") -> None:
+        super().__init__(message)
+        self.code = code
+        self.reason = reason
+
+
+class Compacted(Error):
+    """A watch needs changes that the store no longer has. `revision` is the earliest one that can be read."""
+
+    def __init__(self, message: str, revision: int = 0) -> None:
+        super().__init__(message)
+        self.revision = revision
+
+
+class LeaseLost(Error):
+    """The lease has ended, or could not be renewed within its time to live."""
+
+
+class LockLost(Error):
+    """Another client may hold the lock by now."""
+
+
+class LockTimeout(Error):
+    """Another client held the lock for the whole wait."""

@@ -1,0 +1,78 @@
+"""The rules for repeating a call (docs/use/clients.md)."""
+
+from __future__ import annotations
+
+import random
+from time import monotonic
+from typing import Any, Literal
+
+from ._errors import Error, OutcomeUnknown, Refused, Unavailable
+
+# A read is harmless to repeat. A write is too, but its caller must learn of an unknown outcome. "once" is never sent twice.
+Kind = Literal["read", "write", "once"]
+
+ATTEMPT_SECONDS = 2.0
+SILENT = ("DEADLINE_EXCEEDED", "CANCELLED")
+BROKEN = ("UNAVAILABLE", "UNKNOWN", "INTERNAL", *SILENT)
+OVERLOAD = ("tooManyWaiting", "atLimit", "rateLimited", "tooManySignIns")
+# A session records these answers, so they hold for all attempts (RequestId in kv.proto).
+RECORDED = ("FAILED_PRECONDITION", "NOT_FOUND", "OUT_OF_RANGE")
+# Only grpcio's message shows that a call never had a connection. An unknown wording errs towards an unknown outcome.
+NEVER_SENT = ("failed to connect to all addresses", "DNS resolution failed", "errors resolving")
+
+
+class SessionExpired(Error):
+    """The write was not applied, and may be sent in a new session."""
+
+
+class Retry:
+    """The state of one call."""
+
+    def __init__(self, deadline: float, kind: Kind = "read", patience: float = ATTEMPT_SECONDS) -> None:
+        self.deadline = deadline
+        # For one attempt. It doubles with each round of timeouts, or a slow link would never finish one.
+        self.patience = patience
+        # An earlier attempt may have been applied.
+        self.is_in_doubt = False
+        self._kind = kind
+        self._failures = 0
+        self._timeouts = 0
+        self._reasons: dict[str, str] = {}
+
+    def judge(self, error: Any, address: str, members: int) -> tuple[bool, float]:
+        """Returns whether to move on to the next member, and how long to pause first. Raises the error that ends the call."""
+        code = error.code().name
+        message = "no answer in time" if code in SILENT else error.details() or code
+        trailers = dict(error.trailing_metadata() or ())
+        reason = trailers.get("swiftwater-reason", "")
+        is_unapplied = "swiftwater-not-applied" in trailers or message.startswith(NEVER_SENT)
+        if code not in SILENT or address not in self._reasons:
+            self._reasons[address] = message
+        self._failures += 1
+        pause = random.uniform(0.005, 0.01) * 2 ** min(self._failures // members, 5)
+        if code == "RESOURCE_EXHAUSTED" and (reason in OVERLOAD or self.is_in_doubt):
+            # Each member enforces a rate by itself, so moving on would evade it.
+            return reason != "rateLimited", pause
+        if code in BROKEN:
+            self.is_in_doubt |= self._kind != "read" and not is_unapplied
+            if self.is_in_doubt and self._kind == "once":
+                raise Error(message) from None
+            if code in SILENT:
+                self._timeouts += 1
+                if self._timeouts % members == 0:
+                    self.patience = min(2 * self.patience, 120)
+            return True, 0 if self._failures % members else pause
+        if "swiftwater-session-expired" in trailers:
+            raise SessionExpired(message) from None
+        if code in RECORDED and is_unapplied:
+            self.is_in_doubt = False
+        raise Refused(message, code, reason) from None
+
+    def attempt_timeout(self) -> float:
+        left = self.deadline - monotonic()
+        if left <= 0:
+            raise Unavailable("; ".join(["no member served the call in time", *map(": ".join, self._reasons.items())]))
+        return min(left, self.patience)
+
+    def final(self, error: Error) -> Error:
+        return OutcomeUnknown(f"the write may or may not have been applied: {error}") if self.is_in_doubt else error
