@@ -8,6 +8,7 @@ import signal
 import httpx
 import pytest
 from expect import equal, eventually
+from manual_pages import ROOT, blocks
 from members import Daemon
 from up import Up
 
@@ -37,9 +38,24 @@ def test_the_client_works_after_n1_is_killed_as_the_leader(rig, inside, ask):
     os.kill(up.process_ids()["n1"], signal.SIGKILL)
     ask("append", "greeting", " again")
     equal(ask("get", "greeting"), "hello again\n")
+    equal(json.loads(ask("bench", "--seconds", "0.1", "--reads", "1", "--output", "json"))["connected"], 10)
+    ask("endpoint", "health", code=1)
     members = json.loads(ask("status", "--output", "json"))["members"]
     equal({member["name"]: member["reachable"] for member in members}, {"n1": False, "n2": True, "n3": True})
     ask("--endpoints", up.endpoints[0], "ping", code=3)
+
+
+def test_the_tour_of_the_readme_runs_as_typed(rig, inside, ask):
+    up = rig.spawn("up", *inside, rig.binaries / "swiftwater", "up")
+    eventually(lambda: up.assert_running() or "leads, in term" in up.log(), "up has a leader")
+    # A busy machine needs longer than a reader does.
+    patience = """swiftwater() { command swiftwater --timeout 60s "$@"; }
+        sleep() { until swiftwater members | grep -q n4; do command sleep 0.1; done; }"""
+    script = "\n".join([patience, blocks((ROOT / "README.md").read_text(), "sh")[1], "echo finished; wait"])
+    tour = rig.spawn("tour", *inside, "bash", "-ec", "trap 'kill $!' ERR\n" + script, env={"PATH": f"{rig.binaries}:{os.environ['PATH']}"})
+    eventually(lambda: tour.assert_running() or "finished" in tour.log(), "the tour ends")
+    assert "degraded: " in tour.log()
+    equal([member["voter"] for member in json.loads(ask("members", "--output", "json"))["members"]], [True] * 4)
 
 
 def test_up_divides_the_memory_among_its_members(rig, ask):

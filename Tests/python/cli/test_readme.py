@@ -14,17 +14,18 @@ import pytest
 from etcd_stores import ETCDCTL
 from expect import equal
 from manual_pages import blocks, page
+from python_package import SOURCE
 from rig import PATIENCE, ROOT
 
 pytestmark = pytest.mark.suite(basic=True)
 
-PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/clients", "use/export"]
+PAGES = ["start/tutorial", "use/transactions", "use/watches", "use/history", "use/locks", "use/leases", "use/python", "use/export"]
 PYTHON_OUTPUT = {
-    "start/tutorial": "b'green'\n",
+    "../README": "b'hello'\n",
     "use/transactions": "b'3'\n",
-    "use/watches": "SET b'jobs/2' b'mop'\nDELETE b'jobs/2' b''\n",
-    "use/leases": "10000\n" * 3 + "False\n",
-    "use/clients": "1\n",
+    "use/watches": "b'jobs/2' b'mop'\nb'jobs/2' None\n",
+    "use/leases": "b'10.0.0.8'\nNone\n",
+    "use/python": "b'done'\n",
 }
 # The addresses that the reader has; the tests' members listen elsewhere.
 ADDRESSES = ["127.0.0.1:7401", "127.0.0.1:7402", "127.0.0.1:7403"]
@@ -91,11 +92,8 @@ def check_python(own, program, wanted):
         if address not in program:
             raise AssertionError(f"the document's client does not name {address}")
         program = program.replace(address, endpoint)
-    command = re.search(r"^python (-m grpc_tools.protoc .*)$", page("start/tutorial"), re.M)[1]
-    (own.directory / "proto").symlink_to(ROOT / "proto")
-    own.run("bash", "-c", f'"$0" {command}', sys.executable, status=0)
     (own.directory / "client.py").write_text(program)
-    equal(own.run(sys.executable, "client.py", status=0).stdout, wanted)
+    equal(own.run(sys.executable, "client.py", env={"PYTHONPATH": SOURCE}, status=0).stdout, wanted)
 
 
 def shell(own, command):
@@ -134,15 +132,17 @@ def test_the_examples_print_what_the_page_shows(cluster, name):
 
 
 @pytest.mark.cluster(members=1)
-def test_the_nginx_example_keeps_its_file_when_the_key_is_deleted(cluster):
+def test_the_nginx_example_writes_its_file_at_once_and_keeps_it_when_the_key_is_deleted(cluster):
     """A stand-in for systemctl prints the file at each reload."""
-    changes = "(swiftwater set site.conf one; swiftwater del site.conf; swiftwater set site.conf two) > /dev/null"
+    cluster.cli("set", "site.conf", "one")
     example = blocks(page("use/watches"), "sh")[0].strip()
     systemctl = cluster.directory / "systemctl"
     systemctl.write_text('#!/bin/sh\necho "$(cat site.conf)"\n')
     systemctl.chmod(0o755)
-    process = shell(cluster, f"{changes}; {example} --from 2")
-    equal([process.stdout.readline(), process.stdout.readline()], ["one\n", "two\n"])
+    process = shell(cluster, example)
+    equal(process.stdout.readline(), "one\n")
+    cluster.cli(input="del site.conf\nset site.conf two")
+    equal(process.stdout.readline(), "two\n")
 
 
 def test_no_page_is_left_out():
