@@ -20,9 +20,9 @@ struct RoundTripTests {
             }
         }
         // Every message of every call.
-        // Except seven empty messages: of the Auth service, FinalizeUpgrade and the quotas. ChangeMembers shares AddServer's response.
-        // Tunnel has one message for both directions.
-        #expect(types.count == 2 * (Wire.Path.all.count + Wire.Path.faults.count) - 9)
+        // Except eight empty messages: of the Auth service, FinalizeUpgrade, Events and the quotas.
+        // ChangeMembers shares AddServer's response. Tunnel has one message for both directions.
+        #expect(types.count == 2 * (Wire.Path.all.count + Wire.Path.faults.count) - 10)
     }
 
     @Test("What goes out in pieces is what would go out whole, and no piece is large but an entry's own")

@@ -295,7 +295,7 @@ extension Random {
         samples += [hello(codec), timeoutNowResponse(codec), propose(codec), proposeResponse(codec)]
         samples += [compaction(codec), compacted(codec, "CompactResponse")]
         samples += [historyChange(codec), compacted(codec, "SetHistoryResponse")]
-        samples += usage(codec) + top(codec)
+        samples += usage(codec) + top(codec) + notableEvents(codec)
         samples += [snapshotChunk(codec), snapshotAnswer(codec), fetch(codec), fetched(codec), listedChange(codec), tunnel(codec)]
         samples += [setLinks(codec), dropNext(codec), heal(codec), faultState(codec), faultState(codec), faultless(codec)]
         samples += revisionAt(codec)

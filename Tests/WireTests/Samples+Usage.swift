@@ -44,6 +44,16 @@ extension Random {
         ]
     }
 
+    mutating func notableEvents(_ codec: Wire.Codec) -> [Sample] {
+        let event = NotableEvent(timeMs: number(), kind: "election", text: "became the leader", isWarning: true)
+        let fields: [String: Any] = ["time_ms": json(event.timeMs), "kind": event.kind, "text": event.text, "warning": true]
+        return [
+            Sample("EventsResponse", codec.encode(notable: [event]), ["events": [fields]]) {
+                try decoding($0, codec.decodeNotableEvents) == [event]
+            }
+        ]
+    }
+
     mutating func top(_ codec: Wire.Codec) -> [Sample] {
         func row(_ name: Bytes) -> (value: LoadReport.Row, fields: [String: Any]) {
             var (counts, fields) = (LoadCounts(), ["name": json(name)] as [String: Any])

@@ -53,7 +53,8 @@ package struct ClusterPrinter: Sendable {
 
     /// What needs an operator. Members that say the same share a line.
     private static func alarmLines(_ statuses: [Wire.Status], beside verdict: ClusterHealth) -> [String] {
-        let texts = (statuses.map(\.obstacle) + statuses.map(\.rivals)).filter { !$0.isEmpty && !verdict.reason.hasSuffix($0) }
+        let quoted = statuses.first { $0.health == verdict }?.rivals
+        let texts = (statuses.map(\.obstacle) + statuses.map(\.rivals)).filter { !$0.isEmpty && $0 != quoted }
         return texts.enumerated().filter { texts.firstIndex(of: $1) == $0 }.flatMap { _, text in
             ["", "\(statuses.filter { [$0.obstacle, $0.rivals].contains(text) }.map(\.name).joined(separator: ", ")): \(shown(text))"]
         }
