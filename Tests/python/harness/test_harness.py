@@ -67,7 +67,8 @@ def repository(tmp_path, monkeypatch):
         write(name, (ROOT / name).read_text())
     write("Tests/python/support/stubs.py", "def directory(): return 'stubs'")
     Path(".venv").symlink_to(ROOT / ".venv")
-    silent = ["lint", "generate-proto", "generate-library-proto", "resolve-manifests", "swiftwater", "swiftwaterd"]
+    checks = [Path(command.split()[0]).name for command in plan.CHECKS.values() if command.startswith("scripts/")]
+    silent = [*checks, "swiftwater", "swiftwaterd"]
     counting = dict.fromkeys(["simulate", "sabotages"], "echo $0 $* >>calls; echo 100 passed, 0 failed")
     for name, text in (dict.fromkeys(silent, "") | counting | {"swift": SWIFT, "chrt": CHRT, "setup": "echo $* >>setups"}).items():
         write(f"scripts/{name}", f"#!/bin/sh\n{text}\n")
