@@ -28,6 +28,22 @@ import Testing
 
     private static let all = KeyRange.span(from: "a", before: nil)
 
+    @Test("a sorted range with a limit is the start of the whole sorted range", arguments: RangeQuery.Order.Target.allCases, [false, true])
+    func sortedWithLimit(target: RangeQuery.Order.Target, isDescending: Bool) throws {
+        let space = try Self.store((0..<6_000).map { (Bytes(utf8: "k\($0 * 7_919 % 5_000)"), Bytes(utf8: "\($0 % 13)")) })
+        var query = RangeQuery(.span(from: "k1", before: "k8"))
+        query.order = RangeQuery.Order(by: target, isDescending: isDescending)
+        for (revision, first) in [(0, 0), (5_500, 0), (0, 3_000)] as [(UInt64, UInt64)] {
+            (query.revision, query.modified.first, query.limit) = (revision, first, 0)
+            let whole = try space.frozen().find(query)
+            for limit in [1, 2, 10, 500, whole.entries.count - 1, whole.entries.count] {
+                query.limit = UInt64(limit)
+                let expected = KeyPage(Array(whole.entries.prefix(limit)), count: whole.count, hasMore: limit < whole.entries.count)
+                #expect(try space.frozen().find(query) == expected)
+            }
+        }
+    }
+
     @Test(
         "the encoding of what version 5 adds, byte for byte",
         arguments: [

@@ -23,6 +23,8 @@ final class TimeoutNode {
 final class TimeoutWheel {
     let tick: Interval
     private(set) var count = 0
+    /// Nothing expires before this.
+    private(set) var soonest = Instant.never
     private let slots: [TimeoutNode]
     /// The last tick whose slot was looked at.
     private var currentTick: UInt64
@@ -52,6 +54,7 @@ final class TimeoutWheel {
         node.isScheduled = true
         // The first tick that begins at or after the deadline; one that has passed goes into the next to be seen.
         let tickNumber = max(deadline.nanoseconds / tick.nanoseconds + 1, currentTick + 1)
+        soonest = min(soonest, .zero + Interval(nanoseconds: min(tickNumber, currentTick + (1 << 32)) * tick.nanoseconds))
         let head = slots[Int(tickNumber & UInt64(slots.count - 1))]
         let last = head.previous!
         node.previous = last
@@ -88,6 +91,7 @@ final class TimeoutWheel {
     /// Lets everything expire whose deadline is at or before `now`.
     func advance(to now: Instant) {
         let last = now.nanoseconds / tick.nanoseconds
+        defer { soonest = count == 0 ? .never : nextOccupiedTick ?? .never }
         guard last > currentTick else { return }
         let steps = min(last - currentTick, UInt64(slots.count))
         for step in 0..<steps {

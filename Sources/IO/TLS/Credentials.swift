@@ -57,6 +57,8 @@ public final class Credentials: @unchecked Sendable {
         // Sessions with certificates are resumed only where they were made.
         let name: [UInt8] = Array("swiftwater".utf8)
         SSL_CTX_set_session_id_context(context, name, UInt32(name.count))
+        // Each ticket copies the session, which decodes the client's certificate again.
+        SSL_CTX_set_num_tickets(context, 1)
         SSL_CTX_set_alpn_select_cb(context, chooseProtocol, nil)
     }
 

@@ -50,7 +50,9 @@ enum HandshakeLimits {
         // Only a curve that is given by its parameters names the arc `id-fieldType` (RFC 3279, 2.3.5). RFC 5480, 2.1.1 forbids such
         // curves. A chosen prime makes one key take a fifth of a second.
         let fieldType: [UInt8] = [0x2a, 0x86, 0x48, 0xce, 0x3d, 0x01]
-        return body.firstRange(of: fieldType) == nil ? nil : "its certificate uses an unnamed curve"
+        let bytes = UnsafeRawBufferPointer(rebasing: body)
+        let isUnnamed = bytes.indices.contains { bytes[$0] == fieldType[0] && bytes[$0...].starts(with: fieldType) }
+        return isUnnamed ? "its certificate uses an unnamed curve" : nil
     }
 
     /// Verifies a chain, unless it names a CRL relative to its issuer, which RFC 5280, 4.2.1.13 advises against. OpenSSL copies the

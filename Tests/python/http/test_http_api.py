@@ -272,6 +272,8 @@ def test_health_and_metrics(member):
     equal(member.get("/readyz").status_code, 200)
     answer = member.get("/metrics")
     true(answer.headers["content-type"].startswith("text/plain; version=0.0.4"), "Prometheus' content type")
+    for accepted, coding in ("deflate, gzip;q=0.5", "gzip"), ("gzip;q=0", None), ("identity", None):
+        equal(member.get("/metrics", headers={"Accept-Encoding": accepted}).headers.get("content-encoding"), coding)
     values = {}
     for line in answer.text.splitlines():
         if line.startswith("#"):

@@ -1,3 +1,4 @@
+import Base
 import EventLoop
 import HTTP
 import Server
@@ -23,12 +24,30 @@ final class Scrapes {
         guard !isRunning, !waiting.isEmpty else { return }
         let served = exchange(&waiting, with: [:]).values
         let metrics = Metrics(telemetry, http, scrapes: served.count)
-        func respond(_ reply: Reply) {
+        let packs = served.contains(where: \.takesGzip)
+        func respond(_ reply: Reply, packed: Bytes?) {
             isRunning = false
-            for exchange in served { exchange.respond(reply) }
+            var short = reply.setting("Content-Encoding", "gzip")
+            short.body = packed ?? Bytes()
+            for exchange in served { exchange.respond(packed != nil && exchange.takesGzip ? short : reply) }
             run()
         }
-        isRunning = http.loop.work({ Metrics.reply(metrics.text()) }, then: respond)
-        if !isRunning { respond(Reply.text(503, "the worker pool is full\n").retriable) }
+        isRunning = http.loop.work {
+            let reply = Metrics.reply(metrics.text())
+            return (reply, packs ? Compression.gzip.pack(reply.body) : nil)
+        } then: {
+            respond($0.0, packed: $0.1)
+        }
+        if !isRunning { respond(Reply.text(503, "the worker pool is full\n").retriable, packed: nil) }
+    }
+}
+
+extension JSONExchange {
+    /// RFC 9110, 12.5.3: a weight of zero refuses a coding.
+    fileprivate var takesGzip: Bool {
+        (asked.head["accept-encoding"] ?? "").lowercased().filter { $0 != " " }.split(separator: ",").contains { coding in
+            let parts = coding.split(separator: ";")
+            return parts.first == "gzip" && parts.dropFirst().allSatisfy { Double($0.dropFirst(2)) != 0 }
+        }
     }
 }

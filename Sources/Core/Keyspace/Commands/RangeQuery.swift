@@ -120,7 +120,10 @@ extension KeyspaceContents {
             page.count = UInt64(count)
             if query.content != .count {
                 guard budget > 0 else { throw OperationFailure(operation: number, reason: .looksTooMuch) }
-                page.entries = try collect(query, among: count, at: revision, maxBytes: maxBytes, number: number, &budget)
+                // An entry must use the same budget in every release, so only other reads take the short cuts.
+                let narrow = isLogged || revision > 0 ? query : narrowedToLastKeys(query, among: count)
+                page.entries = try collect(
+                    narrow, among: count, at: revision, maxBytes: maxBytes, number: number, keepsBest: !isLogged, &budget)
             }
         }
         if featureLevel >= .successions { budget -= page.costOfSorting(query) }
@@ -129,14 +132,26 @@ extension KeyspaceContents {
         return page
     }
 
-    /// What the filters leave, in the order of the keys: one more than the limit allows, unless all are needed.
+    /// A query for the last few keys of a range needs only those, and one more.
+    private func narrowedToLastKeys(_ query: RangeQuery, among count: Int) -> RangeQuery {
+        guard query.order == RangeQuery.Order(by: .key, isDescending: true), !query.isFiltered, query.limit > 0, query.limit < count
+        else { return query }
+        let (start, end) = query.keys.bounds
+        var narrow = query
+        narrow.keys = .span(from: map.key(count - Int(query.limit) - 1, placesAfter: start), before: end)
+        return narrow
+    }
+
+    /// What the filters leave: one more than the limit allows, unless all are needed. `keepsBest`: drops the entries that the order
+    /// and the limit would drop later.
     private func collect(
-        _ query: RangeQuery, among count: Int, at revision: UInt64, maxBytes: Int, number: Int, _ budget: inout Int
+        _ query: RangeQuery, among count: Int, at revision: UInt64, maxBytes: Int, number: Int, keepsBest: Bool, _ budget: inout Int
     ) throws(OperationFailure) -> [KeyEntry] {
         let needsAll = query.isFiltered || query.order.map { !$0.isAfterLimit } ?? false
         var scan = KeyScan(query.keys, limit: needsAll || query.limit == 0 ? 0 : query.limit &+ 1, at: revision)
         var entries: [KeyEntry] = []
-        if !query.isFiltered { entries.reserveCapacity(min(count, budget, Int(clamping: scan.remaining))) }
+        var best = keepsBest && needsAll && query.limit < count / 4 ? BestEntries(query) : nil
+        if !query.isFiltered, best == nil { entries.reserveCapacity(min(count, budget, Int(clamping: scan.remaining))) }
         var (looked, extra) = (0, 0)
         // Swift 6.3 would copy all of `self` and of `query` for each key, if the closure named them.
         let (level, created, modified) = (featureLevel, query.created, query.modified)
@@ -144,6 +159,7 @@ extension KeyspaceContents {
             looked += 1
             extra += level.surcharge(ofKey: record.withKey(\.count))
             guard created.contains(record.created), modified.contains(record.modified) else { return 0 }
+            if let bytes = best?.offer(record, to: &entries) { return bytes }
             entries.append(KeyEntry(record))
             return record.cell.count
         }
@@ -192,11 +208,12 @@ extension KeyPage {
     fileprivate mutating func finish(_ query: RangeQuery) {
         if let order = query.order {
             // Stable: where the target is equal, keys stay in their order.
-            func precedes(_ a: KeyEntry, _ b: KeyEntry) -> Bool {
-                order.isDescending ? order.target.isLess(b, a) : order.target.isLess(a, b)
-            }
             // etcd's locks ask only for the first.
-            if query.limit == 1, let first = entries.min(by: precedes) { entries[0] = first } else { entries.sort(by: precedes) }
+            if query.limit == 1, let first = entries.min(by: order.precedes) {
+                entries[0] = first
+            } else {
+                entries.sort(by: order.precedes)
+            }
         }
         if query.limit > 0, UInt64(entries.count) > query.limit {
             entries.removeSubrange(Int(query.limit)...)
@@ -204,6 +221,38 @@ extension KeyPage {
         }
         if query.content == .keysAlone { for place in entries.indices { entries[place].value = .data(Bytes()) } }
     }
+}
+
+/// Keeps the first entries in an order, and one more than the limit, without holding all of a range.
+private struct BestEntries {
+    private let order: RangeQuery.Order
+    private let most: Int
+    /// The last of those that were kept. An entry that does not precede it is not needed.
+    private var cutoff: KeyEntry?
+
+    /// Only for orders by a number: comparing keys or values would have to count against the budget.
+    init?(_ query: RangeQuery) {
+        guard let order = query.order, order.target != .key, order.target != .value, query.limit > 0 else { return nil }
+        self.order = order
+        most = Int(query.limit) + 1
+    }
+
+    /// Returns the bytes that the record adds.
+    mutating func offer(_ record: Record, to entries: inout [KeyEntry]) -> Int {
+        let entry = KeyEntry(record)
+        guard cutoff.map({ order.precedes(entry, $0) }) ?? true else { return 0 }
+        entries.append(entry)
+        if entries.count == 2 * most {
+            entries.sort(by: order.precedes)
+            entries.removeLast(most)
+            cutoff = entries.last
+        }
+        return record.cell.count
+    }
+}
+
+extension RangeQuery.Order {
+    fileprivate func precedes(_ a: KeyEntry, _ b: KeyEntry) -> Bool { isDescending ? target.isLess(b, a) : target.isLess(a, b) }
 }
 
 extension RangeQuery.Order.Target {

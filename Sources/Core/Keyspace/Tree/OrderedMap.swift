@@ -45,6 +45,21 @@ struct OrderedMap: Sendable {
         return count + node.locate(key).index
     }
 
+    /// The key that is so many places after the first one from `start` on. It must exist. O(log n).
+    func key(_ places: Int, placesAfter start: Bytes) -> Bytes {
+        var rank = countBefore(start) + places
+        var node = root
+        while !node.isLeaf {
+            var at = 0
+            while rank >= node.children[at].recordCount {
+                rank -= node.children[at].recordCount
+                at += 1
+            }
+            node = node.children[at]
+        }
+        return node.records[rank].key
+    }
+
     /// The record of a key.
     func record(for key: Bytes) -> Record? {
         var node = root

@@ -16,6 +16,7 @@ public final class GRPCServer: @unchecked Sendable {
     private var threads: [IOThread] = []
     private var turnEnd: TurnEnd?
     private var deadlineTimer: Timer!
+    private var deadlineTimerAt = Instant.never
     private var lifeTimer: Timer!
     private var graceTimer: Timer?
     private var onStopped: (() -> Void)?
@@ -258,9 +259,6 @@ public final class GRPCServer: @unchecked Sendable {
         core.now = loop.now
         // What is left is flushed in the next turn, which a job brings at once.
         if core.flushList.flush() { loop.perform {} }
-        // Most calls end long before the next tick, which would cost a turn.
-        if core.deadlines.count == 0 { deadlineTimer.stop() }
-        guard !threads.isEmpty else { return }
         startDeadlineTimer()
         for thread in threads { thread.flush() }
     }
@@ -273,15 +271,18 @@ public final class GRPCServer: @unchecked Sendable {
 
     // MARK: Time
 
+    /// Most calls end long before their deadlines. The timer is left running then, and finds nothing to do.
     private func startDeadlineTimer() {
-        guard core.deadlines.count > 0, !deadlineTimer.isActive else { return }
-        deadlineTimer.start(after: core.deadlines.tick, repeating: core.deadlines.tick)
+        guard core.deadlines.soonest < deadlineTimerAt else { return }
+        deadlineTimerAt = core.deadlines.soonest
+        deadlineTimer.start(at: deadlineTimerAt)
     }
 
     private func deadlinesTick() {
         core.now = loop.now
         core.deadlines.advance(to: core.now)
-        if core.deadlines.count == 0 { deadlineTimer.stop() }
+        deadlineTimerAt = .never
+        startDeadlineTimer()
     }
 
     private func lifeTick() {
