@@ -22,6 +22,17 @@ extension TCPConnection {
         return info.tcpi_unacked > 0 && isOld(info.tcpi_last_ack_recv) && (info.tcpi_retransmits > 0 || isOld(info.tcpi_last_data_sent))
     }
 
+    /// Whether the peer has no room for more, because its program does not read. A Unix socket has no other reason to be stuck.
+    var isWindowShut: Bool {
+        guard let descriptor else { return true }
+        // Words of `tcp_info` in linux/tcp.h. glibc's definition ends before `tcpi_snd_wnd`, which Linux has since 5.4.
+        let (segmentSize, unacknowledged, window) = (4, 6, 57)
+        var info = SIMD64<UInt32>()
+        var size = socklen_t(MemoryLayout<SIMD64<UInt32>>.size)
+        guard getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &info, &size) == 0 else { return true }
+        return size > 4 * window ? info[window] < info[segmentSize] : info[unacknowledged] == 0
+    }
+
     /// Bytes that the kernel has taken and the peer has not acknowledged.
     public var unacknowledgedBytes: Int {
         var count: Int32 = 0

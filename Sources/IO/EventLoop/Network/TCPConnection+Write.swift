@@ -74,12 +74,14 @@ extension TCPConnection {
 
     /// How many bytes the kernel took; nil when the connection is broken, and closing now.
     private func tryWrite(_ bytes: UnsafeRawBufferPointer) -> Int? {
+        guard !SocketQueues.holdsBack(bytes.count, of: self) else { return 0 }
         var buffer = uv_buf_t(bytes)
         return tryWrite(&buffer, 1)
     }
 
     private func tryWrite(_ pieces: ArraySlice<Bytes>) -> Int? {
-        withBuffers(of: pieces, count: pieces.count) { tryWrite($0.baseAddress, UInt32($0.count)) }
+        guard !SocketQueues.holdsBack(pieces.reduce(0) { $0 + $1.count }, of: self) else { return 0 }
+        return withBuffers(of: pieces, count: pieces.count) { tryWrite($0.baseAddress, UInt32($0.count)) }
     }
 
     private func tryWrite(_ buffers: UnsafePointer<uv_buf_t>?, _ count: UInt32) -> Int? {
@@ -102,13 +104,26 @@ extension TCPConnection {
         }
         queue.append(bytes)
         waitingBytes += bytes.count
-        if inFlight == 0 { startWriting() }
+        if queue.count == 1 { writeQueued() }
         return false
     }
 
+    private func writeQueued() {
+        if SocketQueues.holdsBack(waitingBytes, of: self) { loop.socketQueues.pace(self) } else { startWriting(atMost: .max) }
+    }
+
     /// Gives libuv the front of the queue. Its memory stays where it is: `queue` holds it until `didWrite`.
-    private func startWriting() {
-        inFlight = min(queue.count, Self.gatherLimit)
+    func startWriting(atMost most: Int) {
+        var left = most
+        while inFlight < min(queue.count, Self.gatherLimit), left > 0 {
+            let piece = queue[inFlight]
+            if piece.count > left {
+                queue[inFlight] = piece[0..<left]
+                queue.insert(piece[left..<piece.count], at: inFlight + 1)
+            }
+            left -= piece.count
+            inFlight += 1
+        }
         let failure = withBuffers(of: queue, count: inFlight) { buffers -> Int32 in
             for buffer in buffers { waitingBytes -= buffer.len }
             writeRequest.pointee.data = nil
@@ -125,7 +140,7 @@ extension TCPConnection {
         queue.removeFirst(inFlight)
         inFlight = 0
         if !queue.isEmpty {
-            startWriting()
+            writeQueued()
         } else if isFinishing {
             shutDown()
         } else {

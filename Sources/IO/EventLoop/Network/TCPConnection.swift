@@ -207,7 +207,7 @@ public final class TCPConnection: Handle {
         guard isUsable else { return }
         closeReason = reason
         // The kernel would keep what a stalled client has not read, although the rest of it is dropped here.
-        sendsNothingAfterDeath(share.stalledSince != nil && !queue.isEmpty)
+        sendsNothingAfterDeath(!queue.isEmpty && (share.stalledSince != nil || share.isAccepted && isWindowShut))
         beginClosing()
     }
 

@@ -231,7 +231,7 @@ final class SessionLink: SessionCarrier {
     func drop() {
         guard tcp.isOpen else { return }
         reason = .dropped(session.failure ?? session.complaint ?? "unknown")
-        if session.mustReset { tcp.reset() } else { tcp.close() }
+        if session.mustReset || hasLongKernelQueue { tcp.reset() } else { tcp.close() }
     }
 
     var handshakeWaitedUntil: Instant? { tcp.handshakeWaitedUntil }
@@ -252,8 +252,12 @@ final class SessionLink: SessionCarrier {
 
     func close(_ reason: ConnectionEvent.Kind) {
         if self.reason == nil { self.reason = reason }
+        if case .dropped = reason, hasLongKernelQueue { return tcp.reset() }
         if session.hasGivenUp, tcp.isSilent(for: .zero) { tcp.reset() } else { tcp.close() }
     }
+
+    /// After an ordinary close, the kernel would keep that queue for minutes, and nobody would count it.
+    private var hasLongKernelQueue: Bool { tcp.isOpen && tcp.unacknowledgedBytes > 16 << 10 }
 
     private func closed(_ how: CloseReason) {
         flushTimer.take()?.close()
