@@ -35,6 +35,11 @@ struct LedgerTests {
         #expect(taken >= 10_000 && taken + 1_000 < ledger.limit(.connections))
     }
 
+    @Test("admits more watches with more memory, and never fewer than 100,000")
+    func watchesByMemory() {
+        #expect([64 << 20, 1 << 30, 8 << 30].map { Ledger(memory: $0).limit(.watchers) } == [100_000, 131_072, 1_048_576])
+    }
+
     @Test("has room for two of the largest messages, however small the memory", arguments: [Ledger.Account.inbound, .outbound])
     func floor(account: Ledger.Account) {
         #expect(Ledger(memory: 64 << 20, maxMessageBytes: 16 << 20).admits(account, 32 << 20, holding: .max))

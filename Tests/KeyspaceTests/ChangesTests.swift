@@ -84,6 +84,27 @@ struct ChangesTests {
         #expect(Self.sorted(heard) == expected)
     }
 
+    @Test("The versions of a key give the same changes as a scan, also after a snapshot", arguments: 1...20)
+    func versions(seed: UInt64) throws {
+        var store = try HistoryTests.Remembering(seed: seed, HistoryLimits(bytes: seed % 2 == 0 ? 40_000 : 1 << 30))
+        for number in 0..<1_000 {
+            try store.runAny()
+            if number % 100 == 0 { store.space.sweep() }
+            if number == 900, seed > 10 { store.space.contents = try Restored(joined(store.space.frozen().chunks())).contents }
+        }
+        for revision in stride(from: store.space.compactedRevision, through: store.space.revision, by: 61) {
+            var cursor = ChangeCursor(after: revision)
+            for (key, expected) in Dictionary(grouping: Self.read(store.space, &cursor), by: \.key) {
+                var found: [KeyChange] = []
+                store.space.forEachChange(of: key, after: revision, withBefore: true) {
+                    found.append($0)
+                    return true
+                }
+                #expect(found == expected)
+            }
+        }
+    }
+
     @Test("A key that one entry makes and deletes has not changed")
     func passing() throws {
         var store = try HistoryTests.Remembering(seed: 1)

@@ -45,6 +45,36 @@ import Testing
         #expect([FeatureLevel.prefixQuotas, .prefixRates].map { sized.scopes(of: "/registry/masterleases/a", at: $0).count } == [1, 0])
     }
 
+    @Test("Under another prefix, probes and leases each have a bounded allowance of their own")
+    func otherKubernetesPrefix() {
+        func passed(_ rights: Right..., of client: RateLimits.Client? = nil, under quota: PrefixQuota?) -> [Int] {
+            var limits = RateLimits()
+            let rates = quota.map { PrefixRates(table: QuotaTable([QuotaUse($0)])) }
+            return rights.map { right in
+                (0..<500).count { _ in limits.admit(under: RateLimits.rules(for: [right], of: client, rates), at: .zero) == nil }
+            }
+        }
+        let (pod, probe, lease) = (Right.read(.key("/a/pods/x")), Right.read(.key("/a/health")), Right.write(.key("/a/leases/n/1")))
+        for quota in [rate("/a/"), rate("/", isForEach: true)] {
+            #expect(passed(pod, lease, probe, .read(.prefix("/a/masterleases/")), under: quota) == [5, 100, 100, 0])
+        }
+        #expect(passed(pod, probe, lease, of: client, under: nil) == [2, 100, 100])
+        #expect(passed(lease, under: rate("/a/leases/")) == [5])
+        #expect(passed(pod, .write(.key("/a/health")), .read(.span(from: "/a/leases/", before: "/a/z")), under: rate("/a/")) == [5, 0, 0])
+        #expect(QuotaTable([QuotaUse(PrefixQuota("/a/", keys: 1))]).scopes(of: "/a/leases/n/1", at: .newest).count == 1)
+    }
+
+    @Test("An unlock is a command that can only delete one key")
+    func unlocks() {
+        let guarded = Transaction(if: [Condition(.key("k"), .equal, .created(1))], [.deleteRange(.key("k"))], otherwise: [.get(key: "x")])
+        let unlocks: [Command] = [.single(.delete(key: "k")), .single(.deleteRange(.key("k"))), .transaction(guarded)]
+        let others: [Command] = [
+            .single(.deleteRange(.prefix("k"))), .single(.set(key: "k", value: .data("v"))), .transaction([.get(key: "k")]),
+            .transaction([.delete(key: "k"), .delete(key: "x")]), .transaction([.transact(guarded), .set(key: "k", value: .data("v"))]),
+        ]
+        #expect(unlocks.allSatisfy { $0.soleDeletion == "k" } && others.allSatisfy { $0.soleDeletion == nil })
+    }
+
     @Test("A second's worth passes at once, and a refused request uses up no other rule")
     func counting() {
         var limits = RateLimits()

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Consensus
 import Testing
@@ -13,24 +14,27 @@ private func setting(_ key: Bytes, session: UInt64 = 0) -> Request.Body {
 /// The watches of a member whose turns have little time: to judge a watch is one unit of `work`.
 private struct Screened: ~Copyable {
     var keyspace: Keyspace
-    var rights = WatchRights(WatchLimits())
-    private var watchers = Watchers()
+    var watchers = WatchSet(WatchLimits())
 
     init() throws { keyspace = try Keyspace(after: beginning) }
 
     mutating func turn(_ inputs: [WatchInput] = [], work: Int = 2) -> [WatchNews] {
         var news: [WatchNews] = []
-        rights.pass(inputs, to: &watchers)
-        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
-        rights.screen(&news, of: &watchers, keyspace, work: work)
+        watchers.workPerTurn = work
+        watchers.step(inputs, keyspace, now: .zero, isFollowing: true, lagsByDisk: false, into: &news)
         return news
     }
 }
 
 extension WatchInput {
+    /// Each user has one stream.
     fileprivate static func watch(_ id: UInt64, _ prefix: Bytes, by caller: Caller) -> WatchInput {
-        .begin(WatchID(id), WatchRequest(.prefix(prefix)), from: 2, by: caller)
+        var options = WatchOptions(by: caller)
+        options.stream = caller == ann ? 1 : 2
+        return .begin(WatchID(id), WatchRequest(.prefix(prefix)), from: 2, options)
     }
+
+    fileprivate static func progress(of id: UInt64) -> WatchInput { .progress(of: WatchID(id), through: 1) }
 }
 
 @Suite("Users and roles")
@@ -85,18 +89,11 @@ struct AuthTests {
 
     @Test("a watch ends before it hears of a write that is applied in the same turn as the loss of its right")
     func watches() throws {
-        var keyspace = try Keyspace(after: beginning)
-        var (rights, watchers, news) = (WatchRights(WatchLimits()), Watchers(), [WatchNews]())
-        rights.pass([.begin(WatchID(1), WatchRequest(.prefix("a/")), from: 2, by: ann)], to: &watchers)
-        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
-        rights.screen(&news, of: &watchers, keyspace, work: 100)
-        #expect(news.map(\.ending) == [nil])
-        news = []
-        try keyspace.apply(.auth, AuthChange.role("app", .revoke(.prefix("a/"))).encode())
-        try keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
-        watchers.tell(keyspace, now: .zero, isFollowing: true, into: &news)
-        rights.screen(&news, of: &watchers, keyspace, work: 100)
-        #expect(news.map(\.ending) == [.forbidden(.denied)])
+        var member = try Screened()
+        #expect(member.turn([.watch(1, "a/", by: ann)], work: 100).map(\.ending) == [nil])
+        try member.keyspace.apply(.auth, AuthChange.role("app", .revoke(.prefix("a/"))).encode())
+        try member.keyspace.apply(.command, Command.single(.set(key: "a/1", value: .data("v"))).encode())
+        #expect(member.turn(work: 100).map(\.ending) == [.forbidden(.denied)])
     }
 
     @Test("a watch is judged when it has news: a quiet one ends within ten seconds, and a permitted one is not held up")
@@ -104,7 +101,7 @@ struct AuthTests {
         let (cluster, leader, _) = VirtualCluster.withUsers()
         let member = cluster[leader]
         member.turn.watches = (0..<3_000).map {
-            .begin(WatchID($0), WatchRequest(.prefix($0 < 2_500 ? "a/busy" : "a/quiet")), from: 2, by: $0 == 0 ? root : ann)
+            .watch($0, $0 < 2_500 ? "a/busy" : "a/quiet", by: $0 == 0 ? root : ann)
         }
         cluster.run(for: .milliseconds(100))
         cluster.ask(leader, .change(.role("app", .revoke(.prefix("a/")))), by: root)
@@ -125,7 +122,7 @@ struct AuthTests {
             try member.keyspace.apply(.auth, AuthChange.role(Bytes(utf8: "r\(number)"), .add).encode())
             told += member.turn()
         }
-        #expect(!member.rights.holdsNews)
+        #expect(!member.watchers.hasMore)
         #expect(told.filter { $0.ending == nil }.flatMap(\.watchers).sorted() == [0, 1, 2, 3, 4, 5, 6, 8].map { WatchID($0) })
         #expect(told.filter { $0.ending == .forbidden(.denied) }.flatMap(\.watchers).sorted() == [WatchID(7), WatchID(9)])
     }
@@ -141,7 +138,7 @@ struct AuthTests {
         }
         func revisions(_ id: UInt64) -> [UInt64] { told.filter { $0.watchers.contains(WatchID(id)) }.flatMap(\.changes).map(\.revision) }
         #expect(revisions(20).count == 3 && revisions(19).isEmpty)
-        let answers = member.turn([.progress(of: [WatchID(0)]), .progress(of: [WatchID(20)])])
+        let answers = member.turn([.progress(of: 0), .progress(of: 20)])
         #expect(answers.filter(\.isCommon).map(\.watchers) == [[WatchID(20)]])
         told += answers
         for _ in 0..<20 { told += member.turn() }
@@ -156,7 +153,7 @@ struct AuthTests {
         try member.keyspace.apply(
             .command, Command.single(.set(key: "a/1", value: .data(Bytes(Array(repeating: 0, count: valueSize))))).encode())
         #expect(member.turn(work: 0).isEmpty)
-        #expect(member.turn(work: 1_000).count <= told && member.rights.holdsNews)
+        #expect(member.turn(work: 1_000).count <= told && member.watchers.hasMore)
     }
 
     @Test("a turn without time to judge answers a question for progress, if simple rights allow it")
@@ -165,7 +162,7 @@ struct AuthTests {
         try member.keyspace.apply(.auth, AuthChange.user("bob", .grant(role: "app")).encode())
         _ = member.turn([.watch(1, "a/", by: ann), .watch(2, "a/", by: bob)])
         try member.keyspace.apply(.auth, AuthChange.user("bob", .revoke(role: "app")).encode())
-        let answers = member.turn([.progress(of: [WatchID(1)]), .progress(of: [WatchID(2)])], work: 0)
+        let answers = member.turn([.progress(of: 1), .progress(of: 2)], work: 0)
         #expect(answers.map(\.watchers) == [[WatchID(1)]])
     }
 

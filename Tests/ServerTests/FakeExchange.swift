@@ -16,6 +16,7 @@ final class FakeExchange: Exchange {
     var onWritable: (() -> Void)?
     var isWritable = true { didSet { if isWritable { onWritable?() } } }
     var hasRoom = true { didSet { if hasRoom { for work in exchange(&awaitingRoom, with: []) { work() } } } }
+    var unreadBytes = (unsent: 0, held: 0)
     var isClosed: Bool { status != nil }
 
     func cancel() {

@@ -32,6 +32,16 @@ import Watch
         #expect(rig.store.ledger.used(.lockWaiters) == 1 && rig.store.ledger.used(.watchers) == 1)
     }
 
+    @Test("A member that stops or is removed ends a waiter with a status that clients retry", arguments: [Failure.stopping, .removed])
+    func stopping(failure: Failure) async throws {
+        let rig = try await Rig()
+        rig.grant(1, 2)
+        let calls = (1...2).map { acquire(rig, lease: $0) }
+        rig.settle()
+        rig.store.endStreams(failure)
+        #expect(calls.map(\.fake.status?.code) == [.ok, .unavailable])
+    }
+
     @Test("A call that ends while its key is written leaves no key, but never takes a holder's", arguments: [1, 2] as [UInt64])
     func cancelledEarly(lease: UInt64) async throws {
         let rig = try await Rig()

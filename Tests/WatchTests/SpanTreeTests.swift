@@ -26,6 +26,9 @@ struct SpanTreeTests {
             let wanted = key()
             let holders = list.filter { span in span.start <= wanted && span.end.map { wanted < $0 } ?? true }
             #expect(found(wanted, in: tree).numbers == holders.map(\.number))
+            let end = number.isMultiple(of: 5) ? nil : key()
+            let same = list.filter { $0.start == wanted && $0.end == end }.map(\.number)
+            #expect(tree.number(from: wanted, before: end).map(same.contains) ?? same.isEmpty)
         }
     }
 

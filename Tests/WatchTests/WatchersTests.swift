@@ -1,3 +1,4 @@
+import Admission
 import Base
 import Testing
 
@@ -9,7 +10,7 @@ struct WatchersTests {
     /// A store, its watchers, and what they have heard.
     struct Hall: ~Copyable {
         var space = Keyspace()
-        var watchers = Watchers()
+        var watchers = WatchSet(WatchLimits())
         var now = Instant(nanoseconds: 1_000_000_000)
         var isFollowing = true
         var news: [WatchNews] = []
@@ -27,9 +28,12 @@ struct WatchersTests {
         mutating func set(_ key: Bytes, _ value: Bytes = "v") throws { try write([.set(key: key, value: .data(value))]) }
 
         /// One turn.
-        mutating func turn(_ inputs: WatchInput...) {
-            for input in inputs { watchers.take(input) }
-            watchers.tell(space, now: now, isFollowing: isFollowing, into: &news)
+        mutating func turn(_ inputs: WatchInput...) { turn(all: inputs) }
+
+        mutating func turn(all inputs: [WatchInput]) {
+            var told: [WatchNews] = []
+            watchers.step(inputs, space, now: now, isFollowing: isFollowing, lagsByDisk: false, into: &told)
+            news += told
         }
 
         /// Turns until all is told; how many that were.
@@ -37,7 +41,9 @@ struct WatchersTests {
         mutating func settle() -> Int {
             for turns in 1...10_000 {
                 turn()
-                if !watchers.hasMore { return turns }
+                guard !watchers.hasMore else { continue }
+                guard watchers.nextPass != .never else { return turns }
+                now = max(now, watchers.nextPass)
             }
             Issue.record("there is always more to tell")
             return 0
@@ -177,11 +183,11 @@ struct WatchersTests {
     @Test("A change reaches very many watchers over several turns, once and in order")
     func fanOut() throws {
         var hall = try Hall()
-        for id in 0..<10_000 as Range<UInt64> { hall.watchers.take(.begin(WatchID(id), Self.all, from: 2)) }
+        hall.turn(all: (0..<10_000).map { .begin(WatchID($0), Self.all, from: 2, .on(stream: $0 + 1)) })
         hall.settle()
         hall.news = []
         try hall.set("a")
-        hall.turn(.progress(of: [9_997]))
+        hall.turn(.progress(of: 9_997, through: 2))
         #expect(hall.news.flatMap(\.watchers).count == WatchLimits().messagesPerTurn)
         try hall.set("b")
         hall.turn(.end(9_999), .begin(9_999, Self.all, from: 2), .busy(9_998), .ready(9_998))
@@ -194,8 +200,8 @@ struct WatchersTests {
     func behindLargeRevision() throws {
         var hall = try Hall()
         try hall.write((0..<100).map { .set(key: Bytes(utf8: "k\($0)"), value: .data(Bytes(repeatElement(7, count: 100_000)))) })
-        for id in [1, 2, 3] as [WatchID] { hall.watchers.take(.begin(id, .init(.prefix(""), isWhole: true), from: 2)) }
-        hall.turn(.begin(4, Self.all, from: 3))
+        let readers = (1...3).map { WatchInput.begin(WatchID($0), .init(.prefix(""), isWhole: true), from: 2) }
+        hall.turn(all: readers + [.begin(4, Self.all, from: 3)])
         for _ in 0..<3 { hall.turn() }
         #expect(hall.last(4) != nil)
         hall.settle()
@@ -206,15 +212,17 @@ struct WatchersTests {
     func commonProgress() throws {
         var hall = try Hall()
         for _ in 0..<30_000 { try hall.set("k") }
-        hall.turn(.begin(1, .init(.key("quiet")), from: 30_002), .begin(2, Self.all, from: 2), .begin(3, Self.all, from: 40_000))
+        hall.turn(
+            .begin(1, .init(.key("quiet")), from: 30_002, .on(stream: 1)), .begin(2, Self.all, from: 2, .on(stream: 1)),
+            .begin(3, Self.all, from: 40_000, .on(stream: 2)), .begin(4, .init(.key("quiet")), from: 30_002, .on(stream: 2)))
         hall.news = []
-        hall.turn(.progress(of: [1, 2]), .progress(of: [3, 1]))
+        hall.turn(.progress(of: 1, through: 30_001), .progress(of: 3, through: 30_001))
         #expect(hall.news.filter(\.isCommon) == [WatchNews(watchers: [3], revision: 30_001, isCommon: true)])
         hall.settle()
-        hall.turn(.progress(of: [2, 1]), .progress(of: []), .progress(of: [1, 9]))
+        hall.turn(.progress(of: 2, through: 30_001), .progress(of: 9, through: 30_001), .progress(of: 4, through: 30_002))
         #expect(hall.news.filter(\.isCommon).map(\.watchers) == [[3], [2]])
-        hall.turn(.busy(1), .progress(of: [1, 2]))
-        #expect(hall.news.count(where: \.isCommon) == 2)
+        hall.turn(.busy(1), .progress(of: 2, through: 30_001))
+        #expect(hall.news.count(where: \.isCommon) == 2 && !hall.watchers.hasMore)
     }
 
     @Test("The common progress does not pass the changes of a watcher whose start revision has just been reached")
@@ -222,15 +230,15 @@ struct WatchersTests {
         var hall = try Hall()
         var limits = WatchLimits()
         limits.messagesPerTurn = 1
-        hall.watchers = Watchers(limits)
-        hall.turn(.begin(1, Self.all, from: 3), .begin(2, Self.all, from: 3))
+        hall.watchers = WatchSet(limits)
+        hall.turn(.begin(1, Self.all, from: 3, .on(stream: 1)), .begin(2, Self.all, from: 3))
         try hall.set("a")
         try hall.set("b")
         // This turn only empties the outbox.
-        hall.turn(.progress(of: [1]))
+        hall.turn(.progress(of: 1, through: 3))
         #expect(hall.keys(1).isEmpty && !hall.news.contains(where: \.isCommon))
         hall.settle()
-        hall.turn(.progress(of: [1]))
+        hall.turn(.progress(of: 1, through: 3))
         #expect(hall.keys(1) == ["b"] && hall.last(1) == WatchNews(watchers: [1], revision: 3, isCommon: true))
     }
 
@@ -312,7 +320,7 @@ struct WatchersTests {
     @Test("Nobody goes without a word for more than ten seconds")
     func progress() throws {
         var hall = try Hall()
-        hall.turn(.begin(1, .init(.key("quiet")), from: 2), .begin(2, Self.all, from: 50))
+        hall.turn(.begin(1, .init(.key("quiet")), from: 2, .native), .begin(2, Self.all, from: 50, .native))
         var told: [WatchID: Instant] = [1: hall.now, 2: hall.now]
         for round in 0..<20 {
             try hall.set("a")
@@ -357,17 +365,33 @@ struct WatchersTests {
         #expect(hall.last(1)?.ending == .leaderless)
     }
 
-    @Test("Short times without a leader end no watch, though each falls on a report of progress")
+    @Test("Short times without a leader end no watch, however many they are")
     func blips() throws {
         var hall = try Hall()
         hall.turn(.begin(1, .init(.key("quiet")), from: 2))
         for _ in 0..<3 {
-            (hall.isFollowing, hall.now) = (false, hall.watchers.deadline)
+            hall.isFollowing = false
+            hall.turn()
+            hall.now = hall.now + .seconds(5)
             hall.turn()
             hall.isFollowing = true
             hall.turn()
         }
         #expect(hall.watchers.count == 1)
+    }
+}
+
+extension WatchOptions {
+    static var native: WatchOptions {
+        var options = WatchOptions()
+        options.progressInterval = WatchLimits().progressInterval
+        return options
+    }
+
+    static func on(stream: UInt64) -> WatchOptions {
+        var options = WatchOptions()
+        options.stream = stream
+        return options
     }
 }
 

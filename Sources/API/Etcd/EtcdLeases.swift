@@ -28,6 +28,9 @@ extension EtcdServices {
                 guard wantsKeys, lease.ttlMs > 0 else {
                     return call.reply(call.codec.encode(Wire.Etcd.LeaseReport(lease), call.header(revision)))
                 }
+                if let keys = call.store.leases.keysAtOnce(call, of: id, since: revision) {
+                    return call.reply(call.codec.encode(Wire.Etcd.LeaseReport(lease, keys: keys), call.header))
+                }
                 call.reply(scanning: .readLease(id)) { keyspace, header in
                     let keys = keyspace.keys(ofLease: id, after: Bytes(), most: .max, maxBytes: .max)
                     return Wire.Codec().encode(Wire.Etcd.LeaseReport(lease, keys: keys), header)

@@ -6,20 +6,20 @@ import Keyspace
 import Server
 import Watch
 
-/// What happens to etcd's streaming calls as time passes: lost leaders, progress notifications and shutdown.
+/// What happens to etcd's streaming calls as time passes: lost leaders, compactions and shutdown.
 final class EtcdStreams {
     private let store: Store
     private var watching: [ObjectIdentifier: EtcdWatchStream] = [:]
     private var needingLeader: [ObjectIdentifier: Call] = [:]
+    private var streamsOpened: UInt64 = 0
     /// etcd has the same minimum.
     private let progressInterval: Interval
 
-    /// Its timers end with the loop.
+    /// Its timer ends with the loop.
     init(_ store: Store) {
         (self.store, progressInterval) = (store, max(store.options.watchProgressInterval, .milliseconds(100)))
-        let (checks, progress) = (Interval.milliseconds(200), Interval(nanoseconds: progressInterval.nanoseconds / 10))
+        let checks = Interval.milliseconds(200)
         EventLoop.Timer(store.loop, check).start(after: checks, repeating: checks)
-        EventLoop.Timer(store.loop, requestDueProgress).start(after: progress, repeating: progress)
         store.watches.onEndAll = { [unowned self] in for stream in watching.values { stream.sayFarewell() } }
     }
 
@@ -46,7 +46,8 @@ final class EtcdStreams {
 
     func serveWatches(_ call: Call) {
         let id = ObjectIdentifier(call)
-        watching[id] = EtcdWatchStream(call, progressInterval: progressInterval)
+        streamsOpened += 1
+        watching[id] = EtcdWatchStream(call, number: streamsOpened, progressInterval: progressInterval)
         call.whenEnded { [self] in watching[id] = nil }
     }
 
@@ -59,10 +60,5 @@ final class EtcdStreams {
         for stream in watching.values where stream.output.backlog.holdsReader(where: store.watches.hasOutgrown) {
             stream.call.fail(Status(.unavailable, "a large revision was compacted before this watcher had read it"))
         }
-    }
-
-    private func requestDueProgress() {
-        let due = watching.values.flatMap { $0.watches.values.lazy.filter(\.isProgressDue).map(\.feed.id) }
-        if !due.isEmpty { store.watches.tell(.report(to: due)) }
     }
 }

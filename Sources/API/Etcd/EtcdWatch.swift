@@ -1,6 +1,5 @@
 import Admission
 import Base
-import EventLoop
 import GRPC
 import Keyspace
 import Server
@@ -11,19 +10,21 @@ import Wire
 final class EtcdWatch: WatchListener {
     private let stream: EtcdWatchStream
     let id: Int64
-    let takesFragments: Bool
     var feed: WatchFeed
+    let form: WatchRequest.Form
+    let takesFragments: Bool
+    let wantsProgress: Bool
 
     private var call: Call { stream.call }
     private var store: Store { stream.call.store }
 
-    init(_ stream: EtcdWatchStream, id: Int64, _ keys: KeyRange, _ wanted: Wire.Etcd.WatchCreation) {
-        (self.stream, self.id, takesFragments) = (stream, id, wanted.takesFragments)
-        let request = WatchRequest(keys, wantsBefore: wanted.wantsBefore, only: wanted.only, isWhole: true)
-        // As in etcd, a watch outlives the token of the user who created it.
-        feed = WatchFeed(request, by: stream.call.store.gate.user(of: stream.call), client: stream.call.flow)
-        (feed.start, feed.outlivesLeader) = (UInt64(clamping: wanted.from), !stream.needsLeader)
-        if wanted.wantsProgress { feed.progressInterval = stream.progressInterval }
+    init(_ stream: EtcdWatchStream, id: Int64, _ wanted: Wire.Etcd.WatchCreation) {
+        self.stream = stream
+        self.id = id
+        feed = WatchFeed(start: UInt64(clamping: wanted.from), takesAllProgress: false)
+        form = WatchRequest.Form(wantsBefore: wanted.wantsBefore, only: wanted.only, isWhole: true)
+        takesFragments = wanted.takesFragments
+        wantsProgress = wanted.wantsProgress
     }
 
     func end(_ failure: Failure) { call.fail(failure) }
@@ -31,13 +32,11 @@ final class EtcdWatch: WatchListener {
     func hear(_ shared: SharedNews) {
         guard !call.isClosed else { return }
         let (news, output) = (shared.news, stream.output)
-        let step = stream.state.hear(
-            news, for: &feed, now: Loop.now, hasRoom: hasRoom(for: news), isWritable: output.isWritable,
-            lagsByDisk: store.cluster.lagsByDisk)
+        let step = stream.state.hear(news, for: &feed, hasRoom: hasRoom(for: shared), isWritable: output.isWritable)
         var response: Wire.Etcd.WatchResponse { Wire.Etcd.WatchResponse(call.header(news.revision), id: id) }
         switch step {
         case .nothing: break
-        case .tell(let input), .pause(let input):
+        case .pause(let input):
             store.watches.tell(input)
             stream.advance()
         case .changes: send(response, shared.encoded(as: .etcd) { $0.fragments(EtcdWatchOutput.limits).map(call.codec.encodeEtcdEvents) })
@@ -53,14 +52,20 @@ final class EtcdWatch: WatchListener {
         case .end(.forbidden(let refusal)): stream.cancel(self, at: store.revision, reason: Status(etcd: refusal).etcdReason)
         // After the second of these, etcd's Go client goes on at another member.
         case .end(.leaderless):
-            call.fail(store.cluster.leader == nil && !store.cluster.lagsByDisk ? EtcdStatus.noLeader : EtcdStatus.noConnection)
+            let isLeaderless = stream.needsLeader && store.cluster.leader == nil && !store.cluster.lagsByDisk
+            call.fail(isLeaderless ? EtcdStatus.noLeader : EtcdStatus.noConnection)
         }
     }
 
     /// Each watch gets a copy of its own. Those that a turn has no memory for read on by themselves.
-    private func hasRoom(for news: WatchNews) -> Bool {
-        guard news.large == nil else { return stream.output.takesLarge }
-        return stream.output.hasRoom(forBytes: news.changeBytes) && store.watches.bytesCopied < store.ledger.limit(.outbound) / 8
+    private func hasRoom(for shared: SharedNews) -> Bool {
+        guard shared.news.large == nil else { return stream.output.takesLarge }
+        guard stream.output.hasRoom(forBytes: shared.changeBytes), store.watches.bytesCopied < store.ledger.limit(.outbound) / 8 else {
+            return false
+        }
+        let isAdmitted = store.watches.pacer.admits(shared.changeBytes, on: call)
+        if !isAdmitted { stream.isPaced = true }
+        return isAdmitted
     }
 
     /// One message with all events, or one for each part of them.
@@ -73,8 +78,6 @@ final class EtcdWatch: WatchListener {
             stream.output.send(call.codec.encode(response, events: [part]))
         }
     }
-
-    var isProgressDue: Bool { feed.isProgressDue(at: Loop.now) && stream.output.isWritable }
 
     func sendLastProgress() {
         guard let revision = stream.state.lastProgress(of: feed, known: store.watches.progress(of: feed.id)) else { return }

@@ -35,7 +35,7 @@ final class EtcdWatchOutput {
     func send(_ message: Bytes) { if !backlog.holdsBack(message, bytes: message.count) { call.send(message) } }
 
     func send(_ reader: RevisionReader, for watch: EtcdWatch, head: Wire.Etcd.WatchResponse) {
-        backlog.append(reader, watch.feed.request.form, takesFragments: watch.takesFragments, head: head)
+        backlog.append(reader, watch.form, takesFragments: watch.takesFragments, head: head)
     }
 
     /// Sends one part of the first large response. After its last part, sends the messages that waited for it.

@@ -1,7 +1,5 @@
 import Admission
 import Base
-import DequeModule
-import EventLoop
 import GRPC
 import Keyspace
 import Server
@@ -12,22 +10,19 @@ import Wire
 final class EtcdWatchStream {
     /// Two keys, and a little.
     static let maxRequestBytes = 132 << 10
-    /// For the requests of one stream in one turn.
-    private static let timePerTurn = Interval.milliseconds(2)
 
     let call: Call
     let output: EtcdWatchOutput
-    let progressInterval: Interval
     /// The client would rather lose the stream than hear from a member that knows no leader.
     let needsLeader: Bool
     private(set) var watches: [Int64: EtcdWatch] = [:]
     var state = WatchStream()
-    /// What the client has said, and is not obeyed yet.
-    private var requests = Deque<Wire.Etcd.WatchRequest>()
-    /// What they have taken since there were none.
-    private var requestBytes = 0
-    /// The present revision is being asked for them.
-    private var isAsking = false
+    /// The `EventPacer` has held back one of its events.
+    var isPaced = false
+    /// See `WatchOptions.stream`.
+    private let number: UInt64
+    private let progressInterval: Interval
+    private let requests: EtcdWatchRequests
     /// Work on its backlog or its paused watches is pending.
     private var isScheduled = false
     private var isHalfClosed = false
@@ -36,8 +31,13 @@ final class EtcdWatchStream {
     private var store: Store { call.store }
     private var exchange: any Exchange { call.exchange }
 
-    init(_ call: Call, progressInterval: Interval) {
-        (self.call, self.progressInterval, output, needsLeader) = (call, progressInterval, EtcdWatchOutput(call), call.needsLeader)
+    init(_ call: Call, number: UInt64, progressInterval: Interval) {
+        self.call = call
+        self.number = number
+        self.progressInterval = progressInterval
+        output = EtcdWatchOutput(call)
+        requests = EtcdWatchRequests(call)
+        needsLeader = call.needsLeader
         call.countAsLongLived()
         call.whenEnded(drop)
         exchange.onWritable = advance
@@ -46,12 +46,11 @@ final class EtcdWatchStream {
             advance()
         }
         exchange.onMessage = { [self] span in
-            do throws(Wire.DecodeFailure) { requests.append(try call.codec.decodeEtcdWatch(span)) } catch { return call.fail(error) }
-            let size = span.byteCount + 2 * MemoryLayout<Wire.Etcd.WatchRequest>.stride
-            requestBytes += size
-            exchange.countUnsent(size)
-            exchange.holdInput()
-            obeyRequests()
+            do throws(Wire.DecodeFailure) {
+                requests.take(try call.codec.decodeEtcdWatch(span), bytes: span.byteCount, for: self)
+            } catch {
+                call.fail(error)
+            }
         }
     }
 
@@ -59,36 +58,14 @@ final class EtcdWatchStream {
 
     // MARK: Requests
 
-    /// Answers what the client has asked so far as of one present revision: that of all writes that were acknowledged before.
-    private func obeyRequests() {
-        guard !isAsking, !requests.isEmpty, !call.isClosed else { return }
-        isAsking = true
-        store.latestRevision(call) { [self, count = requests.count] revision in call.postpone { self.obeyRequests(count, at: revision) } }
-    }
-
-    /// A question for the progress looks at every watch, and a new watch may need many permissions. The rest waits for another turn.
-    private func obeyRequests(_ count: Int, at revision: UInt64) {
-        let end = store.loop.now + Self.timePerTurn
-        for _ in 0..<count where !call.isClosed {
-            obey(requests.removeFirst(), at: revision)
-            if store.loop.now >= end { break }
+    func askProgress(present: UInt64) {
+        guard let carrier = watches.first?.value, let question = state.askProgress(through: carrier.feed.id, present: present) else {
+            return
         }
-        isAsking = false
-        advance()
-        obeyRequests()
+        store.watches.tell(question)
     }
 
-    private func obey(_ request: Wire.Etcd.WatchRequest, at revision: UInt64) {
-        switch request {
-        case .create(let wanted): create(wanted, at: revision)
-        case .cancel(let id): if let watch = watches[id] { cancel(watch, at: revision) }
-        case .progress:
-            if let question = state.askProgress(of: watches.values.lazy.map(\.feed), present: revision) { store.watches.tell(question) }
-        case .unknown: break
-        }
-    }
-
-    private func create(_ wanted: Wire.Etcd.WatchCreation, at revision: UInt64) {
+    func create(_ wanted: Wire.Etcd.WatchCreation, at revision: UInt64) {
         var response = Wire.Etcd.WatchResponse(call.header(revision), id: Wire.Etcd.WatchResponse.noWatch)
         response.isCreated = true
         defer { send(response) }
@@ -97,15 +74,25 @@ final class EtcdWatchStream {
         guard wanted.from >= 0 else { return refuse(EtcdStatus.compacted.message) }
         guard let keys = wanted.keys else { return refuse("mvcc: watcher range is empty") }
         if let refusal = store.gate.refusal(ofWatching: keys, on: call) { return refuse(Status(etcd: refusal).etcdReason) }
-        if let dismissal = store.gate.countWatch(of: keys, on: call) { return refuse(dismissal.status(in: .etcd).message) }
+        if wanted.from == 0, let dismissal = store.gate.countWatch(of: keys, on: call) {
+            return refuse(dismissal.status(in: .etcd).message)
+        }
         guard wanted.id == 0 || watches[wanted.id] == nil else { return refuse("mvcc: duplicate watch ID provided on the WatchStream") }
         guard store.featureLevel >= .history else { return refuse(Failure.pastUnknown.message) }
-        let watch = EtcdWatch(self, id: wanted.id == 0 ? freeID() : wanted.id, keys, wanted)
+        let watch = EtcdWatch(self, id: wanted.id == 0 ? freeID() : wanted.id, wanted)
+        // etcd's Go client knows this error by its exact text.
         guard let listener = try? store.watches.add(watch, to: keys, for: call) else {
             return refuse(EtcdStatus.tooManyRequests.message)
         }
-        (watch.feed.id, watches[watch.id], response.id) = (listener, watch, watch.id)
-        store.watches.tell(state.begin(&watch.feed, present: revision, now: Loop.now))
+        watch.feed.id = listener
+        watches[watch.id] = watch
+        response.id = watch.id
+        // As in etcd, a watch outlives the token of the user who created it.
+        var options = WatchOptions(by: store.gate.user(of: call), client: call.flow)
+        options.stream = number
+        options.progressInterval = wanted.wantsProgress ? progressInterval : nil
+        options.outlivesLeader = !needsLeader
+        store.watches.tell(state.begin(&watch.feed, WatchRequest(keys, watch.form), present: revision, options))
     }
 
     /// The smallest that is free, and was not given before.
@@ -121,7 +108,7 @@ final class EtcdWatchStream {
             watches[watch.id] = nil
             // A dictionary keeps its largest capacity, and no limit counts that.
             if watches.count < watches.capacity / 8 { watches = Dictionary(uniqueKeysWithValues: watches.lazy.map { ($0, $1) }) }
-            state.cancel(watch.feed.id)
+            state.cancel(watch.feed)
             store.watches.remove(watch.feed.id)
         }
         var response = Wire.Etcd.WatchResponse(call.header(revision), id: watch.id)
@@ -136,21 +123,20 @@ final class EtcdWatchStream {
         guard !call.isClosed else { return }
         // jetcd closes a watcher this way, and never cancels the stream.
         if isHalfClosed, watches.isEmpty, requests.isEmpty, output.backlog.isEmpty { return call.finish() }
-        if requests.isEmpty, requestBytes > 0 {
-            exchange.countUnsent(-requestBytes)
-            (requests, requestBytes) = ([], 0)
-        }
         // A client that asks faster than it reads, or than it is answered, waits.
         if !requests.isEmpty || !output.isWritable { exchange.holdInput() } else { exchange.resumeInput() }
         guard exchange.isWritable, !isScheduled, !output.backlog.isEmpty || state.hasPaused else { return }
         isScheduled = true
-        if exchange.hasRoom { call.postpone(step) } else { exchange.whenRoom { [self] in call.postpone(step) } }
+        let later = { [self] in call.postpone(step) }
+        if !exchange.hasRoom { return exchange.whenRoom(later) }
+        if isPaced { store.watches.pacer.wait(for: call, then: later) } else { later() }
     }
 
     private func step() {
         isScheduled = false
         guard !call.isClosed else { return }
-        if exchange.hasRoom {
+        isPaced = !output.backlog.isEmpty && !store.watches.pacer.admitsPart(on: call)
+        if exchange.hasRoom, !isPaced {
             do { try output.step(call.codec) } catch { return call.fail(error) }
         }
         if output.backlog.isEmpty { state.resume().forEach(store.watches.tell) }
@@ -165,7 +151,7 @@ final class EtcdWatchStream {
     /// sends no progress unasked, and neither does a store that still has all its history.
     func sayFarewell() {
         let mayBeTrimmed = store.compactedRevision > 1 || store.historyStatus.limits.ageMs > 0
-        for watch in watches.values where mayBeTrimmed || watch.feed.progressInterval != nil { watch.sendLastProgress() }
+        for watch in watches.values where mayBeTrimmed || watch.wantsProgress { watch.sendLastProgress() }
         call.finish(EtcdStatus.stopped)
     }
 

@@ -177,6 +177,7 @@ final class JSONExchange: Exchange {
         set { if !isClosed { writer.onWritable = newValue } }
     }
 
+    var unreadBytes: (unsent: Int, held: Int) { http.unreadBytes }
     var hasRoom: Bool { http.hasRoom }
     func hasRoom(forBytes bytes: @autoclosure () -> Int) -> Bool {
         hasRoom || bytes() <= (isStream ? GatewayLimits.inlineBytes : GatewayLimits.loopBytes)

@@ -1,4 +1,7 @@
 extension Ledger {
+    /// A watch takes under 1 KiB, so watches get at most an eighth of the memory.
+    public static let memoryPerWatch = 8 << 10
+
     /// docs/reference/limits.md lists the limits and what happens at each.
     public enum Account: CaseIterable, Sendable {
         /// gRPC and HTTP/1.1 together; see `ConnectionTable`.
@@ -44,7 +47,7 @@ extension Ledger.Account {
         case .outbound: buffer(6, atMost: 512 << 20, messages: 4)
         case .uploads: min(memory / 64, 16 << 20)
         case .httpResponses: Self.outbound.limit(memory: memory, descriptors: descriptors, maxMessageBytes: maxMessageBytes) / 4
-        case .watchers: 100_000
+        case .watchers: max(100_000, memory / Ledger.memoryPerWatch)
         case .watchedBytes: buffer(12, atMost: 256 << 20) / 4
         case .lockWaiters: 10_000
         case .healthWatchers: 1_024

@@ -82,12 +82,13 @@ public final class Ledger: @unchecked Sendable {
     public func take(_ account: Account, _ amount: Int = 1, for flow: Flow) -> Bool {
         guard amount > 0 else { return true }
         let holding = Holding(account: account, connection: flow.connection)
-        guard admits(account, amount, holding: holdings[holding] ?? 0) else { return false }
-        if account.pinsConnection, !isPinned(flow) {
+        let held = holdings[holding] ?? 0
+        guard admits(account, amount, holding: held) else { return false }
+        if held == 0, account.pinsConnection, !isPinned(flow) {
             guard admits(.pinnedConnections, holding: 0) else { return false }
             add(.pinnedConnections, 1)
         }
-        holdings[holding, default: 0] += amount
+        holdings[holding] = held + amount
         add(account, amount)
         return true
     }
@@ -99,7 +100,7 @@ public final class Ledger: @unchecked Sendable {
         precondition(left >= 0, "more \(account.name) released than taken")
         holdings[holding] = left > 0 ? left : nil
         add(account, -amount)
-        if account.pinsConnection, !isPinned(flow) { add(.pinnedConnections, -1) }
+        if left == 0, account.pinsConnection, !isPinned(flow) { add(.pinnedConnections, -1) }
     }
 
     /// Whether the connection carries a watch or waits for a lock. It then never gives way to a new connection.

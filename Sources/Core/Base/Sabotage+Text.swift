@@ -64,7 +64,7 @@ extension Sabotage {
         case .watchMissesFirst, .watchToldTwice, .watchSkipsCompacted, .busyWatcherSkips, .progressOvertakes, .futureWatchGoesBack: 48
         case .leaseTimeNotRenewed, .keepAliveUnconfirmed, .oldLeaderEndsLeases, .leaseAlwaysRenewed: 49
         case .olderRevisionInSnapshot, .baseMisnamed, .retentionDropsBase, .lateEntriesOnTime: 47
-        case .firstComeFirstServed, .watchersNotByClient: 48
+        case .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: 48
         case .revisionSplit, .resumeSkipsChanges, .progressPassesPaused, .progressPassesLarge, .fragmentsEndEarly: 48
         case .noReservedShare, .lockWithoutKey, .lockOrderedByWrite, .lockWaiterForgotten: 49
         }
@@ -217,6 +217,7 @@ extension Sabotage {
         case .busyWatcherSkips: "a slow watcher skips ahead to the current revision"
         case .progressOvertakes: "a watcher gets a progress notification ahead of undelivered changes"
         case .futureWatchGoesBack: "a watch from a future revision delivers earlier changes"
+        case .watchWakeUpLost: "changes that are applied during a fan-out wait for the member's next timer"
         case .revisionSplit: "a watcher that wants revisions whole gets the part that one turn has read"
         case .resumeSkipsChanges: "a paused watch resumes at the last revision that found no room, not at the first"
         case .progressPassesPaused: "a progress request is answered although a watch of its stream has just paused or begun"
@@ -332,7 +333,7 @@ extension Sabotage {
         case .slowReaderKept, .stalledReaderSpared, .deletionNotCounted, .shortMemoryCompacts: "Swiftwater itself"
         case .snapshotOutrun, .sharingNotInSnapshot, .heartbeatUnanswered: "Swiftwater itself"
         case .quotasNotInSnapshot, .quotaOnlyBeforeLog: "Swiftwater itself"
-        case .noReservedShare, .firstComeFirstServed, .watchersNotByClient: "Swiftwater itself"
+        case .noReservedShare, .firstComeFirstServed, .watchersNotByClient, .watchWakeUpLost: "Swiftwater itself"
         }
     }
 }

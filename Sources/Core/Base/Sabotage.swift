@@ -102,6 +102,7 @@
     case busyWatcherSkips = "busy-watcher-skips"
     case progressOvertakes = "progress-overtakes"
     case futureWatchGoesBack = "future-watch-goes-back"
+    case watchWakeUpLost = "watch-wake-up-lost"
     case revisionSplit = "revision-split"
     case resumeSkipsChanges = "resume-skips-changes"
     case progressPassesPaused = "progress-passes-paused"

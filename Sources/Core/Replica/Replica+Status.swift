@@ -18,6 +18,9 @@ extension Replica {
     public var revision: UInt64 { core.keyspace.revision }
     /// Whether the lease has ended and keys of it are left.
     public func isEnding(lease id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) == 0 }
+    public func hasLease(_ id: UInt64) -> Bool { core.keyspace.timeToLive(of: id) != nil }
+    public func isLeased(_ key: Bytes) -> Bool { core.keyspace.isLeased(key) }
+    public func keys(ofSmallLease id: UInt64) -> [Bytes]? { core.keyspace.keys(ofSmallLease: id) }
     public var space: StoreSpace { core.keyspace.space }
     public var prefixRates: PrefixRates? { core.keyspace.prefixRates }
     public var hasRateLimits: Bool { core.keyspace.hasRateLimits }
@@ -64,6 +67,15 @@ extension Replica {
     public var succession: Succession { core.successionRecord.committed }
     /// The revision through which a watcher has been given all its changes; nil unless it is up to date.
     public func progress(of id: WatchID) -> UInt64? { watchers.progress(of: id) }
+    public var nextWatchPass: Instant { watchers.nextPass }
+
+    /// The revision after which a watch of etcd's API starts: this member's own, or that of a write which it has acknowledged and not
+    /// yet applied. Nil while the member may be too far behind, and has to ask the leader.
+    public var watchStart: UInt64? {
+        let isBehind = isWarmingUp || hasBacklog || isStalled || core.now < forwarder.mayLagUntil
+        return featureLevel < .history || isBehind ? nil : max(revision, forwarder.newestRevision)
+    }
+
     /// See `Keyspace.hasOutgrown`.
     public func hasOutgrown(_ reader: RevisionReader) -> Bool { core.keyspace.hasOutgrown(reader) }
     /// As far as this member has applied the log.

@@ -7,17 +7,38 @@ struct SpanTree: Sendable {
         let start: Bytes
         /// The first key behind the span; nil: there is none.
         let end: Bytes?
-        /// Names the span, and orders those with the same start.
+        /// Names the span, and orders those with the same bounds.
         let number: UInt64
 
-        fileprivate func precedes(_ other: Span) -> Bool { (start, number) < (other.start, other.number) }
+        /// Negative if its bounds come first, and zero if they are the same.
+        fileprivate func order(toStart otherStart: Bytes, end otherEnd: Bytes?) -> Int {
+            let byStart = Bytes.order(start, otherStart)
+            guard byStart == 0 else { return byStart }
+            guard let end, let otherEnd else { return (end == nil ? 1 : 0) - (otherEnd == nil ? 1 : 0) }
+            return Bytes.order(end, otherEnd)
+        }
+
+        fileprivate func precedes(_ other: Span) -> Bool { (order(toStart: other.start, end: other.end), number) < (0, other.number) }
     }
 
     private var root: Branch?
 
+    var isEmpty: Bool { root == nil }
+
     mutating func insert(_ span: Span) { root = root.inserting(span) }
 
     mutating func remove(_ span: Span) { root = root.removing(span) }
+
+    /// Of a span with these bounds.
+    func number(from start: Bytes, before end: Bytes?) -> UInt64? {
+        var next = root
+        while let branch = next {
+            let order = branch.span.order(toStart: start, end: end)
+            guard order != 0 else { return branch.span.number }
+            next = order < 0 ? branch.right : branch.left
+        }
+        return nil
+    }
 
     /// Gives `found` the number of each span that holds `key`. Returns how many spans it looked at.
     func find(_ key: UnsafeRawBufferPointer, _ found: (UInt64) -> Void) -> Int { root.find(key, found) }
@@ -81,10 +102,18 @@ extension Branch? {
 
     fileprivate func find(_ key: UnsafeRawBufferPointer, _ found: (UInt64) -> Void) -> Int {
         func isBefore(_ bound: Bytes?) -> Bool { bound?.withUnsafeBytes { Bytes.order(key, $0) < 0 } ?? true }
-        guard let self, isBefore(self.lastEnd) else { return 0 }
-        let looks = 1 + self.left.find(key, found)
-        guard !isBefore(self.span.start) else { return looks }
-        if isBefore(self.span.end) { found(self.span.number) }
-        return looks + self.right.find(key, found)
+        var (next, looks) = (self, 0)
+        while let branch = next {
+            looks += 1
+            if isBefore(branch.span.start) {
+                next = branch.left
+                continue
+            }
+            guard isBefore(branch.lastEnd) else { break }
+            if isBefore(branch.span.end) { found(branch.span.number) }
+            if let left = branch.left, isBefore(left.lastEnd) { looks += branch.left.find(key, found) }
+            next = branch.right
+        }
+        return looks
     }
 }

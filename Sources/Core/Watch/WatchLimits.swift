@@ -15,7 +15,7 @@ public struct WatchLimits: Sendable {
     public var looksPerPart = 4_000
     /// One fragment of other revisions: what etcd lets a request have, and a little.
     public var fragmentBytes = 2 << 20
-    /// Every watcher hears something at least once in two of these. It is sent away when its member has had no leader for one of them.
+    /// A native watcher hears something at least once in two of these. Within that time, it also learns of a lost leader or a lost right.
     public var progressInterval = Interval.seconds(5)
 
     /// A bug to be planted; nil outside the simulator and tests.

@@ -5,7 +5,7 @@ struct WatchOutbox: Sendable {
     private var waiting = Deque<WatchNews>()
     /// Watchers of the first news that have heard it.
     private var told = 0
-    /// Watchers that ended while news waited. They may have begun again, at another revision.
+    /// Watchers that ended or paused while news waited. They may have gone on since, from another revision.
     private var gone: Set<WatchID> = []
 
     var isEmpty: Bool { waiting.isEmpty }

@@ -1,24 +1,32 @@
 import Admission
 
 /// A `FairQueue` of watches, which can also be removed by their ids.
-struct WatchQueue<Element: Identifiable<WatchID> & Sendable>: Sendable {
-    private var queue = FairQueue<Element>()
-    private var handles: [WatchID: FairQueue<Element>.Handle] = [:]
+struct WatchQueue: Sendable {
+    private var queue = FairQueue<WatchID>()
+    private var handles: [WatchID: FairQueue<WatchID>.Handle] = [:]
 
     var count: Int { queue.count }
     var isEmpty: Bool { queue.isEmpty }
-    func hasElement(of client: Flow) -> Bool { queue.count(of: client) > 0 }
 
-    /// Replaces an element with the same id.
-    mutating func append(_ element: Element, of client: Flow) {
-        if let earlier = handles.updateValue(queue.append(element, for: client), forKey: element.id) { queue.remove(earlier) }
+    /// A watch that is waiting already keeps its place.
+    mutating func append(_ id: WatchID, of client: Flow) {
+        if handles[id] == nil { handles[id] = queue.append(id, for: client) }
     }
 
-    mutating func popFirst() -> Element? {
+    mutating func popFirst() -> WatchID? {
         guard let first = queue.popFirst() else { return nil }
-        handles[first.id] = nil
+        forget(first)
         return first
     }
 
-    mutating func remove(_ id: WatchID) -> Element? { handles.removeValue(forKey: id).flatMap { queue.remove($0) } }
+    mutating func remove(_ id: WatchID) {
+        guard !isEmpty, let handle = handles[id] else { return }
+        queue.remove(handle)
+        forget(id)
+    }
+
+    private mutating func forget(_ id: WatchID) {
+        handles[id] = nil
+        if isEmpty, handles.capacity > 1_024 { handles = [:] }
+    }
 }

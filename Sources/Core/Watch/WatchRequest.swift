@@ -2,7 +2,7 @@ public import Admission
 public import Base
 public import Keyspace
 
-/// Names a watcher; whoever carries the news gives the numbers.
+/// Names a watcher. The transport takes the numbers from `Slots`, so the lower halves of those in use are small and distinct.
 public struct WatchID: Number {
     public var rawValue: UInt64
     @inlinable public init(rawValue: UInt64) { self.rawValue = rawValue }
@@ -22,6 +22,12 @@ public struct WatchRequest: Sendable, Hashable {
         /// Whether all changes of one revision come together, however many bytes they are.
         public var isWhole: Bool
 
+        public init(wantsBefore: Bool, only: KeyChange.Kind?, isWhole: Bool) {
+            self.wantsBefore = wantsBefore
+            self.only = only
+            self.isWhole = isWhole
+        }
+
         public func takes(_ change: KeyChange) -> Bool { only == nil || only == change.kind }
     }
 
@@ -29,23 +35,43 @@ public struct WatchRequest: Sendable, Hashable {
         self.init(keys, Form(wantsBefore: wantsBefore, only: only, isWhole: isWhole))
     }
 
-    init(_ keys: KeyRange, _ form: Form) {
+    public init(_ keys: KeyRange, _ form: Form) {
         self.keys = keys
         self.form = form
     }
 }
 
+/// Who watches, and on what terms.
+public struct WatchOptions: Sendable {
+    public var caller: Caller
+    /// Clients take turns at reading the history.
+    public var client: Flow
+    /// The same for all watches that a progress request speaks for; 0: none is made.
+    public var stream: UInt64 = 0
+    /// How often a quiet watcher is told its progress; nil: never.
+    public var progressInterval: Interval?
+    /// Whether it stays with a member that has lost its leader.
+    public var outlivesLeader = false
+
+    public init(by caller: Caller = .anonymous, client: Flow = .member) {
+        self.caller = caller
+        self.client = client
+    }
+}
+
 public enum WatchInput: Sendable {
-    /// `from`: the first revision whose changes are wanted. Clients take turns at reading the past.
-    case begin(WatchID, WatchRequest, from: UInt64, by: Caller = .anonymous, client: Flow = .member)
+    /// `from`: the first revision whose changes are wanted.
+    indirect case begin(WatchID, WatchRequest, from: UInt64, WatchOptions = WatchOptions())
     /// It cannot take more, and is told nothing until it is `ready` again.
     case busy(WatchID)
     case ready(WatchID)
+    /// Its news from this revision on was dropped. After `resume` it is told that again.
+    case pause(WatchID, from: UInt64)
+    case resume(WatchID)
+    /// Every watch needs this, also one whose news had an ending.
     case end(WatchID)
-    /// How far are these, taken together? The first of them is answered, and only if all are up to date.
-    case progress(of: [WatchID])
-    /// Tells each of these its progress, if it is up to date.
-    case report(to: [WatchID])
+    /// How far are the watches of this one's stream? It is answered only if all are synced, with this revision or a later one.
+    case progress(of: WatchID, through: UInt64)
 }
 
 /// The same for all of `watchers`.
@@ -68,8 +94,10 @@ public struct WatchNews: Sendable, Equatable {
     public var large: RevisionReader?
     /// Why nothing more comes.
     public var ending: Ending?
-    /// It answers `WatchInput.progress`: all who were named there are told up to this revision.
+    /// It answers `WatchInput.progress`: all watches of the stream are told up to this revision.
     public var isCommon = false
+    /// See `WatchOptions.progressInterval`.
+    public var isPeriodic = false
 }
 
 extension WatchNews {
@@ -77,4 +105,10 @@ extension WatchNews {
 
     /// Tells one watcher that it has all its changes through `revision`.
     public init(progress revision: UInt64, of id: WatchID) { self.init(watchers: [id], revision: revision) }
+
+    func told(to watchers: [WatchID]) -> WatchNews {
+        var news = self
+        news.watchers = watchers
+        return news
+    }
 }

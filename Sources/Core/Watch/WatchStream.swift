@@ -7,8 +7,6 @@ public struct WatchStream: Sendable {
     /// What the transport is to do about one piece of news.
     public enum Step {
         case nothing
-        /// Pass this input to the store.
-        case tell(WatchInput)
         /// Pass this input to the store, and call `resume` once there is room.
         case pause(WatchInput)
         /// Send the changes of the news.
@@ -21,58 +19,73 @@ public struct WatchStream: Sendable {
 
     private struct Pause: Sendable, Identifiable {
         let id: WatchID
-        let resumption: WatchInput
     }
+
+    /// Resuming more at once would only pause most of them again.
+    private static let mostResumed = 256
 
     private var paused = Line<Pause>()
     /// A watch has begun since the client last asked for the common progress: the question does not know of it.
     private var isGrowing = false
     /// The common progress reports that were sent, and the revision of the last. Each speaks for all watches that had begun by then.
     private var reports: (count: Int, revision: UInt64) = (0, 0)
+    /// How many watches wait for each start revision that the store had not reached.
+    private var earlyStarts: [UInt64: Int] = [:]
+    /// The newest revision that a watch without a `start` has been told that it follows.
+    private var newestPresent: UInt64 = 0
     @_spi(Sabotage) public var sabotage: Sabotage?
 
     public init() {}
 
     public var hasPaused: Bool { !paused.isEmpty }
 
-    /// `present`: the store's revision when the client asked. It matters only to a feed without a `start`.
-    public mutating func begin(_ feed: inout WatchFeed, present: UInt64, now: Instant) -> WatchInput {
-        (isGrowing, feed.sentAt, feed.resumesAt) = (true, now, feed.start == 0 ? present : feed.start)
+    /// `present`: the store's revision when the client asked.
+    public mutating func begin(_ feed: inout WatchFeed, _ request: WatchRequest, present: UInt64, _ options: WatchOptions) -> WatchInput {
+        isGrowing = true
+        newestPresent = max(newestPresent, present)
+        feed.resumesAt = feed.start == 0 ? present : feed.start
         feed.earlierReports = reports.count
-        return feed.begin(from: feed.start == 0 ? present + 1 : feed.start)
+        feed.beganEarly = feed.start > present
+        if feed.beganEarly { earlyStarts[feed.start, default: 0] += 1 }
+        return .begin(feed.id, request, from: feed.start == 0 ? present + 1 : feed.start, options)
     }
 
-    public mutating func cancel(_ id: WatchID) { _ = paused.remove(id) }
+    public mutating func cancel(_ feed: WatchFeed) {
+        _ = paused.remove(feed.id)
+        if feed.beganEarly, let count = earlyStarts[feed.start] { earlyStarts[feed.start] = count > 1 ? count - 1 : nil }
+    }
 
     /// `hasRoom`: whether the transport can take the changes of this news. `isWritable`: whether it can take a small message.
     public mutating func hear(
-        _ news: WatchNews, for feed: inout WatchFeed, now: Instant, hasRoom: @autoclosure () -> Bool, isWritable: @autoclosure () -> Bool,
-        lagsByDisk: @autoclosure () -> Bool
+        _ news: WatchNews, for feed: inout WatchFeed, hasRoom: @autoclosure () -> Bool, isWritable: @autoclosure () -> Bool
     ) -> Step {
         // More news of the turn in which it was paused.
         guard paused.isEmpty || !paused.contains(feed.id) else { return .nothing }
         if let ending = news.ending {
             if case .compacted = ending { feed.isCompacted = true }
-            guard feed.survives(news, lagsByDisk: lagsByDisk()) else { return .end(ending) }
-            (isGrowing, feed.sentThrough) = (true, nil)
-            return .tell(feed.begin(from: news.revision + 1))
+            return .end(ending)
         }
         if news.isCommon {
-            // As from etcd, the client gets no answer while one of its watches is behind.
+            // The store found every watch synced before these began or paused.
             guard paused.isEmpty && !isGrowing || sabotage == .progressPassesPaused else { return .nothing }
             reports = (reports.count + 1, news.revision)
             return .commonProgress
         }
         if let last = news.large?.revision ?? news.changes.last?.revision {
             guard feed.isWithinRevision || hasRoom() else {
-                return pause(&feed, at: sabotage == .resumeSkipsChanges ? last : news.changes.first?.revision ?? last)
+                feed.sentThrough = nil
+                paused.append(Pause(id: feed.id))
+                return .pause(.pause(feed.id, from: sabotage == .resumeSkipsChanges ? last : news.changes.first?.revision ?? last))
             }
-            (feed.sentThrough, feed.sentAt, feed.resumesAt, feed.isWithinRevision) = (news.revision, now, last + 1, last > news.revision)
+            feed.sentThrough = news.revision
+            feed.resumesAt = last + 1
+            feed.isWithinRevision = last > news.revision
             return news.large.map(Step.large) ?? .changes
         }
         feed.sentThrough = news.revision
-        guard feed.isProgressDue(at: now), news.revision >= feed.start, isWritable() else { return .nothing }
-        (feed.sentAt, feed.resumesAt) = (now, news.revision + 1)
+        if news.revision + 1 >= feed.resumesAt { feed.isWithinRevision = false }
+        guard news.isPeriodic || feed.takesAllProgress, news.revision >= feed.start, isWritable() else { return .nothing }
+        feed.resumesAt = news.revision + 1
         return .progress
     }
 
@@ -84,23 +97,22 @@ public struct WatchStream: Sendable {
         return revision >= max(feed.resumesAt, reported) ? revision : nil
     }
 
-    private mutating func pause(_ feed: inout WatchFeed, at revision: UInt64) -> Step {
-        feed.sentThrough = nil
-        paused.append(Pause(id: feed.id, resumption: feed.begin(from: revision)))
-        return .pause(.end(feed.id))
-    }
-
-    /// The inputs that let the paused watches go on, in the order of their pauses.
+    /// The inputs that let the watches go on that were paused first. Call it again while `hasPaused`.
     public mutating func resume() -> [WatchInput] {
-        if hasPaused { isGrowing = true }
-        return exchange(&paused, with: Line()).all.map(\.resumption)
+        var inputs: [WatchInput] = []
+        while inputs.count < Self.mostResumed, let pause = paused.popFirst() { inputs.append(.resume(pause.id)) }
+        if !inputs.isEmpty, paused.isEmpty { paused = Line() }
+        return inputs
     }
 
-    /// The client asks how far all its watches are. etcd does not answer while one is compacted or has yet to start: the answer would
-    /// speak for that watch too.
-    public mutating func askProgress(of feeds: some Collection<WatchFeed>, present: UInt64) -> WatchInput? {
-        guard !feeds.contains(where: { $0.start > present || $0.isCompacted }) else { return nil }
+    /// The client asks how far all its watches are. `carrier` is any of them. etcd does not answer while one has yet to start: the
+    /// answer would speak for that watch too.
+    public mutating func askProgress(through carrier: WatchID, present: UInt64) -> WatchInput? {
+        if !earlyStarts.isEmpty {
+            guard earlyStarts.keys.allSatisfy({ $0 <= present }) else { return nil }
+            earlyStarts = [:]
+        }
         isGrowing = false
-        return .progress(of: feeds.map(\.id))
+        return .progress(of: carrier, through: max(present, newestPresent))
     }
 }

@@ -283,6 +283,8 @@ extension HTTP1Connection: HTTPTransport {
 
     func abort() { tcp.reset() }
     func countAsIdle() { request.isListening = true }
+    var unreadBytes: (unsent: Int, held: Int) { (seat.outboundBytes - (blockage?.bytes ?? 0) + tcp.queuedBytes, seat.outboundBytes) }
+
     func vouch() { seat.isStranger = false }
 
     func countAsLongLived() { request.isLongLived = true }

@@ -49,6 +49,8 @@ final class HTTP2Stream: HTTPTransport {
     func abort() { stream.reset() }
     func countAsLongLived() { stream.countAsLongLived() }
     func countAsIdle() { stream.countAsIdle() }
+    var unreadBytes: (unsent: Int, held: Int) { stream.unreadBytes }
+
     func vouch() { stream.vouchForConnection() }
 
     func hold(inbound: Int, outbound: Int) {

@@ -41,6 +41,8 @@ public final class HTTPCall {
 
     public var isClosed: Bool { transport == nil }
     public var isWritable: Bool { transport?.isWritable == true }
+    /// See `ServerCall.unreadBytes`.
+    public var unreadBytes: (unsent: Int, held: Int) { transport?.unreadBytes ?? (0, 0) }
     /// False on a connection beyond the limit, which is for probes alone.
     public var servesClients: Bool { transport?.servesClients == true }
     public var wantsBody: Bool { head.method != "HEAD" }

@@ -20,6 +20,7 @@ public struct HTTPClient {
 /// Carries one `HTTPCall` at a time: an HTTP/1.1 connection or an HTTP/2 stream.
 protocol HTTPTransport: AnyObject {
     var isWritable: Bool { get }
+    var unreadBytes: (unsent: Int, held: Int) { get }
     var servesClients: Bool { get }
     /// The client has ended its side of the connection, and may still read.
     var hasInputEnded: Bool { get }

@@ -26,6 +26,7 @@ public protocol Exchange: AnyObject {
     func expireLate(with status: Status)
 
     var isWritable: Bool { get }
+    var unreadBytes: (unsent: Int, held: Int) { get }
     var onWritable: (() -> Void)? { get set }
     var hasRoom: Bool { get }
     func hasRoom(forBytes bytes: @autoclosure () -> Int) -> Bool

@@ -59,11 +59,22 @@ final class Requests {
         var request = Request(id: expect(waiter, kind: kind), deadline: call.deadline, caller: call.caller, body: body)
         request.flow = call.flow
         adjust(&request)
-        if let visit = call.visit, visit.awaitsThrottle, let dismissal = throttle.judge(request, of: visit) {
-            return refuse(request.id, of: call, dismissal)
-        }
         if let traceparent = call.traceparent { traceparents[request.id] = traceparent }
+        if let visit = call.visit, visit.awaitsThrottle { return submitWithinRates(request, for: call, visit, isCurrent: false) }
         engine.input.turn.requests.append(request)
+    }
+
+    private func submitWithinRates(_ request: Request, for call: Call, _ visit: Visit, isCurrent: Bool) {
+        switch throttle.judge(request, of: visit, isCurrent: isCurrent) {
+        case .admitted: engine.input.turn.requests.append(request)
+        case .refused(let dismissal): refuse(request.id, of: call, dismissal)
+        case .undecided:
+            call.exchange.countRequest()
+            call.store.gate.catchUp.wait { [self] _ in
+                guard !call.isClosed else { return give(Answer(id: request.id, result: .failed(.callEnded))) }
+                submitWithinRates(request, for: call, visit, isCurrent: true)
+            }
+        }
     }
 
     /// As any answer, it comes after the submitter has returned.

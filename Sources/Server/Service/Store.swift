@@ -46,7 +46,7 @@ public final class Store {
         accounts = Accounts(engine, gate, Passwords(loop, workers, scheme: options.passwordHash))
         cluster = Cluster(loop, engine, options: options)
         load = LoadMeter(now: loop.now)
-        watches = Watches(engine, ledger, load)
+        watches = Watches(engine, ledger, load, on: loop)
         spaceAlarm = SpaceAlarm(engine, requests)
         backups = Backups(log: log)
         versions = FrozenVersions(engine)
@@ -56,6 +56,8 @@ public final class Store {
     public var compactedRevision: UInt64 { engine.node.replica.compactedRevision }
     /// The earliest revision that can be watched.
     public var earliestChange: UInt64 { engine.node.replica.earliestChange }
+    /// See `Replica.watchStart`.
+    public var watchStart: UInt64? { engine.node.replica.watchStart }
     public var historyStatus: HistoryStatus { engine.node.replica.historyStatus }
     public var featureLevel: FeatureLevel { engine.node.replica.featureLevel }
     public var space: StoreSpace { engine.node.replica.space }

@@ -11,6 +11,9 @@ final class WatchClient {
         var takesFragments = false
         /// Nil while it is not on the stream.
         var feed: WatchFeed?
+        var wantsProgress = false
+        /// The member has handed over all its changes through `revision`. `place`: where the chronicle may have the next one.
+        var given: (revision: UInt64, place: Int) = (0, 0)
         /// The client has been told that it was created.
         var isCreated = false
     }

@@ -127,8 +127,12 @@ def test_limits_that_derive_from_memory(cluster, memory, quota):
     reported = {name: int(limit) for name, limit in re.findall(r'ledger_limit\{account="(\w+)"\} (\d+)', text)}
     # These depend on the host's file descriptor limit.
     del reported["connections"], reported["pinned_connections"]
-    assert reported == {
-        name.strip("`"): min(int(memory * Fraction(share or 1)), amount(maximum)) for name, _, share, maximum in rows(LIMITS, "Account")}
+
+    def documented(counts, share, maximum):
+        least = re.search(r"at least ([\d,]+)", counts)
+        return max(min(int(memory * Fraction(share or 1)), amount(maximum) if maximum else memory), amount(least[1]) if least else 0)
+
+    assert reported == {name.strip("`"): documented(*rest) for name, *rest in rows(LIMITS, "Account")}
 
 
 @pytest.mark.cluster(members=1)

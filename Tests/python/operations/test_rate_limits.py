@@ -4,8 +4,10 @@ import grpc
 import httpx
 import pytest
 from etcd import rpc_pb2 as rpc
+from etcd_services import Watches
 from expect import equal, eventually
 from sized import Sized
+from swiftwater.v1 import kv_pb2, kv_pb2_grpc
 from tls import SecureCluster
 
 pytestmark = pytest.mark.suite(seconds=15, io_threads=2)
@@ -43,6 +45,44 @@ def test_a_client_is_limited_by_its_name_in_top_and_still_lives(cluster):
     eventually(lambda: "is limited to 1 request" in cluster[0].log(), "the log names the rule")
     cluster.cli("user", "limit", "127.0.0.1")
     equal(refusals(store.kv.Range, read), [])
+
+
+@pytest.mark.parametrize("rule", ["quota set /jobs/", "user limit 127.0.0.1"])
+def test_a_rate_keeps_no_lock_from_being_released(rule):
+    """A lock may be released at another member than the one that granted it."""
+    with Sized() as cluster:
+        leader, follower = cluster.store(cluster.leader()), next(cluster.store(m) for m in cluster.members if m is not cluster.leader())
+        leases = [leader.grant().ID for _ in range(20)]
+        for number, lease in enumerate(leases * 3):
+            leader.put(b"jobs/%d" % number, lease=lease)
+        leader.put(b"jobs/plain")
+        cluster.cli(*rule.split(), "--requests", "1")
+        eventually(lambda: refusals(follower.kv.Put, rpc.PutRequest(key=b"/jobs/plain")), "the rate applies")
+        for number, lease in enumerate(leases):
+            follower.delete(b"jobs/%d" % number)
+            key = b"/jobs/%d" % (number + 20)
+            resign = rpc.TxnRequest(compare=[{"key": key, "version": 1}], success=[{"request_delete_range": {"key": key}}])
+            assert follower.kv.Txn(resign, timeout=60).succeeded
+            follower.leases.LeaseRevoke(rpc.LeaseRevokeRequest(ID=lease), timeout=60)
+        assert len(refusals(follower.kv.DeleteRange, rpc.DeleteRangeRequest(key=b"/jobs/plain"))) > 50
+
+
+def test_a_rate_delays_watches_that_resume_and_refuses_new_ones(cluster):
+    store = cluster.stores[0]
+    revision = store.put(b"k")
+    cluster.cli("user", "limit", "127.0.0.1", "--requests", "20")
+    request = kv_pb2.WatchRequest(key=b"/k", from_revision=revision)
+    native = [kv_pb2_grpc.KVStub(store.channel).Watch(request, timeout=60) for _ in range(30)]
+    with Watches(store) as stream:
+        for _ in range(30):
+            stream.create(key=b"/k", start_revision=revision)
+        answers = [stream.next() for _ in range(60)]
+        equal((sum(answer.created for answer in answers), sum(len(answer.events) for answer in answers)), (30, 30))
+        equal([len(next(call).changes) for call in native], [1] * 30)
+        store.put(b"other")
+        for _ in range(300):
+            stream.create(key=b"/k")
+        assert any(stream.next().canceled for _ in range(300))
 
 
 def test_a_certificate_is_a_client_too():

@@ -23,6 +23,7 @@ def stalled_watchers(endpoint, count):
         frame(4, 1, 0, b""), frame(1, 4, 1, request_headers(b"/etcdserverpb.Watch/Watch")),
         frame(0, 0, 1, struct.pack(">BI", 0, len(request)) + request)])
     with contextlib.ExitStack() as stack:
-        for _ in range(count):
-            stack.enter_context(socket.create_connection((host, port))).sendall(opening)
-        yield
+        links = [stack.enter_context(socket.create_connection((host, port))) for _ in range(count)]
+        for link in links:
+            link.sendall(opening)
+        yield links

@@ -8,13 +8,9 @@ from etcd import rpc_pb2 as rpc
 from expect import equal, eventually
 from sized import Sized, count, fill
 from stalled_watchers import stalled_watchers
-from work import metrics
+from work import gauge
 
 pytestmark = pytest.mark.suite(seconds=35, needs_root=True, io_threads=2)
-
-
-def gauge(member, name):
-    return int(re.search(rf"\nswiftwater_{name} (\d+)", metrics(member))[1])
 
 
 def limit(member, mebibytes):

@@ -107,3 +107,7 @@ def longest_turn(member):
     """A lower bound for the work of the longest turn so far, in units."""
     buckets = re.findall(r'loop_turn_cpu_seconds_bucket{le="(.*)"} (\d+)', metrics(member))
     return max((float(bound) for bound, count in buckets if count != buckets[-1][1]), default=0) / unit()
+
+
+def gauge(member, name):
+    return int(re.search(rf"\nswiftwater_{name} (\d+)", metrics(member))[1])

@@ -184,6 +184,23 @@ public enum Command: Hashable, Sendable {
         }
     }
 
+    /// The key that it deletes, if it can write nothing else.
+    public var soleDeletion: Bytes? {
+        func writes(_ operation: Operation) -> [Operation] {
+            guard case .transact(let transaction) = operation else { return operation.isReadOnly ? [] : [operation] }
+            return (transaction.operations + transaction.otherwise).flatMap(writes)
+        }
+        let all =
+            switch self {
+            case .single(let operation): writes(operation)
+            case .transaction(let transaction): writes(.transact(transaction))
+            }
+        switch all.first {
+        case .delete, .deleteRange: return all.allSatisfy { $0 == all[0] } ? all[0].key : nil
+        default: return nil
+        }
+    }
+
     var rangesDeleted: [KeyRange] {
         switch self {
         case .single(let operation): operation.rangesDeleted

@@ -40,6 +40,19 @@ public struct FrozenRevision: Sendable {
     /// Whether the revision may have changed one of `keys`. O(log changes).
     public func mayChange(_ keys: KeyRange) -> Bool { !slices(for: keys).isEmpty }
 
+    /// Lends the key of each change, until `visit` says false.
+    public func forEachKey(_ visit: (UnsafeRawBufferPointer, KeyChange.Kind) -> Bool) {
+        for slice in slices {
+            var offset = slice.offsets.lowerBound
+            while offset < slice.offsets.upperBound {
+                let change = slice.chunk.change(at: offset)
+                let kind: KeyChange.Kind = change.flags.contains(.deletes) ? .delete : .set
+                guard slice.chunk.withKey(of: change, at: offset, { visit($0, kind) }) else { return }
+                offset += change.size
+            }
+        }
+    }
+
     fileprivate func slices(for keys: KeyRange) -> Range<Int> {
         let start = keys.only ?? keys.bounds.start
         let first = slices.partitionPoint { $0.highest >= start }

@@ -132,14 +132,22 @@ extension History {
 
     /// What a key was at a revision before the change at `position`; nil when it did not exist.
     func record(before position: UInt64, at revision: UInt64) -> Record? {
+        let first = firstChange(upTo: position, after: revision)
+        return change(at: first).flatMap { $0.since > revision ? nil : record(before: first) }
+    }
+
+    /// Walks back from a change after `revision` to the earliest one of its key that is after it too; 0 if `position` is not known.
+    func firstChange(upTo position: UInt64, after revision: UInt64) -> UInt64 {
         var position = position
+        var first: UInt64 = 0
         while let change = change(at: position) {
-            guard change.since > revision else { return record(before: position) }
+            first = position
+            guard change.since > revision else { break }
             // An earlier change made that state: one before the anchor, when the anchor itself is too late.
             let isBeforeAnchor = self.change(at: change.anchor).map { $0.revision > revision } ?? false
             position = isBeforeAnchor ? change.anchor : change.previous
         }
-        return nil
+        return first
     }
 }
 

@@ -52,20 +52,39 @@ extension Keyspace {
     }
 
     /// Visits the changes behind `cursor`, which are not compacted, in order, and moves it behind them: until `visit` says false, which
-    /// may be in the middle of a revision. The key is lent; `change(at:)` gives the rest.
+    /// may be in the middle of a revision, or through revision `last`. The key is lent; `change(at:)` gives the rest.
     public borrowing func forEachChange(
-        after cursor: inout ChangeCursor, _ visit: (_ key: UnsafeRawBufferPointer, _ position: UInt64) -> Bool
+        after cursor: inout ChangeCursor, through last: UInt64 = .max, _ visit: (_ key: UnsafeRawBufferPointer, _ position: UInt64) -> Bool
     ) {
         precondition(cursor.revision + 1 >= contents.history.earliestChange, "changes that are compacted")
         var position = contents.history.isKnown(cursor.position) ? cursor.position : contents.history.place(after: cursor.revision)
         var goesOn = true
         while let change = contents.history.nextChange(&position) {
-            guard goesOn else { return cursor.move(to: change.revision - 1, position) }
+            guard goesOn, change.revision <= last else { return cursor.move(to: min(change.revision - 1, last), position) }
             goesOn = contents.history.withKey(of: change, at: position) { visit($0, position) }
             position += UInt64(change.size)
         }
-        cursor.move(to: contents.revision, position)
+        cursor.move(to: min(contents.revision, last), position)
     }
+
+    /// Visits the changes of one key after a revision that can be read, in order, until `visit` says false. It follows the links
+    /// between the key's versions, so it looks at no other key.
+    public borrowing func forEachChange(of key: Bytes, after revision: UInt64, withBefore: Bool, _ visit: (KeyChange) -> Bool) {
+        guard let now = contents.map.record(for: key) ?? contents.history.deleted.record(for: key), now.modified > revision else { return }
+        var position = contents.history.firstChange(upTo: now.last, after: revision)
+        // Nothing links to a change that only created its key (`PastChange.Flags.creates`).
+        let since = contents.history.change(at: position)?.since ?? now.modified
+        if since > revision, let created = contents.record(at: since, now) {
+            guard visit(KeyChange(key: key, revision: since, now: KeyEntry(created))) else { return }
+        }
+        while position < contents.history.end, let past = contents.history.change(at: position) {
+            if let change = change(at: position, withBefore: withBefore), !visit(change) { return }
+            position = past.next
+        }
+    }
+
+    /// How long the history after a revision is. A chunk holds at most a few thousand changes.
+    public borrowing func historyChunks(after revision: UInt64) -> Int { contents.history.pieceIndices(after: revision).count }
 
     /// The kind of a change that `forEachChange` has shown. Reads no value.
     public borrowing func kindOfChange(at position: UInt64) -> KeyChange.Kind {

@@ -10,6 +10,16 @@ extension Keyspace {
     /// Nil when there is no such lease; 0 when it has ended and an entry is needed for what is left of its keys.
     public func timeToLive(of lease: UInt64) -> UInt64? { contents.leases.terms(of: lease).map { $0.isOver ? 0 : $0.ttlMs } }
 
+    public func isLeased(_ key: Bytes) -> Bool { contents.map.record(for: key)?.lease ?? 0 != 0 }
+
+    /// Nil if the lease is unknown, or its keys are too many to list on the loop.
+    public func keys(ofSmallLease id: UInt64) -> [Bytes]? {
+        let count = contents.leases.keyCount(of: id)
+        guard count <= 64, contents.leases.isAlive(id) else { return nil }
+        let keys = contents.leases.keys(of: id, after: Bytes(), most: 64, maxBytes: 16 << 10)
+        return keys.count == count ? keys : nil
+    }
+
     /// What the entry that revokes a lease would cost in the store as it is, in the unit of `work`.
     public func work(ofRevoking lease: UInt64) -> Int {
         min(contents.leases.keyCount(of: lease), contents.mostLeasedKeys) * KeyspaceContents.workPerLeasedKey

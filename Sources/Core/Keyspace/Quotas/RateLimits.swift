@@ -30,6 +30,10 @@ public struct RateLimits: Sendable {
         /// Requests without keys have an allowance of their own, so that a flood of reads keeps nobody from granting a lease.
         case client(Client, hasKeys: Bool)
         case prefix(Bytes, requests: UInt64)
+        /// A client's watches that resume. They wait for this allowance, and leave the others to its requests.
+        case resuming(Client)
+        /// A separate allowance beside that of another rule.
+        indirect case vital(VitalKeys, beside: Rule)
     }
 
     public struct Refusal: Equatable, Sendable {
@@ -49,35 +53,50 @@ public struct RateLimits: Sendable {
 
     /// The rules for a request that needs these rights. A range counts for a prefix only if it lies within it.
     public static func rules(for rights: [Right], of client: Client?, _ rates: PrefixRates?) -> [Rule] {
-        var (rules, seen, hasKeys, isVital) = ([Rule](), Set<Rule>(), false, true)
+        var rules: [Rule] = []
+        var seen = Set<Rule>()
+        func add(_ rule: Rule) { if seen.insert(rule).inserted { rules.append(rule) } }
+        var hasKeys = false
+        // The kinds of keys that count for the client; nil stands for ordinary keys.
+        var kinds: [VitalKeys?] = []
         for right in rights {
             guard let keys = right.keys else { continue }
             hasKeys = true
             if case .read(.key(let key)) = right, probeKeys.contains(key) { continue }
             let start = keys.bounds.start
-            isVital = isVital && QuotaTable.exemptFolder(of: start).map(keys.isUnder) == true
+            let vital = VitalKeys.of(keys, isRead: right == .read(keys))
+            if QuotaTable.exemptFolder(of: start).map(keys.isUnder) != true, !kinds.contains(vital?.kind) { kinds.append(vital?.kind) }
             guard let table = rates?.table else { continue }
             for scope in table.scopes(of: start, .rate, at: .prefixRates) where keys.isUnder(scope.prefix) {
+                let quota = table.rules[scope.rule].quota
                 let name = scope.prefix[0..<min(scope.prefix.count, 2 * PrefixQuota.mostPrefixBytes)].compacted()
-                let rule = Rule.prefix(name, requests: UInt64(table.rules[scope.rule].quota.requests ?? 0))
-                if seen.insert(rule).inserted { rules.append(rule) }
+                let rule = Rule.prefix(name, requests: UInt64(quota.requests ?? 0))
+                if let vital, quota.prefix.count < vital.length { add(.vital(vital.kind, beside: rule)) } else { add(rule) }
             }
         }
-        if let client, !hasKeys || !isVital { rules.append(.client(client, hasKeys: hasKeys)) }
+        guard let client else { return rules }
+        let own = Rule.client(client, hasKeys: hasKeys)
+        if !hasKeys || kinds.contains(nil) { add(own) } else { for case let kind? in kinds { add(.vital(kind, beside: own)) } }
         return rules
     }
 
-    /// Counts a request under all of its rules, or under none.
-    public mutating func admit(under rules: [Rule], at now: Instant) -> Refusal? {
+    /// Whether `admit` would refuse a request now.
+    public func refusal(under rules: [Rule], at now: Instant) -> Refusal? {
         for rule in rules {
             guard let used = used[rule], let wait = [used.requests, used.bytes].compactMap({ $0.wait(at: now, burst: Self.burst) }).max()
             else { continue }
             return Refusal(rule: rule, wait: wait)
         }
+        return nil
+    }
+
+    /// Counts a request under all of its rules, or under none.
+    public mutating func admit(under rules: [Rule], at now: Instant) -> Refusal? {
+        if let refusal = refusal(under: rules, at: now) { return refusal }
         if used.count >= Self.mostAllowances {
             // Only the rules that are close to refusing are worth their memory.
             sweep(at: now + .milliseconds(500))
-            if used.count >= Self.mostAllowances / 2 { used = used.filter { if case .client = $0.key { true } else { false } } }
+            if used.count >= Self.mostAllowances / 2 { used = used.filter { $0.key.isOfClient } }
         }
         for rule in rules { used[rule, default: (RateLimiter(), RateLimiter())].requests.use(1, of: rule.requests, at: now) }
         return nil
@@ -98,8 +117,17 @@ public struct RateLimits: Sendable {
 extension RateLimits.Rule: CustomStringConvertible {
     fileprivate var requests: UInt64 {
         switch self {
-        case .client(let client, _): client.requests
+        case .client(let client, _), .resuming(let client): client.requests
         case .prefix(_, let requests): requests
+        case .vital(_, let rule): max(rule.requests, VitalKeys.leastRequests)
+        }
+    }
+
+    public var isOfClient: Bool {
+        switch self {
+        case .client, .resuming: true
+        case .prefix: false
+        case .vital(_, let rule): rule.isOfClient
         }
     }
 
@@ -107,7 +135,8 @@ extension RateLimits.Rule: CustomStringConvertible {
         let rate = "\(requests) request\(requests == 1 ? "" : "s")"
         switch self {
         case .prefix(let prefix, _): return "prefix \(prefix.brief) is limited to \(rate) a second (swiftwater quota set)"
-        case .client(let client, _):
+        case .vital(let kind, let rule): return "\(rule), and its \(kind == .probe ? "health checks" : "leases") to \(rate)"
+        case .client(let client, _), .resuming(let client):
             let limits = (requests > 0 ? [rate] : []) + (client.bytes > 0 ? ["\(client.bytes) bytes"] : [])
             return "client \(client.name.brief) is limited to \(limits.joined(separator: " and ")) a second (swiftwater user limit)"
         }
@@ -125,7 +154,7 @@ extension Right {
 
 extension KeyRange {
     /// For a range that starts under the prefix.
-    fileprivate func isUnder(_ prefix: Bytes) -> Bool {
+    func isUnder(_ prefix: Bytes) -> Bool {
         guard case .span(_, let end) = self, let limit = KeyRange.prefix(prefix).bounds.end else { return true }
         return end.map { $0 <= limit } ?? false
     }

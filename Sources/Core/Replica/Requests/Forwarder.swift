@@ -20,6 +20,10 @@ struct Forwarder: ~Copyable {
     private var redispatchAt = Instant.zero
     /// Who led when one of `held` was refused.
     private var refusedBy: MemberID?
+    /// The newest revision that the leader's answers have shown to clients. This member may not have applied it yet.
+    private(set) var newestRevision: UInt64 = 0
+    /// The same for compactions and changes of users, which have no revision: until when one may be unapplied here.
+    private(set) var mayLagUntil = Instant.zero
 
     func deadline(_ core: borrowing ReplicaCore) -> Instant {
         guard !held.isEmpty else { return .never }
@@ -44,6 +48,8 @@ struct Forwarder: ~Copyable {
             let size = waiting.request.size
             switch result.result {
             case .success(let outcome):
+                newestRevision = max(newestRevision, outcome.revision)
+                if Self.restrictsWatches(waiting.request) { mayLagUntil = core.now + core.limits.backlogPatience }
                 core.answer(result.id, size: size, .outcome(outcome), into: &effects)
             case .failure(let failure)
             where failure.code == .unavailable && (failure.notApplied || core.limits.sabotage == .forwardRetried)
@@ -60,6 +66,15 @@ struct Forwarder: ~Copyable {
             }
         }
         results.clear()
+    }
+
+    private static func restrictsWatches(_ request: Request) -> Bool {
+        guard case .propose(let proposal, _) = request.body else { return false }
+        guard proposal.kind == .auth else { return proposal.kind == .compaction || proposal.kind == .historyLimits }
+        switch try? AuthChange(decoding: proposal.data, version: proposal.version) {
+        case .signIn, .renew: return false
+        default: return true
+        }
     }
 
     /// No leader will take it, as long as the store follows another one.

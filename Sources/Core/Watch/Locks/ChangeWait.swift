@@ -6,30 +6,31 @@ public import Keyspace
 public struct ChangeWait: Sendable {
     public enum Step {
         case wait
-        /// Pass this input to the store, and wait on.
-        case tell(WatchInput)
         /// Empty when the watch has ended for another reason, such as a compaction.
         case over([KeyChange])
         case forbidden(AuthRefusal)
     }
 
-    private var feed: WatchFeed
+    public let id: WatchID
+    private let request: WatchRequest
+    private let options: WatchOptions
     @_spi(Sabotage) public var sabotage: Sabotage?
 
     public init(_ id: WatchID, _ request: WatchRequest, by caller: Caller, client: Flow) {
-        feed = WatchFeed(request, by: caller, client: client)
-        (feed.id, feed.outlivesLeader) = (id, true)
+        self.id = id
+        self.request = request
+        options = WatchOptions(by: caller, client: client)
     }
 
-    public var id: WatchID { feed.id }
+    public func begin(after revision: UInt64) -> WatchInput {
+        var options = options
+        options.outlivesLeader = sabotage != .lockWaiterForgotten
+        return .begin(id, request, from: revision + 1, options)
+    }
 
-    public func begin(after revision: UInt64) -> WatchInput { feed.begin(from: revision + 1) }
-
-    public func hear(_ news: WatchNews, lagsByDisk: Bool) -> Step {
+    public func hear(_ news: WatchNews) -> Step {
         if case .forbidden(let refusal) = news.ending { return .forbidden(refusal) }
-        if feed.survives(news, lagsByDisk: lagsByDisk) {
-            return sabotage == .lockWaiterForgotten ? .wait : .tell(begin(after: news.revision))
-        }
+        if news.ending == .leaderless, sabotage == .lockWaiterForgotten { return .wait }
         return news.changes.isEmpty && news.ending == nil ? .wait : .over(news.changes)
     }
 }

@@ -1,3 +1,4 @@
+import Admission
 import Base
 import DequeModule
 
@@ -37,6 +38,10 @@ extension ServerCall {
         if lane == .bulk, bytes <= Self.writableLimit { move(to: .prompt) }
         return hasRoom || bytes <= Self.tinyBytes && queuedBytes == 0
     }
+
+    /// The bytes of responses that its connection has yet to write, and the memory that they hold. A message keeps all of its memory
+    /// until its last byte is written.
+    public var unreadBytes: (unsent: Int, held: Int) { (session?.outboundBytes ?? 0, session?.seat.outboundBytes ?? 0) }
 
     /// Calls `work` once there is room, unless the call is closed by then.
     public func whenRoom(_ work: @escaping () -> Void) {

@@ -12,8 +12,10 @@ public enum Dialect: Sendable {
 
     public func status(of failure: Failure) -> Status { self == .native ? Status(failure) : coded(Status(etcd: failure)) }
 
+    /// A member that goes away keeps the code, as a stopping etcd does: clients then repeat the call at another member.
     fileprivate func coded(_ status: Status) -> Status {
-        self == .etcdLock ? Status(.unknown, status.message, reason: status.reason) : status
+        guard self == .etcdLock, status.reason != .stopping, status.reason != .removed else { return status }
+        return Status(.unknown, status.message, reason: status.reason)
     }
 
     /// To etcd's clients a certificate without a user lacks permission, and an unknown token is a reason to sign in again.

@@ -84,6 +84,10 @@ public final class Gate {
         return dismissal
     }
 
+    /// A rate delays a watch that names its start revision, because etcd's Go client gives up a resumed watch that is refused. Nil: the
+    /// watch has been counted, and may begin.
+    public func delay(ofResumingOn call: Call) -> Interval? { requests.throttle.delay(ofResumingOn: call) }
+
     /// `outcome`: the name of a status code of gRPC's. `bytes`: of the request and the answer.
     func end(_ visit: Visit, outcome: String, bytes: UInt64) {
         requests.throttle.end(visit, bytes: bytes)
@@ -97,6 +101,9 @@ public final class Gate {
 
     public func refusal(of right: Right, to call: Call) -> AuthRefusal? { engine.node.replica.refusal(of: right, to: call.caller) }
 
+    /// See `Replica.plainlyGrants`.
+    public func plainlyGrants(_ right: Right, to call: Call) -> Bool { engine.node.replica.plainlyGrants(right, to: call.caller) }
+
     /// Judges one watch of a stream. The stream may go on for days, so each watch has a line of its own in the audit trail.
     public func refusal(ofWatching keys: KeyRange, on call: Call) -> AuthRefusal? {
         let refusal = refusal(of: .read(keys), to: call)
@@ -108,7 +115,7 @@ public final class Gate {
 
     /// A right that the caller seems to lack may be newer than what this member has applied, or take many lookups to find.
     func check(_ right: Right, of call: Call, then: @escaping () -> Void) {
-        guard !engine.node.replica.plainlyGrants(right, to: call.caller) else { return then() }
+        guard !plainlyGrants(right, to: call) else { return then() }
         catchUp.wait { _ in
             call.postpone { [self] in
                 guard !call.isClosed else { return }

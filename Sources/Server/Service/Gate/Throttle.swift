@@ -1,4 +1,5 @@
 import Base
+import Consensus
 import EventLoop
 import Keyspace
 import Node
@@ -27,37 +28,65 @@ final class Throttle {
             visit.awaitsThrottle = true
             return nil
         case .client, .user, .backup:
-            guard client(of: visit) != nil else { return nil }
+            guard let client = client(of: visit) else { return nil }
             let method = String(decoding: visit.method.array, as: UTF8.self).split(separator: "/").last ?? ""
-            return Self.exemptMethods.contains(method) ? nil : judge(visit, needing: [], rates: nil)
+            return Self.exemptMethods.contains(method) ? nil : judge(visit, under: [.client(client, hasKeys: false)])
         case .probe, .signIn, .page, .administer, .polledLog, .root, .peer: return nil
         }
     }
 
+    enum Verdict {
+        case admitted
+        case refused(Dismissal)
+        /// It may release a lock that this member has yet to hear of. Catch up, and ask again with `isCurrent`.
+        case undecided
+    }
+
     /// The first request that a call for data makes of the store.
-    func judge(_ request: Request, of visit: Visit) -> Dismissal? {
+    func judge(_ request: Request, of visit: Visit, isCurrent: Bool) -> Verdict {
         // The keys follow with the next request.
-        if case .slot = request.body { return nil }
+        if case .slot = request.body { return .admitted }
         visit.awaitsThrottle = false
         // The list of quotas.
-        if case .freeze(_, for: .signedIn) = request.body { return nil }
+        if case .freeze(_, for: .signedIn) = request.body { return .admitted }
         let rates = engine.node.replica.prefixRates
-        guard !request.isUrgent, rates != nil || client(of: visit) != nil else { return nil }
+        guard !request.isUrgent, rates != nil || client(of: visit) != nil else { return .admitted }
+        // Clients release a lock by revoking its lease or deleting its key, and most do not try again.
+        let isUnlock = isUnlock(request.body)
+        if isUnlock == true { return .admitted }
         var rights: [Right] = []
         _ = request.body.allRights {
             rights.append($0)
             return true
         }
-        return judge(visit, needing: rights, rates: rates)
+        let rules = RateLimits.rules(for: rights, of: client(of: visit), rates)
+        if isUnlock == false, !isCurrent, limits.refusal(under: rules, at: Loop.now) != nil { return .undecided }
+        return judge(visit, under: rules).map(Verdict.refused) ?? .admitted
+    }
+
+    /// Nil for a request of another form. False if its lease or leased key is not known here.
+    private func isUnlock(_ body: Request.Body) -> Bool? {
+        guard case .propose(let proposal, _) = body else { return nil }
+        if proposal.kind == .lease, case .revoke(let id) = try? LeaseChange(decoding: proposal.data, version: proposal.version) {
+            return engine.node.replica.hasLease(id)
+        }
+        guard proposal.kind == .command, let command = try? Command(decoding: proposal.data, version: proposal.version) else { return nil }
+        return command.soleDeletion.map { engine.node.replica.isLeased($0) }
+    }
+
+    /// Counts a watch that names its start revision, or says how long it has to wait.
+    func delay(ofResumingOn call: Call) -> Interval? {
+        guard engine.node.replica.hasRateLimits, let client = client(of: call) else { return nil }
+        return limits.admit(under: [.resuming(client)], at: Loop.now)?.wait
     }
 
     /// A new watch. The stream may be older than the limit, and then has no visit.
     func judge(watching keys: KeyRange, on call: Call) -> Dismissal? {
         guard engine.node.replica.hasRateLimits else { return nil }
         call.visit?.awaitsThrottle = false
-        if let visit = call.visit { return judge(visit, needing: [.read(keys)], rates: nil) }
-        let client = engine.node.replica.auth[user: call.record.client.text].flatMap(RateLimits.Client.init)
-        return admit(under: RateLimits.rules(for: [.read(keys)], of: client, nil))
+        let rules = RateLimits.rules(for: [.read(keys)], of: client(of: call), nil)
+        if let visit = call.visit { return judge(visit, under: rules) }
+        return admit(under: rules)
     }
 
     func judge(signingIn user: User) -> Dismissal? { admit(under: RateLimits.rules(for: [], of: RateLimits.Client(user), nil)) }
@@ -73,8 +102,12 @@ final class Throttle {
         return auth.hasLimits ? auth[user: visit.clientName].flatMap(RateLimits.Client.init) : nil
     }
 
-    private func judge(_ visit: Visit, needing rights: [Right], rates: PrefixRates?) -> Dismissal? {
-        let rules = RateLimits.rules(for: rights, of: client(of: visit), rates)
+    private func client(of call: Call) -> RateLimits.Client? {
+        if let visit = call.visit { return client(of: visit) }
+        return engine.node.replica.auth[user: call.record.client.text].flatMap(RateLimits.Client.init)
+    }
+
+    private func judge(_ visit: Visit, under rules: [RateLimits.Rule]) -> Dismissal? {
         if let dismissal = admit(under: rules) { return dismissal }
         if visit.charged == nil, let rule = rules.last { visit.charged = (rule, Loop.now) }
         return nil
@@ -86,7 +119,7 @@ final class Throttle {
         refusalCount += 1
         unlogged.note(rule)
         // Released clients know a user's refusal by its words. `whoami` shows that rule.
-        if case .client = refusal.rule, engine.node.replica.isAuthOn { return Dismissal(failure: .overQuota, retryAfter: retryAfter) }
+        if refusal.rule.isOfClient, engine.node.replica.isAuthOn { return Dismissal(failure: .overQuota, retryAfter: retryAfter) }
         return Dismissal(
             failure: Failure(.resourceExhausted, rule, notApplied: false, reason: .rateLimited), retryAfter: retryAfter, namesRule: true)
     }

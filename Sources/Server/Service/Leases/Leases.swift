@@ -40,6 +40,12 @@ public final class Leases {
         store.ask(call, .revokeLease(id)) { if waits { awaitKeys(revokedAt: $0.revision) } else { then($0.revision) } }
     }
 
+    /// All keys of a lease at `revision` or later, if this member can give them at once. Otherwise they take a `scan`.
+    public func keysAtOnce(_ call: Call, of id: UInt64, since revision: UInt64) -> [Bytes]? {
+        guard call.store.revision >= revision, let keys = call.store.engine.node.replica.keys(ofSmallLease: id) else { return nil }
+        return call.store.gate.plainlyGrants(.readLease(id), to: call) ? keys : nil
+    }
+
     /// The time that a lease has left, and a page of its keys if they are wanted.
     public func report(_ call: Call, _ query: Wire.LeaseQuery, then: @escaping (Wire.LeaseReport) -> Void) {
         timeToLive(call, query.id) { lease, _ in

@@ -61,9 +61,8 @@ final class LockQueue: WatchListener {
 
     func hear(_ shared: SharedNews) {
         guard let (wait, then) = watch else { return }
-        switch wait.hear(shared.news, lagsByDisk: call.store.cluster.lagsByDisk) {
+        switch wait.hear(shared.news) {
         case .wait: break
-        case .tell(let input): call.store.watches.tell(input)
         case .forbidden(let refusal): end(refusal.failure)
         case .over(let changes):
             stopWatching()

@@ -1,5 +1,6 @@
 import Admission
 import Base
+import EventLoop
 import GRPC
 import Keyspace
 import Node
@@ -15,9 +16,11 @@ extension Store {
     ) {
         guard !isStopping else { return call.fail(.stopping) }
         call.visit?.note("watch \(request.keys.brief)")
-        let listener = WatchCall(call, request, send)
+        let listener = WatchCall(call, send)
         call.record.isStream = true
-        if let dismissal = call.store.gate.countWatch(of: request.keys, on: call) { return call.fail(dismissal) }
+        // A watch that resumes is held against its own rate when it begins.
+        call.visit?.awaitsThrottle = false
+        if from == 0, let dismissal = gate.countWatch(of: request.keys, on: call) { return call.fail(dismissal) }
         do { listener.feed.id = try watches.add(listener, to: request.keys, for: call) } catch { return call.fail(error) }
         call.exchange.countAsIdle()
         call.countAsLongLived()
@@ -27,7 +30,7 @@ extension Store {
         func begin(after revision: UInt64) {
             // Before it reads the history: the time of that would tell how much has changed.
             gate.check(.read(request.keys), of: call) {
-                listener.begin(after: revision)
+                if from == 0 { listener.begin(request, after: revision) } else { listener.resume(request, after: revision) }
                 if !call.isClosed { began() }
             }
         }
@@ -41,25 +44,43 @@ private final class WatchCall: WatchListener {
     private let call: Call
     private let send: (SharedNews) -> Void
     private var stream = WatchStream()
-    var feed: WatchFeed
+    var feed = WatchFeed(start: 0, takesAllProgress: true)
     private var watches: Watches { call.store.watches }
 
-    init(_ call: Call, _ request: WatchRequest, _ send: @escaping (SharedNews) -> Void) {
-        (self.call, self.send, feed) = (call, send, WatchFeed(request, by: call.caller, client: call.flow))
-        feed.progressInterval = .zero
+    init(_ call: Call, _ send: @escaping (SharedNews) -> Void) {
+        self.call = call
+        self.send = send
     }
 
-    func begin(after revision: UInt64) { watches.tell(stream.begin(&feed, present: revision, now: .zero)) }
+    func begin(_ request: WatchRequest, after revision: UInt64) {
+        var options = WatchOptions(by: call.caller, client: call.flow)
+        options.progressInterval = call.store.engine.node.replica.limits.watch.progressInterval
+        watches.tell(stream.begin(&feed, request, present: revision, options))
+    }
+
+    /// Waits for its client's rate. Many of the client's calls may be waiting, so each asks less and less often.
+    func resume(_ request: WatchRequest, after revision: UInt64, backoff: Interval = .milliseconds(10)) {
+        guard !call.isClosed else { return }
+        guard let delay = call.store.gate.delay(ofResumingOn: call) else { return begin(request, after: revision) }
+        OneShot(call.store.loop).start(after: max(min(delay, .seconds(1)), backoff)) { [weak self] in
+            self?.resume(request, after: revision, backoff: min(backoff + backoff, .milliseconds(500)))
+        }
+    }
 
     func hear(_ shared: SharedNews) {
         let (news, exchange) = (shared.news, call.exchange)
-        switch stream.hear(
-            news, for: &feed, now: .zero, hasRoom: exchange.hasRoom(forBytes: news.changeBytes), isWritable: true, lagsByDisk: false)
-        {
+        var isPaced = false
+        func hasRoom() -> Bool {
+            guard exchange.hasRoom(forBytes: shared.changeBytes) else { return false }
+            isPaced = !watches.pacer.admits(shared.changeBytes, on: call)
+            return !isPaced
+        }
+        switch stream.hear(news, for: &feed, hasRoom: hasRoom(), isWritable: true) {
         case .nothing: break
-        case .tell(let input), .pause(let input):
+        case .pause(let input):
             watches.tell(input)
-            exchange.whenRoom { [self] in stream.resume().forEach(watches.tell) }
+            let resume = { [self] in stream.resume().forEach(watches.tell) }
+            if isPaced { watches.pacer.wait(for: call, then: resume) } else { exchange.whenRoom(resume) }
         case .changes, .large, .progress, .commonProgress:
             send(shared)
             waitForRoom()

@@ -1,5 +1,6 @@
 import Admission
 import Base
+import EventLoop
 import Keyspace
 import Node
 import Replica
@@ -18,9 +19,13 @@ public final class SharedNews {
     public enum Format { case native, etcd, json }
 
     public let news: WatchNews
+    public let changeBytes: Int
     private var encodings: [(format: Format, parts: [Bytes])] = []
 
-    init(_ news: WatchNews) { self.news = news }
+    init(_ news: WatchNews) {
+        self.news = news
+        changeBytes = news.changeBytes
+    }
 
     public func encoded(as format: Format, by encode: (WatchNews) -> [Bytes]) -> [Bytes] {
         if let known = encodings.first(where: { $0.format == format }) { return known.parts }
@@ -35,36 +40,68 @@ public final class Watches {
     private struct Watch {
         let listener: any WatchListener
         let call: Call
-        let prefix: LoadName
+        let prefix: Prefix
         let keyBytes: Int
+    }
+
+    /// Consecutive watches mostly count under the same prefix, and then share this.
+    private final class Prefix {
+        let name: LoadName
+        init(_ name: LoadName) { self.name = name }
     }
 
     /// Shorter keys are not counted, so long ones cannot keep them out.
     private static let longKeys = 512
+    /// What a full store needs beside its keys while they are overwritten.
+    private static let roomForWrites = 24 << 20
 
+    public let pacer: EventPacer
     private let engine: Engine
     private let ledger: Ledger
     private let load: LoadMeter
     private var watches = Slots<Watch>()
+    private var lastPrefix = Prefix(LoadName())
+    /// Since the last `endAll`, which a stopping member calls in every turn.
+    private var hasNewWatches = false
     /// Bytes that listeners have copied for single watchers in this turn.
     public var bytesCopied = 0
     /// Runs before all watches are ended, for an API whose streams carry many.
     public var onEndAll: () -> Void = {}
 
-    init(_ engine: Engine, _ ledger: Ledger, _ load: LoadMeter) { (self.engine, self.ledger, self.load) = (engine, ledger, load) }
+    init(_ engine: Engine, _ ledger: Ledger, _ load: LoadMeter, on loop: Loop) {
+        (self.engine, self.ledger, self.load) = (engine, ledger, load)
+        pacer = EventPacer(loop, ledger)
+    }
 
     /// Takes a place, which `remove` gives back. The listener hears nothing until its watch begins.
     public func add(_ listener: any WatchListener, to keys: KeyRange, for call: Call) throws(Failure) -> WatchID {
-        let (flow, prefix) = (call.flow, LoadPrefix.name(of: keys))
+        let name = LoadPrefix.name(of: keys)
+        if name.id != lastPrefix.name.id { lastPrefix = Prefix(name) }
+        let (flow, prefix) = (call.flow, lastPrefix)
         call.record.isUntimed = true
-        if call.record.isStream { load.count(1, as: .requests, for: call.record, under: prefix) }
-        let size = keys.bounds.start.count + (keys.bounds.end?.count ?? 0)
+        if call.record.isStream { load.count(1, as: .requests, for: call.record, under: name) }
+        let bounds = keys.bounds
+        let size = bounds.start.count + (bounds.end?.count ?? 0)
+        guard !isOutOfMemory else { throw refuseForMemory() }
         guard ledger.take(.watchers, for: flow) else { throw ledger.refusal(.watchers) }
         guard size < Self.longKeys || ledger.take(.watchedBytes, size, for: flow) else {
             ledger.release(.watchers, for: flow)
             throw ledger.refusal(.watchedBytes)
         }
+        hasNewWatches = true
         return WatchID(watches.add(Watch(listener: listener, call: call, prefix: prefix, keyBytes: size < Self.longKeys ? 0 : size)))
+    }
+
+    /// The least limit on watches does not fit beside a small member's full store. Up to their usual share, they are never refused here.
+    private var isOutOfMemory: Bool {
+        let (used, budget) = (engine.node.replica.memoryStatus.bytesInUse, engine.node.replica.limits.memoryBytes)
+        return watches.count >= budget / Ledger.memoryPerWatch && used >= budget - max(Self.roomForWrites, budget / 16)
+    }
+
+    private func refuseForMemory() -> Failure {
+        ledger.countRefusal(.watchers)
+        let message = "this member has no memory for more than \(watches.count) watchers; use another member, or raise --memory"
+        return Failure(.resourceExhausted, message, reason: .atLimit)
     }
 
     public func remove(_ id: WatchID) {
@@ -76,7 +113,7 @@ public final class Watches {
 
     /// Begins or pauses a watch, or asks for progress.
     public func tell(_ input: WatchInput) {
-        if case .begin(let id, _, _, _, _) = input {
+        if case .begin(let id, _, _, _) = input {
             guard let watch = watches[id.rawValue] else { return }
             guard engine.node.replica.featureLevel >= .history else { return watch.listener.end(.pastUnknown) }
         }
@@ -94,10 +131,11 @@ public final class Watches {
     func deliver(_ news: [WatchNews]) {
         bytesCopied = 0
         for news in news {
-            let (shared, bytes) = (SharedNews(news), news.changeBytes)
+            let shared = SharedNews(news)
+            let bytes = shared.changeBytes
             for id in news.watchers {
                 guard let watch = watches[id.rawValue] else { continue }
-                if bytes > 0 { load.count(bytes, as: .watchBytes, for: watch.call.record, under: watch.prefix) }
+                if bytes > 0 { load.count(bytes, as: .watchBytes, for: watch.call.record, under: watch.prefix.name) }
                 watch.listener.hear(shared)
             }
         }
@@ -105,6 +143,7 @@ public final class Watches {
 
     func endAll(_ failure: Failure) {
         onEndAll()
+        guard exchange(&hasNewWatches, with: false) else { return }
         for number in watches.numbers(where: { _ in true }) { watches[number]?.listener.end(failure) }
     }
 }

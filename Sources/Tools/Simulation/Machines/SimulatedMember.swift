@@ -90,6 +90,8 @@ final class SimulatedMember {
     @exclusivity(unchecked) var pauses = 0
     /// When it last went on after a pause.
     var resumedAt: UInt64 = 0
+    /// The newest revision that it has shown to a client.
+    var acknowledged: UInt64 = 0
     /// The highest term of which it has applied an entry, and when it first did.
     var appliedTerm: (term: UInt64, since: UInt64) = (0, 0)
     @exclusivity(unchecked) var dice: SplitMix64

@@ -100,6 +100,7 @@ extension ReplicaLimits {
         limits.longApply = 2
         limits.proposeBytesPerTurn = [128, 1 << 10, 16 << 10][Int(random.next(below: 3))]
         limits.watch.bytesPerTurn = [200, 2 << 10, 32 << 10][Int(random.next(below: 3))]
+        limits.watch.looksPerTurn = limits.applyBytesPerTurn >> 3
         (limits.watch.partBytes, limits.watch.looksPerPart, limits.watch.fragmentBytes) = (300, 8, 150)
         limits.watch.progressInterval = .milliseconds(600)
         limits.transferTimeout = .milliseconds(600)

@@ -61,9 +61,11 @@ extension World {
     private func beginLateWatches(at member: SimulatedMember) {
         flood?.overtakings = 0
         for id in Flood.flooderWatches {
-            member.input.turn.watches.append(.begin(id, WatchRequest(.prefix("b")), from: 2, client: Flood.flooder(id.rawValue)))
+            let keys: KeyRange = id.rawValue.isMultiple(of: 4) ? .prefix("b") : .key(Bytes(utf8: "b\(id.rawValue % 50)"))
+            member.input.turn.watches.append(.begin(id, WatchRequest(keys), from: 2, WatchOptions(client: Flood.flooder(id.rawValue))))
         }
-        member.input.turn.watches.append(.begin(Flood.lateWatch, WatchRequest(.key(Flood.key)), from: 2, client: Flood.writer))
+        member.input.turn.watches.append(
+            .begin(Flood.lateWatch, WatchRequest(.key(Flood.key)), from: 2, WatchOptions(client: Flood.writer)))
     }
 
     /// A flood that overloaded nothing would prove nothing.
@@ -91,7 +93,8 @@ extension World {
         guard flood?.round == nil, case .outcome = result else { return }
         flood?.round = 0
         flood?.heardAt = now
-        member.input.turn.watches.append(.begin(Flood.standingWatch, WatchRequest(.key(Flood.key)), from: 2, client: Flood.writer))
+        member.input.turn.watches.append(
+            .begin(Flood.standingWatch, WatchRequest(.key(Flood.key)), from: 2, WatchOptions(client: Flood.writer)))
     }
 
     func hearInFlood(_ news: WatchNews, of member: SimulatedMember) {

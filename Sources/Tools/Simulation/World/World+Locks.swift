@@ -137,9 +137,8 @@ extension World {
     }
 
     func give(_ news: WatchNews, to contender: Contender, _ member: SimulatedMember) {
-        switch contender.wait?.hear(news, lagsByDisk: member.process?.node.replica.lagsByDisk == true) {
+        switch contender.wait?.hear(news) {
         case .wait, nil: break
-        case .tell(let input): tell(member, input)
         case .forbidden: endCall(of: contender)
         case .over:
             (contender.wait, contender.dueSince) = (nil, nil)

@@ -170,6 +170,7 @@ extension World {
         if plan.hasLittleMemory, member.isUp { checkRetention(of: member, process) }
         member.effects.removeAll()
         guard member.isUp else { return }
+        checkWatchesServed(by: member, process)
         arm(member, process)
     }
 
@@ -237,6 +238,7 @@ extension World {
     }
 
     private func give(_ answer: Answer, of member: SimulatedMember) {
+        if case .outcome(let outcome) = answer.result { member.acknowledged = max(member.acknowledged, outcome.revision) }
         switch member.calls.take(answer.id.rawValue) {
         case .client(let operation): give(answer.result, to: operation, of: member)
         case .session(let slot): giveSession(answer.result, to: slot)

@@ -39,14 +39,18 @@ extension World {
     private func give(_ news: WatchNews, to client: WatchClient, _ member: SimulatedMember) {
         guard let place = client.place(of: news.watchers[0]), var feed = client.watches[place].feed else { return }
         let hasRoom = client.backlog.isEmpty ? client.room > 0 : client.backlog.bytes < 2 << 10
-        let step = client.stream.hear(
-            news, for: &feed, now: member.clock.instant(at: now), hasRoom: hasRoom, isWritable: hasRoom || !client.isEtcd,
-            lagsByDisk: member.process?.node.replica.lagsByDisk == true)
+        let step = client.stream.hear(news, for: &feed, hasRoom: hasRoom, isWritable: hasRoom || !client.isEtcd)
+        switch step {
+        case .changes, .large, .progress: client.watches[place].given.revision = news.revision
+        case .end: client.watches[place].given.revision = .max
+        case .nothing, .pause, .commonProgress: break
+        }
+        let form = client.watches[place].checker.request.form
         (client.watches[place].feed, client.heardAt) = (feed, now)
         let takesFragments = client.watches[place].takesFragments
         switch step {
         case .nothing: return
-        case .tell(let input), .pause(let input): tell(member, input)
+        case .pause(let input): tell(member, input)
         case .changes where takesFragments:
             var (fragment, fragments) = (news, news.fragments(plan.replicaLimits.watch)[...])
             while let changes = fragments.popFirst() {
@@ -54,7 +58,7 @@ extension World {
                 send(.news(fragment, isFragment: !fragments.isEmpty), to: client)
             }
         case .changes, .progress, .commonProgress, .end: send(.news(news), to: client)
-        case .large(let reader): client.backlog.append(reader, feed.request.form, takesFragments: takesFragments, head: news)
+        case .large(let reader): client.backlog.append(reader, form, takesFragments: takesFragments, head: news)
         }
         // Half of the native streams are full after a message. In the others the next changes find no room.
         if !client.isEtcd, client.room <= 0, client.call.isMultiple(of: 2), client.member > 0 {
@@ -70,10 +74,31 @@ extension World {
     }
 
     func askProgress(for client: WatchClient, _ member: SimulatedMember) {
-        guard let present = member.process?.node.replica.revision else { return }
-        let due = client.feeds.filter { $0.isProgressDue(at: member.clock.instant(at: now)) }
-        tell(member, .report(to: due.map(\.id)))
-        if let question = client.stream.askProgress(of: client.feeds, present: present) { tell(member, question) }
+        guard let present = member.process?.node.replica.revision, let carrier = client.feeds.first?.id else { return }
+        if let question = client.stream.askProgress(through: carrier, present: present) { tell(member, question) }
+    }
+
+    /// A member that asks for no further turn must owe no watcher an event. Watchers may wait for a pass that has a deadline.
+    func checkWatchesServed(by member: SimulatedMember, _ process: SimulatedMember.Process) {
+        let (deadline, nextPass) = (process.node.deadline, process.node.replica.nextWatchPass)
+        guard member.input.isEmpty, deadline > member.clock.instant(at: now), nextPass == .never || deadline > nextPass else { return }
+        let applied = process.node.replica.revision
+        for client in watchClients where client.member == member.number && !client.isBusy && !client.stream.hasPaused {
+            for place in client.watches.indices where client.watches[place].given.revision < applied {
+                guard let owed = nextChange(for: &client.watches[place]), owed.revision <= applied else { continue }
+                return report("watch", member, "asks for no turn, and owes a watcher \(owed.key) at revision \(owed.revision)")
+            }
+        }
+    }
+
+    private func nextChange(for watch: inout WatchClient.Watch) -> Chronicle.Change? {
+        let request = watch.checker.request
+        while watch.feed != nil, let change = oracle.chronicle.next(of: request.keys, &watch.given.place) {
+            let isWanted = request.form.only == nil || (request.form.only == .delete) == (change.now == 0)
+            if change.revision > watch.given.revision, isWanted { return change }
+            watch.given.place += 1
+        }
+        return nil
     }
 
     func sayFarewell(to client: WatchClient, _ member: SimulatedMember) {

@@ -8,7 +8,7 @@ import Node
 
 // Clients that watch keys: what they ask for, and how they judge what they are told.
 extension World {
-    /// A member says something at least every ten seconds, on a clock that may be a tenth too slow.
+    /// A member tells a watch that wants progress something at least every ten seconds, on a clock that may be a tenth too slow.
     private static let longestSilence: UInt64 = 12_000_000_000
 
     /// A client does what is next: it goes to a member, reads, asks for progress, replaces a watch, or ends its stream.
@@ -20,7 +20,7 @@ extension World {
             leave(client)
             return connect(client)
         }
-        if client.room <= 0 { client.heardAt = now }
+        if client.room <= 0 || !client.watches.contains(where: \.wantsProgress) { client.heardAt = now }
         if now > max(client.heardAt, member.resumedAt) + Self.longestSilence, !member.isPaused {
             return report("watch", member, "has told a watcher nothing for \(Self.longestSilence / 1_000_000_000) s")
         }
@@ -63,6 +63,13 @@ extension World {
             for place in client.watches.indices { create(place, of: client) }
             return
         }
+        if client.isEtcd, let start = process.node.replica.watchStart {
+            if start < member.acknowledged {
+                report("watch", member, "starts a watch after revision \(start), and has acknowledged \(member.acknowledged)")
+            }
+            for place in client.watches.indices { create(place, of: client, present: start) }
+            return
+        }
         let deadline = member.clock.instant(at: now) + .seconds(1)
         ask(member, .read(.single(.ping), .linearizable), for: .watcher(client.number, call: client.call), until: deadline)
     }
@@ -81,21 +88,28 @@ extension World {
         let (member, checker) = (members[client.member - 1], client.watches[place].checker)
         let first = checker.next == 0 ? present + 1 : checker.next
         client.watches[place].checker.begin(at: first, oracle.chronicle)
-        var feed = WatchFeed(checker.request, by: .anonymous, client: .member)
-        (feed.id, feed.start) = (WatchID(listeners.add(.client(client))), client.isEtcd ? checker.next : 0)
-        feed.progressInterval = client.isEtcd ? [nil, .milliseconds(300)][Int(client.dice.next(below: 2))] : .zero
-        feed.outlivesLeader = client.isEtcd && client.call.isMultiple(of: 2)
+        var feed = WatchFeed(start: client.isEtcd ? checker.next : 0, takesAllProgress: !client.isEtcd)
+        feed.id = WatchID(listeners.add(.client(client)))
+        var options = WatchOptions()
+        options.stream = client.isEtcd ? UInt64(client.number) : 0
+        options.progressInterval =
+            client.isEtcd ? [nil, .milliseconds(300)][Int(client.dice.next(below: 2))] : plan.replicaLimits.watch.progressInterval
+        options.outlivesLeader = client.isEtcd && client.call.isMultiple(of: 2)
         note(member.number, "is asked for watch \(feed.id) of \(checker.request.keys) from revision \(first) on")
-        tell(member, client.stream.begin(&feed, present: first - 1, now: member.clock.instant(at: now)))
+        let applied = member.process?.node.replica.revision ?? 0
+        tell(member, client.stream.begin(&feed, checker.request, present: feed.start == 0 ? first - 1 : applied, options))
+        client.watches[place].wantsProgress = options.progressInterval != nil
+        client.watches[place].given = (max(first, 2) - 1, oracle.chronicle.place(of: first))
         client.watches[place].feed = feed
         send(.created(feed.id), to: client)
     }
 
     private func cancel(_ place: Int, of client: WatchClient) {
-        guard let id = client.watches[place].feed.take()?.id else { return }
+        guard let feed = client.watches[place].feed.take() else { return }
+        let id = feed.id
         client.watches[place].isCreated = false
         if client.partial?.watchers == [id] { client.partial = nil }
-        client.stream.cancel(id)
+        client.stream.cancel(feed)
         endWatch(id, at: members[client.member - 1])
     }
 
