@@ -12,12 +12,14 @@ from . import (
     apiserver,
     archive,
     big_state,
+    breadth,
     clients,
     history,
     hot_functions,
     json_api,
     kubernetes,
     load,
+    many_watches,
     pages,
     python_client,
     reads,
@@ -36,7 +38,7 @@ BENCHMARKS = {
     "apiserver": apiserver, "kubernetes": kubernetes, "load": load, "size": size, "threads": threads,
     "requests": requests, "reads": reads, "json": json_api, "tls": tls, "watch": watch, "history": history, "big-state": big_state,
     "pages": pages, "archive": archive, "hot-functions": hot_functions, "sick-member": sick_member, "turn-cost": turn_cost,
-    "clients": clients, "python": python_client,
+    "clients": clients, "python": python_client, "breadth": breadth, "many-watches": many_watches,
 }
 # Programs of Tests/python, which use the fault injection of the test suites.
 FAULT_TESTS = {

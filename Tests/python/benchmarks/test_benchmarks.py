@@ -37,3 +37,16 @@ def test_a_member_that_exits_fails_the_run_and_leaves_only_logs(rig, directory):
     assert done.returncode == 1
     assert "swiftwater-n1 exited with 64" in done.stderr
     assert {path.suffix for path in directory.glob("*/*")} == {".log", ".out"}
+
+
+def test_breadth_measures_every_row_on_both_stores(rig, directory):
+    rig.run(ROOT / "scripts/bench", "breadth", "--programs", rig.binaries, "--data-dir", directory, "--scale", "0.01", "--rounds", "1",
+            "--json", directory / "results.json", status=0, timeout=280)
+    table = json.loads((directory / "results.json").read_text())["table"]
+    assert len(table) >= 25 and all(row[store]["cpu_us"] > 0 for row in table.values() for store in ("etcd", "swiftwater"))
+
+
+def test_many_watches_survive_their_member(rig, directory):
+    done = rig.run(ROOT / "scripts/bench", "many-watches", "--programs", rig.binaries, "--data-dir", directory, "--watches", "20000",
+                   "--connections", "20", status=0, timeout=280)
+    assert "p99 of other writes" in done.stdout
