@@ -31,7 +31,9 @@ class Loads:
             began = time.perf_counter()
             step(number)
             slowest = max(slowest, time.perf_counter() - began)
-        self.rows[name] = {"cpu_us": (self.cluster.cpu_seconds() - cpu) / times / each * 1e6, "slowest_ms": slowest * 1e3}
+        # An idle member may not run at all, and the ratios divide by this.
+        used = max(self.cluster.cpu_seconds() - cpu, 1e-6)
+        self.rows[name] = {"cpu_us": used / times / each * 1e6, "slowest_ms": slowest * 1e3}
 
     def put(self, key: bytes, size: int = 256) -> None:
         self.member.etcd("KV/Put", key=key, value=bytes(size))
