@@ -1,0 +1,56 @@
+"""Everything that a released version has stored opens, and gives the same output."""
+
+import json
+
+import pytest
+from etcd_rig import http_get
+from expect import eventually
+from rig import ROOT, free_address
+
+pytestmark = pytest.mark.suite(basic=True)
+RELEASES = ["57206bb", "7acef32", "6e8dfc39", "fb3777c1", "346d7d8d"]
+WITH_ARCHIVE = RELEASES[2:]
+
+
+def unpack(rig, release):
+    rig.run("tar", "-xf", ROOT / f"Tests/released/{release}.tar.xz", "--no-same-owner", "-C", rig.directory, status=0)
+    return json.loads((rig.directory / "expected.json").read_text())
+
+
+def assert_serves(rig, directory, expected, address):
+    rig.spawn("n1", rig.binaries / "swiftwaterd", "--data-dir", rig.directory / directory, "--listen", address)
+    eventually(lambda: http_get(f"http://{address}/readyz")[0] == 200, "the member is ready")
+    for words, output in expected["reads"]:
+        assert rig.swiftwater("--endpoints", address, *words, status=0).stdout == output, words
+
+
+def test_every_sample_is_listed():
+    assert sorted(path.name for path in ROOT.glob("Tests/released/*.tar.xz")) == sorted(f"{release}.tar.xz" for release in RELEASES)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_directory_opens_and_its_flags_and_metrics_remain(etcd, release):
+    expected, address = unpack(etcd, release), free_address()
+    assert_serves(etcd, "data", expected, address)
+    flags = etcd.run(etcd.binaries / "swiftwaterd", "--help-hidden", status=0).stdout
+    assert not [flag for flag in expected["flags"] if flag not in flags]
+    # Streams have a metric only once one has ended.
+    etcd.swiftwater("--endpoints", address, "backup", etcd.directory / "new-backup", status=0)
+    metrics = http_get(f"http://{address}/metrics")[1]
+    assert not [name for name in expected["metrics"] if name not in metrics and not name.startswith("swiftwater_archive_")]
+
+
+@pytest.mark.parametrize("release, source", [(each, "backup") for each in RELEASES] + [(each, "archive") for each in WITH_ARCHIVE])
+def test_a_backup_or_an_archive_is_restored(etcd, release, source):
+    expected, address = unpack(etcd, release), free_address()
+    place = etcd.directory / "backup" if source == "backup" else (etcd.directory / "archive").as_uri()
+    etcd.swiftwater("restore", place, "--data-dir", etcd.directory / "restored", "--advertise", address, status=0)
+    assert_serves(etcd, "restored", expected, address)
+
+
+@pytest.mark.parametrize("kind", ["converted", "founded"])
+@pytest.mark.parametrize("release", WITH_ARCHIVE)
+def test_a_directory_opens_under_the_name_etcd(etcd, release, kind):
+    unpack(etcd, release)
+    member = etcd.member("n1", {"data-dir": etcd.directory / kind})
+    assert member.start().ctl("get", "k", "--print-value-only") == "after\n"
