@@ -4,6 +4,7 @@ import DequeModule
 import EventLoop
 import LogFormat
 import Node
+import Server
 import Storage
 
 /// Runs a `Repair` on a thread of its own, because one step may copy a whole snapshot. Confined to the loop.
@@ -56,6 +57,7 @@ final class RepairRunner {
     var onQuestion: ((Repair.Question) -> Void)?
     /// Called for each new obstacle. One may last for a single step, so polling `state` would miss it.
     var onObstacle: ((String) -> Void)?
+    private var latestProgress = (text: "", at: Instant.zero)
     private var worker: WorkerThread<Step, State>!
     /// One for each step under way.
     private var completions = Deque<(Answer?) -> Void>()
@@ -69,8 +71,15 @@ final class RepairRunner {
     var isIdle: Bool { completions.isEmpty }
     var hasRoom: Bool { completions.count < Self.maxWaiting }
 
+    /// Whether it has a step under way, or has read or written within the last second.
+    func isBusy(_ phase: StartProgress.Phase, now: Instant) -> Bool {
+        if phase.description != latestProgress.text { latestProgress = (phase.description, now) }
+        return !isIdle || now < latestProgress.at + .seconds(1)
+    }
+
+    /// Does nothing until `onQuestion` is set: any step may start a round, which would wait for ever for calls that nobody made.
     func run(_ step: Step, then completion: @escaping (Answer?) -> Void = { _ in }) {
-        if worker.submit(step) { completions.append(completion) } else { completion(nil) }
+        if onQuestion != nil, worker.submit(step) { completions.append(completion) } else { completion(nil) }
     }
 
     func stop() {

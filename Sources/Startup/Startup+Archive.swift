@@ -1,6 +1,7 @@
 import Archive
 import ArchiveStores
 import Base
+import Consensus
 import Disk
 import EventLoop
 import Keyspace
@@ -15,21 +16,23 @@ import Storage
 
 // When every member is empty under `--bootstrap auto`.
 extension Startup {
-    func inspect(_ directory: DataDirectory, for owner: String?) async throws(StartFailure) -> WorkResult {
+    func inspect(_ directory: DataDirectory, for request: RestoreRequest) async throws(StartFailure) -> WorkResult {
         try await offLoop { [source = options.archive] in
             let isMissing = source?.url.directory.map { !DiskPath($0).isFolder } ?? false
-            let contents = isMissing ? .missing : source.map { ArchiveContents(of: $0.archive, for: owner) } ?? .nothing
+            let contents = isMissing ? .missing : source.map { ArchiveContents(of: $0.archive, for: request) } ?? .nothing
             return .inspected(contents, setAside: try directory.removedFolders().last?.description)
         }
     }
 
-    func restoreArchive(as founder: Identity, for owner: String?, in directory: DataDirectory) async throws(StartFailure) -> StartRecord {
+    func restoreArchive(as founder: Identity, for request: RestoreRequest, in directory: DataDirectory) async throws(StartFailure)
+        -> StartRecord
+    {
         guard let archive = options.archive?.archive else { preconditionFailure("a restore was ordered without an archive") }
         defer { options.releaseFreeMemory() }
         return try await offLoop { [progress, log] in
             var keyspace = Keyspace()
             let (found, record) = try RestoredCluster.load(
-                from: archive, for: owner, into: &keyspace, salt: .random(in: 1 ... .max), nowMs: wallMilliseconds
+                from: archive, for: request, into: &keyspace, salt: .random(in: 1 ... .max), nowMs: wallMilliseconds
             ) { progress.enter("restoring the archive", bytes: $0, of: $1) }
             var identity = founder
             identity.cluster = record.cluster

@@ -16,7 +16,7 @@ extension Startup {
         try await offLoop { [options, log] in
             let directory = try DataDirectory(options.dataDirectory, convertsEtcdData: options.recovery.convertsEtcdData)
             if let folder = directory.setAside {
-                log.warning("moved the removed member's data to \(folder): delete it when it is no longer needed")
+                log.warning("moved the removed member's data to \(folder): keep it until you know that no write exists only there")
             }
             if let floor = try CopyFloor.ofCopy(in: directory.path), try Storage.trimCopy(in: directory.files, after: floor) {
                 log.warning("\(directory.path) was copied while its member ran: dropped the incomplete writes from the time of the copy")
@@ -77,7 +77,9 @@ extension Startup {
 
     func force(_ record: StartRecord, in directory: DataDirectory) async throws(StartFailure) -> Recovered {
         try await reading(directory.files) { [disk = takeRecovered()] in
-            try ForcedCluster.force(disk, in: $0, as: record.cluster) { try record.save(in: directory.path) } ?? disk
+            let forced = try ForcedCluster.force(disk, in: $0, as: record.cluster) { try record.save(in: directory.path) }
+            try ShortLog.forget(in: directory.path)
+            return forced ?? disk
         }
     }
 

@@ -28,7 +28,7 @@ extension Startup {
         try options.checkCertificate(of: name)
         for problem in options.certificateProblems { log.warning("\(problem)") }
         let server = GRPCServer(loop: loop, options: serverOptions())
-        server.unknownMethod = Status(.unavailable, Start.loadingMessage)
+        server.unknownMethod = Status(.unavailable, "this member is starting", reason: .starting)
         let (hold, health) = (StartHold(server, awaitsElection: options.recovery.convertsEtcdData), HealthService(on: server))
         registerReflection(on: server)
         try Listeners(server, log: log).open(&options)
@@ -44,30 +44,29 @@ extension Startup {
 
     /// Lets peers, probes and refused clients know where the start stands.
     func publish(_ starter: StartRunner, on front: Front) {
-        let (start, server) = (starter.start, front.server)
-        let hello = start.hello(to: 0)
-        if hello != nil || start.obstacle != nil {
-            let isHeld = if case .hold = start.verdict { true } else { false }
-            progress.wait(for: isHeld ? "an operator" : "the other members")
-            progress.explain(start.obstacle, isHeld: isHeld)
-            let prefix = hello?.cluster == 0 ? "this member has not joined a cluster yet: it is waiting for the other members" : nil
-            let reasons = [prefix, start.obstacle].compactMap(\.self)
-            server.unknownMethod = Status(.unavailable, reasons.isEmpty ? Start.loadingMessage : reasons.joined(separator: ": "))
-        } else {
-            server.unknownMethod = Status(.unavailable, Start.loadingMessage)
+        let start = starter.start
+        if let awaited = start.awaited {
+            if repair?.isBusy(progress.phase, now: loop.now) != true { progress.wait(for: awaited) }
+            let obstacles = [repair?.state.obstacle, start.obstacle].compactMap(\.self)
+            progress.explain(obstacles.isEmpty ? nil : obstacles.joined(separator: ": "), isHeld: start.isHeld)
         }
-        guard exchange(&servesHello, with: hello != nil) != servesHello else { return }
-        server.withdraw(.hello)
-        guard servesHello else { return }
-        server.register(reading: Wire.Path.raftHello) { call, span throws(Wire.DecodeFailure) in
+        http?.note(isRepairing: start.isRepairing && !start.isHeld)
+        let (message, reason) = start.refusal(detail: repair?.state.obstacle)
+        front.server.unknownMethod = Status(.unavailable, message, reason: reason)
+    }
+
+    /// Until the node runs.
+    func serveHello(of starter: StartRunner, on front: Front) {
+        front.server.register(reading: Wire.Path.raftHello) {
+            [self, faults = front.faults, unowned server = front.server] call, span throws(Wire.DecodeFailure) in
             let peer = try Wire.Codec().decodeHello(span)
-            guard front.faults?.answersHello(of: peer.name) ?? true else { return }
+            guard faults?.answersHello(of: peer.name) ?? true else { return }
             starter.step(.greeted(peer))
-            if let answer = starter.start.hello(to: peer.from) {
-                call.reply(Wire.Codec().encode(answer))
-            } else {
-                call.fail(server.unknownMethod)
+            if let repair, repair.hasRoom, peer.cluster == repair.identity.cluster, let placed = peer.configuration {
+                repair.run(.learn(placed))
             }
+            guard let answer = starter.start.hello(to: peer.from) else { return call.fail(server.unknownMethod, trailers: .notApplied) }
+            call.reply(Wire.Codec().encode(answer))
         }
     }
 
@@ -105,7 +104,7 @@ extension Startup {
         server.security = options.security
         server.handshakeTimeout = max(server.handshakeTimeout, options.peerTimeouts.connect)
         server.keepaliveTimeout = max(server.keepaliveTimeout, options.peerTimeouts.connect)
-        server.policy = { Clearance.policy(of: $0.description) }
+        server.policy = { MethodRules.required($0.description).policy }
         server.onEvent = { [log] in log.note($0) }
         return server
     }

@@ -28,12 +28,12 @@ public actor Startup {
     let http: (any HTTPFrontend)?
     private let apis: @Sendable (Methods, Store) -> Void
     private var front: Front?
-    var servesHello = false
     /// The directory's content after the last work, and the node that was built from it.
     var recovered: Recovered?
     private var node: Node?
-    /// While it repairs its directory.
+    /// While its directory is damaged, or has etcd's files.
     var repair: RepairRunner?
+    var converter: StoreConverter?
     var wasDamaged = false
     public nonisolated let progress: StartProgress
     /// See `offLoop`.
@@ -82,10 +82,11 @@ public actor Startup {
             case .wait, .hold, .startOver: break
             }
             if let front { publish(starter, on: front) }
+            advanceRepair(for: starter)
             if let work = starter.work.take() {
                 starter.step(.finished(try await perform(work, for: starter)))
             } else {
-                await pause(starter.start.obstacle == nil ? .milliseconds(10) : .milliseconds(50))
+                await pause(starter.start.obstacle == nil || repair != nil ? .milliseconds(10) : .milliseconds(50))
                 starter.step()
             }
         }
@@ -99,12 +100,19 @@ public actor Startup {
         case .checkFirstFlags(let name): try options.checkFirstAddress(of: name)
         case .listen(let identity):
             let (front, place) = try listen(as: identity)
+            serveHello(of: starter, on: front)
             (self.front, starter.options, starter.faults) = (front, options, front.faults)
             return .listening(place)
-        case .convert(let isForced): try await convert(&directory, at: listening.address, isForced: isForced, on: listening.server)
-        case .repair(let damage): try await repair(damage, in: directory.files, on: listening.server)
+        case .examine(let damage):
+            node = nil
+            return .summarized(try await examine(damage, in: directory.files))
+        case .readEtcd: return .foundEtcd(try await readEtcd(in: directory))
+        case .digestEtcd: return .digested(try await etcd.restoreClaim())
+        case .convert(let plan): try await etcd.convert(by: plan, into: directory)
+        case .survey(let sources, let header): return .surveyed(await survey(sources, header))
+        case .download(let plan): return try await download(by: plan, into: &directory) ? .done : .interrupted
         case .refuseEtcd(let endpoints): try await refuseEtcd(among: endpoints)
-        case .inspect(let owner): return try await inspect(directory, for: owner)
+        case .inspect(let request): return try await inspect(directory, for: request)
         case .markForce(let isSpent):
             try await offLoop { [marker = directory.forcedMarker] in try isSpent ? marker.write() : marker.remove() }
         case .save(let record): try await offLoop { [directory, log] in directory.save(record, log: log) }
@@ -112,12 +120,13 @@ public actor Startup {
         case .create(let identity): return keep(try await create(identity, in: directory.files))
         case .recover(let loadsStore):
             node = nil
+            converter = nil
             do { return keep(try await recover(directory.files, loadsStore: loadsStore)) } catch { return try Self.damage(in: error) }
         case .emptyLog: return keep(try await emptyLog(in: directory.files))
         case .rewrite(let identity): return keep(try await rewrite(identity, in: directory.files))
         case .settle(let identity, let peers): return keep(try await settle(as: identity, among: peers, in: &directory))
-        case .restore(let identity, let owner):
-            let record = try await restoreArchive(as: identity, for: owner, in: directory)
+        case .restore(let identity, let request):
+            let record = try await restoreArchive(as: identity, for: request, in: directory)
             return keep(try await recover(directory.files), record)
         case .force(let record): return keep(try await force(record, in: directory))
         }
@@ -156,13 +165,14 @@ public actor Startup {
         let writeAheadLog = WriteAheadLog(recovered, now: loop.now)
         let replica = try makeReplica(recovered, on: writeAheadLog, directory.files, restorer)
         try await reviewGuard(of: directory, at: replica.featureLevel)
-        let features = try directory.record.claims() + (directory.layout == .nested ? [DirectoryLayout.finalFeature] : [])
+        var features = HelloFeatures(strings: try directory.record.claims())
+        features.hasFinalLayout = directory.layout == .nested
         let built = start.makeNode(
             replica, on: writeAheadLog, limits: NodeLimits(electionTimeout: options.electionTimeout), features: features,
             httpAddress: { httpAddress(advertised: address, $0) }, now: loop.now)
-        let report = NodeReport(built)
+        let summary = DataSummary(built)
         node = consume built
-        return .loaded(report)
+        return .summarized(summary)
     }
 
     private func makeReplica(

@@ -3,6 +3,7 @@ import Keyspace
 import Replica
 @testable import Server
 import Testing
+import Wire
 
 @OnLoop @Suite struct GateTests {
     @Test("The gate wants a user with the method's clearance, and makes that user the tenant")

@@ -6,6 +6,7 @@ import HTTP
 import Keyspace
 public import Logging
 public import Server
+import Wire
 
 /// Serves a member's JSON APIs, probes, metrics and dashboard. Probes are answered before the member has started.
 ///
@@ -61,7 +62,7 @@ public final class Gateway: HTTPFrontend, @unchecked Sendable {
             exchange.respond(asked.method == "GET" ? Probes.answer(asked, on: call.client.role, condition) : .allowing(["GET"]))
         } else if asked.path != "/metrics", !call.servesClients {
             exchange.refuse(Failure(.unavailable, http.ledger.explainRefusal(.connections), reason: .atLimit))
-        } else if let hold, hold.holds(.quorum), let need = StartHold.need(ofRoute: asked.path), hold.holds(need) {
+        } else if let hold, hold.holds(.quorum), let need = EtcdRoute.rules(at: asked.path)?.hold, hold.holds(need) {
             keep(exchange, on: http) { [arrival = http.loop.now] in hold.holds(need, age: http.loop.now - arrival) }
         } else {
             dispatch(exchange, on: http, isPublic: isPublic)

@@ -5,6 +5,7 @@ import GRPC
 import HTTP
 import Keyspace
 import Server
+import Wire
 
 /// Takes a request through the gate, reads its body, and hands it to its route as a `Call`.
 final class Responder {
@@ -21,10 +22,11 @@ final class Responder {
         exchange.style = route.style
         guard !store.isStopping else { return exchange.refuse(.stopping) }
         let most = Accounts.maxMessageBytes
-        if route.clearance == .signIn, client.isStranger, asked.method == "POST", asked.head.contentLength ?? .max > most {
+        if route.rules.clearance == .signIn, client.isStranger, asked.method == "POST", asked.head.contentLength ?? .max > most {
             return exchange.respond(.refusal(Failure(.invalidArgument, "a sign-in request needs a Content-Length of at most \(most)")))
         }
-        let visit = Visit(asked, by: client, needsUser ? route.clearance : .probe, isFromForeignPage: exchange.isFromForeignPage)
+        let visit = Visit(asked, by: client, needsUser ? route.rules.clearance : .probe, isFromForeignPage: exchange.isFromForeignPage)
+        visit.isCounted = needsUser && route.rules.rates == .counted
         services.telemetry.begin(visit, traceparent: asked.head["traceparent"])
         exchange.onStatus = { [telemetry = services.telemetry] reply, bytes in
             let answered = route.name.map { AnsweredRoute(asked.method, $0, reply.status, reply.code, start..<Loop.now) }

@@ -20,7 +20,7 @@ struct Route {
     var methods: [String]
     /// The label in metrics: never a key, nor a path that a client made up. Nil for the page's files and for monitoring itself.
     var name: String?
-    var clearance: Clearance
+    var rules: MethodRules
     var style = Style.native
     var dialect = Dialect.native
     /// Nil for a request that waits for other clients.

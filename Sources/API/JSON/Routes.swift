@@ -7,28 +7,28 @@ import Wire
 struct Routes {
     private var table: [String: Route] = [:]
     private let lists = Route(
-        methods: ["GET", "POST"], name: ListsAPI.prefix + "{key}", clearance: .data, style: .lists, handler: ListsAPI.answer)
+        methods: ["GET", "POST"], name: ListsAPI.prefix + "{key}", rules: .list, style: .lists, handler: ListsAPI.answer)
 
     init(_ services: Services, _ http: HTTPServer, _ laboratory: Laboratory) {
         addKeys()
         addCluster(services.telemetry)
         addLaboratory(laboratory, services)
-        add("POST", "/v1/auth/sign-in", for: .signIn, AuthAPI.signIn)
-        add("POST", "/v1/auth/sign-out", for: .signIn) { call, _ in AuthAPI.signOut(call) }
-        add("GET", "/v1/auth/whoami", for: .user) { call, _ in AuthAPI.whoAmI(call) }
-        add("GET", "/v1/auth/describe", for: .root) { call, _ in UsersAPI.describe(call) }
+        add("POST", "/v1/auth/sign-in", AuthAPI.signIn)
+        add("POST", "/v1/auth/sign-out") { call, _ in AuthAPI.signOut(call) }
+        add("GET", "/v1/auth/whoami") { call, _ in AuthAPI.whoAmI(call) }
+        add("GET", "/v1/auth/describe") { call, _ in UsersAPI.describe(call) }
         for (name, path) in EtcdRoute.paths {
             guard let etcd = EtcdRoute(path, services) else { continue }
             for prefix in EtcdRoute.prefixes { table[prefix + name] = etcd.route(named: prefix + name) }
         }
         let scrapes = Scrapes(services.telemetry, http)
-        table["/metrics"] = Route(methods: ["GET"], clearance: .user, patience: nil) { call, _ in scrapes.answer(call.web) }
-        table["/debug/vars"] = Route(methods: ["GET"], clearance: .user) { call, _ in
+        table["/metrics"] = Route(methods: ["GET"], rules: .required("/metrics"), patience: nil) { call, _ in scrapes.answer(call.web) }
+        table["/debug/vars"] = Route(methods: ["GET"], rules: .required("/debug/vars")) { call, _ in
             call.respond(services.telemetry.report().debugVariables)
         }
         for file in PageFile.all {
             let isPage = file.path != "/openapi.json"
-            table[file.path] = Route(methods: ["GET"], name: isPage ? nil : file.path, clearance: isPage ? .page : .client) { call, _ in
+            table[file.path] = Route(methods: ["GET"], name: isPage ? nil : file.path, rules: isPage ? .pageFile : .otherPath) { call, _ in
                 call.web.respond(file.reply)
             }
         }
@@ -38,57 +38,57 @@ struct Routes {
     subscript(asked: Asked) -> Route {
         if let route = table[asked.path] { return route }
         if asked.path.hasPrefix(ListsAPI.prefix), asked.path != ListsAPI.prefix { return lists }
-        return Route(methods: [], clearance: .client, style: asked.path.hasPrefix("/v3") ? .etcd(Schema.Call()) : .native) { _, _ in }
+        return Route(methods: [], rules: .otherPath, style: asked.path.hasPrefix("/v3") ? .etcd(Schema.Call()) : .native) { _, _ in }
     }
 
     private mutating func add(
-        _ method: String, _ path: String, for clearance: Clearance, within patience: Interval? = GatewayLimits.patience,
+        _ method: String, _ path: String, within patience: Interval? = GatewayLimits.patience,
         _ handler: @escaping Route.Handler
     ) {
-        table[path] = Route(methods: [method], name: path, clearance: clearance, patience: patience, handler: handler)
+        table[path] = Route(methods: [method], name: path, rules: .required(path), patience: patience, handler: handler)
     }
 
     private mutating func addKeys() {
-        for name in OperationName.allCases { add("POST", "/v1/kv/\(name.rawValue)", for: .data) { KVAPI.answer(name, $0, $1) } }
-        add("POST", "/v1/kv/range", for: .data, RangeAPI.answer)
-        add("POST", "/v1/kv/usage", for: .data, within: GatewayLimits.bulkPatience, BrowseAPI.usage)
-        add("POST", "/v1/kv/search", for: .data, within: GatewayLimits.bulkPatience, BrowseAPI.search)
-        add("POST", "/v1/kv/compact", for: .administer, HistoryAPI.compact)
-        add("GET", "/v1/kv/watch", for: .data) { call, _ in try WatchAPI.open(call) }
-        add("POST", "/v1/lease/grant", for: .data, LeasesAPI.grant)
-        add("POST", "/v1/lease/keep-alive", for: .user, LeasesAPI.keepAlive)
-        add("POST", "/v1/lease/revoke", for: .data, within: GatewayLimits.bulkPatience, LeasesAPI.revoke)
-        add("POST", "/v1/lease/time-to-live", for: .data, LeasesAPI.timeToLive)
-        add("POST", "/v1/lease/list", for: .data, LeasesAPI.list)
+        for name in OperationName.allCases { add("POST", "/v1/kv/\(name.rawValue)") { KVAPI.answer(name, $0, $1) } }
+        add("POST", "/v1/kv/range", RangeAPI.answer)
+        add("POST", "/v1/kv/usage", within: GatewayLimits.bulkPatience, BrowseAPI.usage)
+        add("POST", "/v1/kv/search", within: GatewayLimits.bulkPatience, BrowseAPI.search)
+        add("POST", "/v1/kv/compact", HistoryAPI.compact)
+        add("GET", "/v1/kv/watch") { call, _ in try WatchAPI.open(call) }
+        add("POST", "/v1/lease/grant", LeasesAPI.grant)
+        add("POST", "/v1/lease/keep-alive", LeasesAPI.keepAlive)
+        add("POST", "/v1/lease/revoke", within: GatewayLimits.bulkPatience, LeasesAPI.revoke)
+        add("POST", "/v1/lease/time-to-live", LeasesAPI.timeToLive)
+        add("POST", "/v1/lease/list", LeasesAPI.list)
     }
 
     private mutating func addCluster(_ telemetry: Telemetry) {
-        add("POST", "/v1/cluster/open-session", for: .user, ClusterAPI.openSession)
-        add("POST", "/v1/cluster/transfer-leadership", for: .administer, ClusterAPI.transfer)
-        add("POST", "/v1/cluster/add-server", for: .administer, ClusterAPI.addServer)
-        add("POST", "/v1/cluster/remove-server", for: .administer, ClusterAPI.removeServer)
-        add("POST", "/v1/cluster/set-history", for: .administer, HistoryAPI.set)
-        add("POST", "/v1/cluster/finalize-upgrade", for: .administer, ClusterAPI.finalizeUpgrade)
-        add("POST", "/v1/cluster/set-quota", for: .administer, LoadAPI.setQuota)
-        add("GET", "/v1/cluster/quotas", for: .data) { call, _ in LoadAPI.quotas(call) }
-        add("POST", "/v1/cluster/top", for: .polledLog, LoadAPI.top)
-        add("GET", "/v1/cluster/log", for: .polledLog) { call, _ in try ClusterAPI.log(call) }
-        add("GET", "/v1/cluster/status", for: .user) { call, _ in
+        add("POST", "/v1/cluster/open-session", ClusterAPI.openSession)
+        add("POST", "/v1/cluster/transfer-leadership", ClusterAPI.transfer)
+        add("POST", "/v1/cluster/add-server", ClusterAPI.addServer)
+        add("POST", "/v1/cluster/remove-server", ClusterAPI.removeServer)
+        add("POST", "/v1/cluster/set-history", HistoryAPI.set)
+        add("POST", "/v1/cluster/finalize-upgrade", ClusterAPI.finalizeUpgrade)
+        add("POST", "/v1/cluster/set-quota", LoadAPI.setQuota)
+        add("GET", "/v1/cluster/quotas") { call, _ in LoadAPI.quotas(call) }
+        add("POST", "/v1/cluster/top", LoadAPI.top)
+        add("GET", "/v1/cluster/log") { call, _ in try ClusterAPI.log(call) }
+        add("GET", "/v1/cluster/status") { call, _ in
             let options = call.store.options
             let peerTLS = options.listeners.peers.first?.isSecure
             call.respond(telemetry.report().fields + ["tls": options.credentials != nil, "peer_tls": peerTLS])
         }
-        add("GET", "/admin/status", for: .user) { call, _ in call.respond(telemetry.report().adminFields) }
+        add("GET", "/admin/status") { call, _ in call.respond(telemetry.report().adminFields) }
         let events = EventsAPI(telemetry)
-        add("GET", "/v1/events", for: .user) { call, _ in events.open(call) }
-        add("GET", "/v1/cluster/events", for: .user) { call, _ in RecentAPI.events(call) }
-        add("GET", "/v1/cluster/samples", for: .user) { call, _ in RecentAPI.samples(call, telemetry.loadHistory) }
+        add("GET", "/v1/events") { call, _ in events.open(call) }
+        add("GET", "/v1/cluster/events") { call, _ in RecentAPI.events(call) }
+        add("GET", "/v1/cluster/samples") { call, _ in RecentAPI.samples(call, telemetry.loadHistory) }
     }
 
     private mutating func addLaboratory(_ laboratory: Laboratory, _ services: Services) {
         func addOrder(_ name: String, _ handler: @escaping (Call, Bytes, _ directory: String) throws -> Void) {
             let reads = name.hasSuffix("/list")
-            add(reads ? "GET" : "POST", "/v1/\(name)", for: reads ? .user : .administer, within: nil) { call, body in
+            add(reads ? "GET" : "POST", "/v1/\(name)", within: nil) { call, body in
                 try handler(call, body, laboratory.enter(call.web.asked, at: services.telemetry.report().httpAddress))
             }
         }

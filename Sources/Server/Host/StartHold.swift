@@ -4,19 +4,10 @@ import EventLoop
 import GRPC
 import Node
 import Replica
+import Wire
 
 /// Holds the requests of etcd's clients until this member is first ready, as etcd does. Confined to the member's loop.
 public final class StartHold {
-    public enum Need {
-        case quorum
-        /// Rescue without a quorum depends on these: serializable reads, snapshots, the member list.
-        case ownData
-        /// The member's own state, which is true as soon as it runs.
-        case status
-        /// gRPC's health check, which is answered at any time.
-        case health
-    }
-
     /// For a request without a deadline.
     public static let patience = Interval.seconds(60)
     /// etcd answers nothing before its first election, and clients such as RabbitMQ's give up for good on a first bad answer. So under
@@ -40,9 +31,9 @@ public final class StartHold {
         timer?.start(after: Self.reviewPause, repeating: Self.reviewPause)
     }
 
-    public func holds(_ need: Need, age: Interval = .zero, timeout: Interval = patience) -> Bool {
+    public func holds(_ need: MethodRules.Hold, age: Interval = .zero, timeout: Interval = patience) -> Bool {
         let isEarly = awaitsElection && age < min(Self.electionPatience, Interval(nanoseconds: timeout.nanoseconds / 4 * 3))
-        if need == .health, !isEarly { return false }
+        if need == .never || need == .health && !isEarly { return false }
         guard let store, !isOver else { return !isOver }
         let cluster = store.cluster
         isOver = cluster.isReady || cluster.isRemoved || store.isStopping
@@ -51,6 +42,7 @@ public final class StartHold {
         guard !isOver, !cluster.lagsByDisk else { return false }
         guard !store.engine.awaitsRootPassword else { return true }
         switch need {
+        case .never: return false
         case .quorum: return true
         case .ownData: return cluster.leader != nil || cluster.configuration[cluster.memberID] == nil
         case .status, .health: return isEarly
@@ -68,7 +60,7 @@ public final class StartHold {
 
     private func verdict(on call: ServerCall) -> HoldVerdict {
         let path = call.path
-        guard [.shared, .client, .clientGRPC].contains(call.role), let need = Self.need(ofMethod: path),
+        guard [.shared, .client, .clientGRPC].contains(call.role), let need = MethodRules(path: path)?.hold,
             holds(need, age: call.age, timeout: call.givenTimeout ?? Self.patience)
         else { return .pass }
         // These are answered in the end.
@@ -90,21 +82,5 @@ public final class StartHold {
     /// The Go client repeats a write only after `EtcdStatus.noConnection`.
     private static func isRetriedByText(_ path: String) -> Bool {
         ["KV", "Lease", "Auth", "Cluster"].contains { path.hasPrefix("/etcdserverpb.\($0)/") }
-    }
-
-    private static func need(ofMethod path: String) -> Need? {
-        if path.hasPrefix("/grpc.health.v1.Health/") { return .health }
-        guard ["/etcdserverpb.", "/v3lockpb.", "/v3electionpb."].contains(where: path.hasPrefix) else { return nil }
-        if path == "/etcdserverpb.Maintenance/Status" { return .status }
-        let local = ["KV/Range", "Watch/", "Cluster/", "Maintenance/"]
-        return local.contains { path.hasPrefix("/etcdserverpb." + $0) } ? .ownData : .quorum
-    }
-
-    /// The same for etcd's JSON routes, under `/v3`, `/v3beta` or `/v3alpha`.
-    public static func need(ofRoute path: String) -> Need? {
-        guard path.hasPrefix("/v3") else { return nil }
-        let route = path.dropFirst().drop { $0 != "/" }
-        if route == "/maintenance/status" { return .status }
-        return ["/kv/range", "/watch", "/cluster/", "/maintenance/"].contains { route.hasPrefix($0) } ? .ownData : .quorum
     }
 }

@@ -12,17 +12,11 @@ import Server
 import Start
 import Storage
 import TLS
+import Wire
 
 /// Turns the database and log of a stopped etcd member into this member's first snapshot. The slow steps run off the event loop, so that
 /// liveness probes and peers get answers. Only one task uses it at a time.
 struct StoreConverter: @unchecked Sendable {
-    enum Basis {
-        /// The other members download the result.
-        case chosen(ConversionOrigin)
-        /// Every member converts its own copy. The snapshots must be identical, so they use neither the clock nor the member's quota.
-        case restored(RestoreClaim)
-    }
-
     let source: StoppedEtcd
     private let options: MemberOptions
     private let progress: StartProgress
@@ -46,7 +40,20 @@ struct StoreConverter: @unchecked Sendable {
             unstarted: voters.filter { !$0.hasStarted }.map(\.id), isChangePending: source.membership.isChangePending)
     }
 
-    var name: String {
+    var data: EtcdData {
+        let members = source.membership.members.map { old in
+            var member = Configuration.Member(
+                id: old.id, name: old.name, address: old.peerURLs.first?.endpointAddress ?? "", isVoter: !old.isLearner)
+            member.peerURLs = old.peerURLs
+            member.clientURLs = old.clientURLs
+            return member
+        }
+        return EtcdData(
+            cluster: source.log.cluster, copy: copy, members: members, leaving: source.membership.members.filter(\.isLeaving).map(\.id),
+            removed: source.membership.removed)
+    }
+
+    private var name: String {
         options.name ?? source.membership[source.log.member].flatMap { Configuration.isName($0.name) ? $0.name : nil } ?? "n1"
     }
 
@@ -79,46 +86,21 @@ struct StoreConverter: @unchecked Sendable {
     }
 
     @concurrent
-    func convert(
-        as basis: Basis, _ configuration: Configuration, cluster: ClusterID, beside peers: [Hello] = [], into directory: DataDirectory
-    ) async throws(StartFailure) {
-        let isShared = if case .restored = basis { true } else { false }
-        let nowMs = isShared ? 0 : wallMilliseconds()
-        let base = isShared ? copy.end : LogPosition(index: copy.end.index.next, term: source.log.term.next)
-        let identity = Identity(member: source.log.member, name: name, cluster: cluster, configuration: configuration.encode())
+    func convert(by plan: ConversionPlan, into directory: DataDirectory) async throws(StartFailure) {
+        let base = plan.base(after: copy.end, term: source.log.term)
         try StartFailure.catching {
-            var keyspace = try loadChecked(fit(beside: peers), keepsHistory: isShared, nowMs: nowMs)
+            var keyspace = try loadChecked(
+                fit(beside: plan.peers), keepsHistory: plan.isShared, nowMs: plan.isShared ? 0 : wallMilliseconds())
             keyspace.endReplay(at: base.index)
-            // Members that were restored from different snapshots see each other as forks.
-            var succession = Succession(after: base.index.previous)
-            succession.add(.init(Entry(term: base.term, index: base.index, kind: .noOperation, timeMs: keyspace.revision, data: Bytes())))
-            succession.through = base.index
-            var encoder = SnapshotEncoder(
-                keyspace.frozen(), term: base.term, configurationIndex: base.index, configuration: identity.configuration,
-                chunkBytes: SnapshotFormat.chunkBytes, succession: succession)
-            try directory.record.begin(in: directory.files)
-            let snapshot = try FirstSnapshot(of: identity, at: base, HardState(term: base.term), in: directory.files)
-            while let chunk = encoder.next() {
-                try snapshot.append(chunk)
-                progress.enter("writing the converted store", bytes: Int(encoder.byteCount))
-            }
-            try snapshot.finish()
-            try directory.commitConversion(claims: claims(basis))
             let (revision, keys) = (keyspace.revision, keyspace.count)
+            try directory.record.begin(in: directory.files)
+            try plan.write(keyspace, term: base.term, in: directory.files) { progress.enter("writing the converted store", bytes: $0) }
+            try directory.commitConversion(claims: plan.claims.strings)
             log.notice(
                 "converted etcd's data into \(directory.path). etcd's files are now in \(directory.survey.etcdGuard.retired)",
                 metadata: [
                     "revision": "\(revision)", "keys": "\(keys)", "replayed_entries": "\(source.applied.distance(to: copy.end.index))",
                 ])
-        }
-    }
-
-    /// What this member tells its peers after the conversion.
-    func claims(_ basis: Basis) -> [String] {
-        let origin = source.isRestored ? [Hello.restoredFeature] : []
-        switch basis {
-        case .chosen(let chosen): return [ConversionClaim.converted(chosen).feature(in: source.log.cluster)] + origin
-        case .restored(let claim): return [ConversionClaim.holds(copy).feature(in: source.log.cluster), claim.feature] + origin
         }
     }
 

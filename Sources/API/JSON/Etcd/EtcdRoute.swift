@@ -31,9 +31,14 @@ final class EtcdRoute {
         waits = types.answersInStream || Self.waiting.contains(path)
     }
 
+    /// Nil for a path that is none of etcd's routes.
+    static func rules(at route: String) -> MethodRules? {
+        prefixes.first(where: route.hasPrefix).flatMap { paths[String(route.dropFirst($0.count))] }.flatMap(MethodRules.init)
+    }
+
     func route(named name: String) -> Route {
         Route(
-            methods: ["POST"], name: name, clearance: Clearance(method: path), style: .etcd(types), dialect: method?.dialect ?? .etcd,
+            methods: ["POST"], name: name, rules: .required(path), style: .etcd(types), dialect: method?.dialect ?? .etcd,
             patience: waits ? nil : Self.bulky.contains(path) ? GatewayLimits.bulkPatience : GatewayLimits.patience
         ) { [self] call, body in
             call.convert(bytes: body.count, { [types] in try Self.messages(in: body, for: types) }, then: { self.run(call, $0) })

@@ -13,7 +13,7 @@ extension Wire.Codec {
         message.pointee.from = hello.from.rawValue
         message.pointee.to = hello.to.rawValue
         (message.pointee.n_protocol_versions, message.pointee.protocol_versions) = build(hello.protocolVersions)
-        (message.pointee.n_features, message.pointee.features) = build(hello.features.map { arena.copy($0) })
+        (message.pointee.n_features, message.pointee.features) = build(hello.features.strings.map { arena.copy($0) })
         (message.pointee.n_entry_kinds, message.pointee.entry_kinds) = build(hello.entryKinds.map(\.rawValue))
         message.pointee.name = arena.copy(hello.name)
         message.pointee.address = arena.copy(hello.address)
@@ -46,7 +46,7 @@ extension Wire.Codec {
                 cluster: ClusterID(message.cluster), group: message.group, from: MemberID(message.from),
                 to: MemberID(message.to),
                 protocolVersions: (0..<message.n_protocol_versions).map { message.protocol_versions[$0] },
-                features: features,
+                features: HelloFeatures(strings: features),
                 entryKinds: (0..<message.n_entry_kinds).map { Entry.Kind(rawValue: message.entry_kinds[$0]) },
                 name: try message.name.text("name"), address: try message.address.text("address"),
                 configuration: try message.configuration?.pointee.logged,

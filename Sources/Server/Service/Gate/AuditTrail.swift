@@ -4,6 +4,7 @@ import EventLoop
 import Glibc
 import Logging
 import MemberFiles
+import Wire
 
 /// Who did what, from where, with which outcome: one line of JSON for each, without values and without secrets (docs/operate/users.md).
 package struct AuditTrail {

@@ -4,14 +4,10 @@ import EventLoop
 import Keyspace
 import Node
 import Replica
+import Wire
 
 /// Applies `RateLimits` to calls. A call for data is judged when its keys are known, and any other at the gate.
 final class Throttle {
-    /// Keep-alives, health checks, and what an operator needs to see a limit. Paths of gRPC and HTTP end with these.
-    private static let exemptMethods: Set<Substring> = [
-        "KeepAlive", "LeaseKeepAlive", "keep-alive", "keepalive", "Status", "status", "Alarm", "alarm", "metrics", "DescribeAuth", "whoami",
-    ]
-
     private let engine: Engine
     private var limits = RateLimits()
     private(set) var refusalCount: UInt64 = 0
@@ -22,17 +18,12 @@ final class Throttle {
 
     /// Nil lets the visit in.
     func judge(entering visit: Visit) -> Dismissal? {
-        guard engine.node.replica.hasRateLimits else { return nil }
-        switch visit.clearance {
-        case .data:
+        guard engine.node.replica.hasRateLimits, visit.isCounted else { return nil }
+        guard visit.clearance != .data else {
             visit.awaitsThrottle = true
             return nil
-        case .client, .user, .backup:
-            guard let client = client(of: visit) else { return nil }
-            let method = String(decoding: visit.method.array, as: UTF8.self).split(separator: "/").last ?? ""
-            return Self.exemptMethods.contains(method) ? nil : judge(visit, under: [.client(client, hasKeys: false)])
-        case .probe, .signIn, .page, .administer, .polledLog, .root, .peer: return nil
         }
+        return client(of: visit).flatMap { judge(visit, under: [.client($0, hasKeys: false)]) }
     }
 
     enum Verdict {

@@ -4,6 +4,7 @@ import GRPC
 import Keyspace
 import Replica
 import TLS
+import Wire
 
 /// One call over gRPC, or one request over HTTP, from the gate to its end: who asks for what, from where.
 ///
@@ -11,6 +12,8 @@ import TLS
 public final class Visit {
     public let caller: Caller
     public let clearance: Clearance
+    /// See `MethodRules.rates`.
+    public var isCounted = true
     /// HOST:PORT.
     let peer: String
     let method: Bytes
@@ -46,6 +49,7 @@ public final class Visit {
     convenience init(_ call: ServerCall) {
         self.init(by: call.caller, named: call.certificate?.user ?? Bytes(), from: call.peerAddress, to: call.method.bytes, call.clearance)
         (hasToken, memberName) = (call.hasToken, call.caller == .member ? call.certificate?.name : nil)
+        isCounted = clearance == .data || MethodRules(path: call.path)?.rates == .counted
     }
 
     public var host: Substring { peer.withoutPort }
@@ -71,6 +75,7 @@ public final class Visit {
     /// One request of a stream.
     func part(_ subject: String) -> Visit {
         let part = Visit(by: caller, named: name, from: peer, to: method, clearance)
+        part.isCounted = isCounted
         (part.isAdmitted, part.isAudited, part.notes) = (isAdmitted, isAudited, [subject])
         return part
     }

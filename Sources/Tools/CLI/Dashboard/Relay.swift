@@ -4,6 +4,7 @@ import Console
 import EventLoop
 import GRPC
 import HTTP
+import Wire
 
 /// Decides which requests of a browser go on to the members (docs/internals/decisions/security.md). Confined to its loop.
 ///
@@ -14,12 +15,6 @@ final class Relay {
         let name: String
         let endpoint: Endpoint
     }
-
-    /// The routes that take a POST and change nothing.
-    private static let reads = Set(
-        ["get", "keys", "range", "usage", "search", "strlen", "ping"].map { "/v1/kv/\($0)" } + [
-            "/v1/lease/list", "/v1/lease/time-to-live", "/v1/cluster/top",
-        ])
 
     private let loop: Loop
     private let client: Client
@@ -61,7 +56,9 @@ final class Relay {
             return call.respond(
                 200, .of([("read_only", !allowsWrites), ("ports", JSONText.of(listeners.map { ($0.name, Int($0.port)) }))]), fields)
         }
-        guard allowsWrites || ["GET", "HEAD"].contains(head.method) || head.method == "POST" && Self.reads.contains(target) else {
+        let isRead =
+            ["GET", "HEAD"].contains(head.method) || head.method == "POST" && MethodRules(path: target)?.reach == .readOnlyDashboard
+        guard allowsWrites || isRead else {
             return call.refuse(403, "this dashboard is read-only: restart swiftwater dashboard with --allow-writes", fields)
         }
         call.readBody { [fields] body in

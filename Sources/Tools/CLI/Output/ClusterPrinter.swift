@@ -56,8 +56,15 @@ package struct ClusterPrinter: Sendable {
         let quoted = statuses.first { $0.health == verdict }?.rivals
         let texts = (statuses.map(\.obstacle) + statuses.map(\.rivals)).filter { !$0.isEmpty && $0 != quoted }
         return texts.enumerated().filter { texts.firstIndex(of: $1) == $0 }.flatMap { _, text in
-            ["", "\(statuses.filter { [$0.obstacle, $0.rivals].contains(text) }.map(\.name).joined(separator: ", ")): \(shown(text))"]
+            let names = statuses.filter { [$0.obstacle, $0.rivals].contains(text) }.map(\.name).joined(separator: ", ")
+            return [""] + sentences("\(names): \(shown(text))")
         }
+    }
+
+    /// One on each line.
+    private static func sentences(_ text: String) -> [String] {
+        let parts = text.split(separator: ". ")
+        return parts.enumerated().map { ($0 == 0 ? "" : "  ") + $1 + ($0 == parts.count - 1 ? "" : ".") }
     }
 
     private static func shown(_ text: String) -> String { Quoting.oneLine(Bytes(utf8: text)) }
