@@ -207,7 +207,7 @@ let package = Package(
             name: "swiftwaterd",
             dependencies: [
                 "CArguments", "CJemalloc", "CMemory", "CSanitizer", "CYAML", "Server", "NativeAPI", "EtcdAPI", "Gateway", "Replica", "Base",
-                "EventLoop", "TLS", "Wire", "EtcdFiles", "Platform", "MemberFiles", "Start", "Startup", logging, argumentParser,
+                "EventLoop", "TLS", "Wire", "EtcdFiles", "Platform", "MemberFiles", "Archive", "Start", "Startup", logging, argumentParser,
             ],
             swiftSettings: cold, linkerSettings: [hotFunctionsFirst]),
         .executableTarget(

@@ -1,6 +1,8 @@
 import Base
+import Consensus
 import Disk
 import EtcdFiles
+import Glibc
 import LogFormat
 import Logging
 import Node
@@ -59,12 +61,26 @@ package struct DataDirectory: Sendable {
     package func facts() throws -> DirectoryFacts {
         var facts = DirectoryFacts()
         facts.needsConversion = needsConversion
-        guard !needsConversion else { return facts }
+        facts.record = StartRecord(in: path)
+        facts.forceMarker = forcedMarker.path
+        guard !needsConversion else {
+            facts.segmentTimes = (try? survey.etcd.modificationTime()).map { [(UInt64(0), Self.milliseconds($0))] } ?? []
+            return facts
+        }
         let names = try files.foreignNames()
         facts.foreignName = names.contains(where: RemovedData.isFolder) ? nil : names.first
-        (facts.identity, facts.record) = (try Storage.identity(in: files), StartRecord(in: path))
-        facts.spentForce = forcedMarker.exists ? forcedMarker.path : nil
+        facts.identity = try Storage.identity(in: files)
+        facts.hasSpentForce = forcedMarker.exists
+        facts.committed = ShortLog.committed(in: path)
+        for case (.segment(let number), _) in try files.list() {
+            let modified = MarkerFile(DiskFile.segment(number).name, in: path).modificationTime
+            facts.segmentTimes.append((number, modified.map(Self.milliseconds) ?? 0))
+        }
         return facts
+    }
+
+    private static func milliseconds(_ time: timespec) -> UInt64 {
+        UInt64(min(max(time.tv_sec, 0), 1 << 37) * 1_000 + time.tv_nsec / 1_000_000)
     }
 
     package func removedFolders() throws -> [DiskPath] { try root.foreignNames().filter(RemovedData.isFolder).map { survey.root / $0 } }

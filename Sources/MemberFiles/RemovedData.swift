@@ -1,7 +1,7 @@
 import Base
+import Consensus
 import Disk
 import LogFormat
-import Start
 import Storage
 
 /// Moves a removed member's files into `removed-ID` in its data directory, so that it can join again. Nothing is deleted.

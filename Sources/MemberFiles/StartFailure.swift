@@ -1,6 +1,6 @@
 import Disk
 public import EventLoop
-import Node
+import Start
 public import Replica
 public import Storage
 
@@ -36,7 +36,7 @@ public enum StartFailure: Error, Sendable, CustomStringConvertible {
 }
 
 extension StartFailure {
-    package init(_ refusal: Bootstrap.Refusal) {
+    package init(_ refusal: StartRefusal) {
         switch refusal {
         case .usage(let text): self = .usage(text)
         case .identity(let text): self = .identity(text)

@@ -1,5 +1,5 @@
+import Consensus
 import Disk
-import Start
 
 // Earlier releases ignore a file whose name begins with a dot.
 extension StartRecord {

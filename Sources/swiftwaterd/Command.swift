@@ -1,3 +1,4 @@
+import Archive
 import ArgumentParser
 import Base
 import FoundationEssentials
@@ -215,8 +216,10 @@ struct Command: ParsableCommand {
     /// Runs the member. Returns only after checking or printing the settings.
     static func launch(_ settings: Settings, _ invocation: Invocation, quotaCeiling: Int? = nil) throws {
         if invocation.printsConfig { print(settings.yaml) }
-        let (merged, options, warnings) = try resolve(settings, quotaCeiling: quotaCeiling)
+        let (merged, resolved, warnings) = try resolve(settings, quotaCeiling: quotaCeiling)
+        var options = resolved
         var invocation = invocation
+        options.recovery.choice.usesVariables = !invocation.flagNames.isEmpty
         invocation.warnings += warnings
         do throws(StartFailure) {
             guard invocation.checksConfig || invocation.printsConfig else {

@@ -90,7 +90,9 @@ struct ErrorReasonTests {
             #expect(Status(membership: Status(reworded(failure))) == Status(code, "etcdserver: \(etcd)"))
         }
         #expect(Ledger.Account.allCases.allSatisfy { httpStatus(Ledger().refusal($0)) == 429 })
-        #expect(Set(ErrorReason.allCases).subtracting(Self.all.map(\.reason)) == [.connectionRefused, .overPrefixQuota])
+        // A member that has no node yet refuses calls before any API sees them.
+        let others: Set<ErrorReason> = [.connectionRefused, .overPrefixQuota, .starting, .repairing]
+        #expect(Set(ErrorReason.allCases).subtracting(Self.all.map(\.reason)) == others)
     }
 
     @Test("A prefix quota is named in every API, and is not taken for overload or a full store")

@@ -2,6 +2,7 @@ import Base
 import Testing
 
 @testable import Keyspace
+@testable import struct Keyspace.Lineage
 
 @Suite struct OrderedMapTests {
     /// The dumb oracle: a dictionary, sorted when asked for.

@@ -2,6 +2,7 @@ import Base
 import Testing
 
 @testable import Keyspace
+@testable import struct Keyspace.Lineage
 
 extension OrderedMap {
     /// Checks every invariant that `Node` states, over the whole tree.

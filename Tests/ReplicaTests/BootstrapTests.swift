@@ -3,15 +3,15 @@ import Consensus
 import LogFormat
 import Testing
 
-@testable import Node
+@testable import Start
 
 @Suite("A member that looks for its cluster")
 struct BootstrapTests {
-    private static let founders = ["n1=a:1", "n2=b:1", "n3=c:1"].compactMap { NamedAddress($0) }
+    private static let founders = ["n1=a:1", "n2=b:1", "n3=c:1"]
 
     /// By the number in its name.
-    private func member(_ number: Int, _ founders: [NamedAddress] = founders) -> Bootstrap {
-        Bootstrap(Identity(member: MemberID(UInt64(number)), name: "n\(number)"), at: founders[number - 1].address, with: founders)
+    private func member(_ number: UInt64, _ founders: [String] = founders) -> Seeker {
+        Seeker("n\(number)", id: MemberID(number), of: founders)
     }
 
     private func hello(_ member: UInt64, _ name: String, _ cluster: Configuration, index: Index = 0) -> Hello {
@@ -21,99 +21,80 @@ struct BootstrapTests {
     }
 
     @Test("has found it when all founders have answered, and all come to the same")
-    func meeting() throws {
+    func meeting() {
         var members = (1...3).map { member($0) }
+        let hellos = members.map(\.hello)
         for asker in members.indices {
-            for (place, other) in members.indices.filter({ $0 != asker }).enumerated() {
-                #expect(members[asker].result == nil)
-                let complaint = members[asker].heard(.success(members[other].hello(to: 0)), from: place, now: .zero)
-                #expect(complaint == nil)
-            }
+            #expect(members[asker].ask([hellos[(asker + 1) % 3]]) == nil && members[asker].complaint == nil)
+            #expect(members[asker].ask(hellos)?.members.map(\.id) == [1, 2, 3])
         }
-        let found = try members.map { try #require(try $0.result?.get()) }
-        #expect(Set(found.map(\.cluster)).count == 1)
-        #expect(found[0].configuration.members.map(\.id) == [1, 2, 3])
+        #expect(Set(members.map { $0.identity?.cluster }).count == 1)
     }
 
-    @Test("asks whoever has not answered, one question at a time")
+    @Test("asks each founder one question at a time, with a pause between them")
     func questions() {
         var one = member(1)
-        var asked = [one.questions(now: .zero), one.questions(now: .zero + .seconds(9))]
-        _ = one.heard(.success(member(2).hello(to: 0)), from: 0, now: .zero)
-        _ = one.heard(.failure(CallFailure("no answer", isUndone: true)), from: 1, now: .zero)
-        asked += [one.questions(now: .zero), one.questions(now: .zero + Bootstrap.pause)]
-        #expect(asked == [[0, 1], [], [], [1]])
+        var asked = [one.calls(at: .zero), one.calls(at: .zero + .seconds(9))]
+        one.hear(nil, from: "n3")
+        asked += [one.calls(at: .zero), one.calls(at: .zero + Roster.pause)]
+        #expect(asked == [["n2", "n3"], [], [], ["n3"]])
     }
 
     @Test("asks again a founder that it has met, and so finds the cluster that began without its knowing")
     func metBefore() throws {
         var (one, three) = (member(1), member(3))
-        _ = three.heard(.success(one.hello(to: 0)), from: 0, now: .zero)
-        for (place, other) in [member(2), three].enumerated() { _ = one.heard(.success(other.hello(to: 0)), from: place, now: .zero) }
-        let begun = try #require(try one.result?.get())
-        let asked = three.questions(now: .zero + Bootstrap.pauseOnceMet)
-        #expect(asked == [0, 1])
-        _ = three.heard(.success(hello(1, "n1", begun.configuration)), from: 0, now: .zero + Bootstrap.pauseOnceMet)
-        #expect(try three.result?.get().cluster == begun.cluster)
+        three.ask([one.hello])
+        one.ask([member(2).hello, three.hello])
+        let begun = try #require(one.first)
+        #expect(three.calls(at: .zero + Roster.pause) == ["n1", "n2"])
+        three.ask([hello(1, "n1", begun)], at: 1)
+        #expect(three.identity?.cluster == begun.clusterID)
     }
 
     @Test("waits for another answer of a founder that it met a while ago, and so takes its new id")
-    func wipedMeanwhile() throws {
+    func wipedMeanwhile() {
         var one = member(1)
         let later = Instant.zero + .milliseconds(500)
-        _ = one.questions(now: .zero)
-        _ = one.heard(.success(member(2).hello(to: 0)), from: 0, now: .zero)
-        _ = one.heard(.success(member(3).hello(to: 0)), from: 1, now: later)
-        let asked = one.questions(now: later + Bootstrap.pause)
-        _ = one.heard(.failure(CallFailure("no answer", isUndone: true)), from: 0, now: later + Bootstrap.pause)
-        #expect(one.result == nil && asked == [0])
-        let wiped = Bootstrap(Identity(member: 9, name: "n2"), at: Self.founders[1].address, with: Self.founders)
-        _ = one.heard(.success(wiped.hello(to: 0)), from: 0, now: later + .seconds(1))
-        #expect(try one.result?.get().configuration[name: "n2"]?.id == 9)
+        one.hear(member(2).hello, from: "n2")
+        one.hear(member(3).hello, from: "n3", at: later)
+        one.decide()
+        #expect(one.isSearching)
+        one.hear(Seeker("n2", id: 9, of: Self.founders).hello, from: "n2", at: later + .seconds(1))
+        one.decide()
+        #expect(one.first?[name: "n2"]?.id == 9)
     }
 
-    @Test("does not begin one with those who were told of other members, and says once how they differ")
-    func otherFounders() throws {
+    @Test("does not begin one with those who were told of other members, and says how they differ")
+    func otherFounders() {
         var one = member(1)
-        let others = ["n1=a:1", "n2=b:2", "n4=d:1"].compactMap { NamedAddress($0) }
-        let complaint = one.heard(.success(member(2, others).hello(to: 0)), from: 0, now: .zero)
-        #expect(complaint?.contains("n2 is at b:1 here and at b:2 for n2; n2 does not know n3; only n2 knows n4") == true)
-        let again = one.heard(.success(member(2, others).hello(to: 0)), from: 0, now: .zero)
-        #expect(again == nil)
-        #expect(one.result == nil)
+        #expect(one.ask([member(2, ["n1=a:1", "n2=b:2", "n4=d:1"]).hello, member(3).hello]) == nil)
+        #expect(one.complaint?.contains("n2 is at b:1 here and at b:2 for n2; n2 does not know n3; only n2 knows n4") == true)
     }
 
-    @Test("must not start when the cluster knows its name under another id: its disk was lost")
-    func wipedDisk() {
+    @Test("must not start when the cluster knows its name under another id: its disk was lost", arguments: [nil, "a:1"])
+    func wipedDisk(join: String?) {
         let cluster = Configuration(members: [
             .init(id: 1, name: "n1", address: "a:1"), .init(id: 2, name: "n2", address: "b:1"), .init(id: 3, name: "n3", address: "c:1"),
         ])
-        var founder = Bootstrap(Identity(member: 9, name: "n3"), at: Self.founders[2].address, with: Self.founders)
-        _ = founder.heard(.success(hello(1, "n1", cluster)), from: 0, now: .zero)
-        guard case .failure(.identity) = founder.result else { return #expect(Bool(false), "it may start") }
-        var newcomer = Bootstrap(Identity(member: 9, name: "n3"), at: Self.founders[2].address, joining: Self.founders[0].address)
-        _ = newcomer.heard(.success(hello(1, "n1", cluster)), from: 0, now: .zero)
-        guard case .failure(.identity) = newcomer.result else { return #expect(Bool(false), "it may start") }
+        var wiped = Seeker("n3", id: 9, of: Self.founders, join: join)
+        wiped.ask([hello(1, "n1", cluster)])
+        guard case .identity = wiped.refusal else { return #expect(Bool(false), "it may start") }
     }
 
     @Test("joins the cluster of whoever it was told of, once that one has one")
-    func joining() throws {
-        var newcomer = Bootstrap(Identity(member: 9, name: "n9"), at: Self.founders[2].address, joining: Self.founders[0].address)
-        let complaint = newcomer.heard(.success(member(1).hello(to: 0)), from: 0, now: .zero)
-        #expect(complaint == "a:1 cannot be joined yet: it belongs to no cluster")
+    func joining() {
+        var newcomer = Seeker("n9", id: 9, of: [], join: "a:1")
+        newcomer.ask([member(1).hello])
+        #expect(newcomer.complaint == "a:1 cannot be joined yet: it belongs to no cluster")
         let cluster = Configuration(members: [.init(id: 1, name: "n1", address: "a:1")])
-        _ = newcomer.heard(.success(hello(1, "n1", cluster, index: 7)), from: 0, now: .zero)
-        let found = try #require(try newcomer.result?.get())
-        #expect(found.identity.cluster == cluster.clusterID)
-        #expect(found.configuration.members.isEmpty)
+        #expect(newcomer.ask([hello(1, "n1", cluster, index: 7)])?.members.isEmpty == true)
+        #expect(newcomer.identity?.cluster == cluster.clusterID)
     }
 
     @Test("takes the first configuration, which stands in no log, when it is a founder that was told to join")
-    func founderThatJoins() throws {
-        var founder = Bootstrap(Identity(member: 3, name: "n3"), at: Self.founders[2].address, joining: Self.founders[0].address)
+    func founderThatJoins() {
+        var founder = Seeker("n3", id: 3, of: Self.founders, join: "a:1")
         let cluster = Configuration(members: [.init(id: 1, name: "n1", address: "a:1"), .init(id: 3, name: "n3", address: "c:1")])
-        _ = founder.heard(.success(hello(1, "n1", cluster)), from: 0, now: .zero)
-        let found = try #require(try founder.result?.get())
-        #expect(found.configuration == cluster)
+        #expect(founder.ask([hello(1, "n1", cluster)]) == cluster)
     }
 }

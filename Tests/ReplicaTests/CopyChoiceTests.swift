@@ -1,6 +1,6 @@
 import Base
 import Consensus
-import Node
+import Start
 import Testing
 
 /// The simulator runs the choice on random histories. These are the cases that its model of etcd does not make.
@@ -27,7 +27,7 @@ struct CopyChoiceTests {
             copy(1, 26, 9, committed: 24, with: 5), copy(2, 32, 9, committed: 26, with: 7), copy(3, 26, 9, committed: 24, with: 5),
             copy(4, 23, 9, committed: 21, with: 5), copy(5, 32, 11, committed: 24, with: 5), copy(7, 32, 9, committed: 26, with: 7),
         ]
-        let answers = copies.map { (member: $0.member, claim: ConversionClaim.holds($0)) }
+        let answers = copies.map { (member: $0.member, claim: ConversionClaim.State.holds($0)) }
         let converting = copies.filter { CopyChoice(own: $0).decide(answers) != .waitForConversion }
         #expect(converting.map(\.member) == [7])
     }
@@ -38,20 +38,5 @@ struct CopyChoiceTests {
             (2, .holds(copy(2, end: 3, .restored))), (3, .holds(copy(3, end: 3, .restored))),
         ])
         #expect(decision == .refuseUnrestored)
-    }
-
-    @Test("A claim survives its encoding, and counts only in its own cluster")
-    func encoding() {
-        var random = SplitMix64(seed: 1)
-        for _ in 0..<100 {
-            let own = copy(MemberID(random.next()), end: Index(random.next()))
-            for claim in [ConversionClaim.holds(own), .converted(ConversionOrigin(end: own.end, compared: [own.member]))] {
-                let feature = claim.feature(in: 5)
-                #expect(ConversionClaim(features: ["quota=1", feature], in: 5) == claim)
-                #expect(ConversionClaim(features: [feature], in: 6) == nil)
-                let cut = String(feature.prefix(Int(random.next(below: UInt64(feature.count)))))
-                #expect(ConversionClaim(features: [cut], in: 5) != claim)
-            }
-        }
     }
 }

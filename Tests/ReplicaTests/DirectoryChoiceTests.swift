@@ -6,10 +6,12 @@ import Testing
 
 @Suite("Choosing a directory's store, its layout, and when to give it up")
 struct DirectoryChoiceTests {
-    private func hello(from: MemberID, in cluster: ClusterID, _ features: [String] = [], level: FeatureLevel = .newest) -> Hello {
-        Hello(
-            cluster: cluster, from: from, to: 1, features: features, name: "", address: "", configuration: nil, version: "",
-            featureLevel: level)
+    private func hello(
+        from: MemberID, in cluster: ClusterID, _ flag: WritableKeyPath<HelloFeatures, Bool>? = nil, level: FeatureLevel = .newest
+    ) -> Hello {
+        var hello = Hello(cluster: cluster, from: from, to: 1, name: "", address: "", configuration: nil, version: "", featureLevel: level)
+        if let flag { hello.features[keyPath: flag] = true }
+        return hello
     }
 
     @Test("No verdict passes over a store", arguments: DirectoryContents.Store.allCases, DirectoryContents.Store.allCases)
@@ -28,7 +30,7 @@ struct DirectoryChoiceTests {
 
     @Test("A new member can roll back for as long as its peers can")
     func layout() {
-        let (open, final) = (hello(from: 2, in: 5), hello(from: 3, in: 5, [DirectoryLayout.finalFeature]))
+        let (open, final) = (hello(from: 2, in: 5), hello(from: 3, in: 5, \.hasFinalLayout))
         #expect(DirectoryLayout(joining: 5, among: [hello(from: 2, in: 0), hello(from: 3, in: 6, level: .reservations)]) == .nested)
         #expect(DirectoryLayout(joining: 5, among: [hello(from: 2, in: 0, level: .reservations)]) == .flat)
         #expect(DirectoryLayout(joining: 5, among: [open]) == .flat)
@@ -37,7 +39,7 @@ struct DirectoryChoiceTests {
 
     @Test("Only a quorum in one restored cluster replaces a cluster")
     func successor() {
-        let (own, restored): (ClusterID, Hello) = (5, hello(from: 2, in: 6, [Hello.restoredFeature]))
+        let (own, restored): (ClusterID, Hello) = (5, hello(from: 2, in: 6, \.isRestored))
         #expect(own.successor(among: [restored, hello(from: 3, in: 6)], quorum: 2) == 6)
         #expect(own.successor(among: [restored, restored, hello(from: 3, in: 7)], quorum: 2) == nil)
         #expect(own.successor(among: [hello(from: 2, in: 6), hello(from: 3, in: 6)], quorum: 2) == nil)

@@ -173,10 +173,27 @@ struct MemoryTests {
         #expect(status.abandonedSnapshots == (hangs ? 1 : 0) && (leader.replica!.replica.view.snapshotIndex > 0) == !hangs)
     }
 
+    @Test("No snapshot begins beside a long entry that leaves it no room", arguments: [true, false])
+    func snapshotBesideLongEntry(isShort: Bool) {
+        for number in 0..<200 { cluster.write(.set(key: Bytes(utf8: "c\(number)"), value: .data("v")), at: leader.number) }
+        cluster.run(for: .seconds(1))
+        if isShort { measure(bounds.readers - 20_000) }
+        leader.isWorkHung = true
+        let deletion = Command.single(.deleteRange(.prefix("c"), wantsBefore: false))
+        _ = cluster.ask(leader.number, .write(deletion.encode(), session: 0, sequence: 0).allowing(LongEntry.allowance))
+        cluster.run(for: .milliseconds(100))
+        leader.replica!.replica.demandSnapshot()
+        cluster.run(for: .milliseconds(100))
+        let (isApplying, hasBegun) = (leader.replica!.replica.isApplyingLongEntry, leader.replica!.replica.snapshotter.encoding != nil)
+        #expect(isApplying && hasBegun == !isShort)
+    }
+
     @Test("A conversion goes by the smallest voter")
     func conversionRoom() {
-        let peers = [(2, "larger-quota=100"), (3, "larger-quota=10"), (4, "other")].map { id, feature in
-            Hello(cluster: 0, from: MemberID(id), to: 0, features: [feature], name: "n\(id)", address: "", configuration: nil, version: "")
+        let peers = ([(2, 100), (3, 10), (4, nil)] as [(UInt64, Int?)]).map { id, quota in
+            var hello = Hello(cluster: 0, from: MemberID(id), to: 0, name: "n\(id)", address: "", configuration: nil, version: "")
+            hello.features.largerQuota = quota
+            return hello
         }
         let room = ConversionRoom(own: "n1", quota: 1_000, peers: peers) { $0.from != 3 }
         #expect(room.quota == 100 && room.lacking(ConversionRoom.quota(for: 94)).isEmpty)

@@ -17,13 +17,13 @@ import VirtualDisk
     }()
 
     /// A member's disk with one entry for each of `terms`, in one frame. Those at the indexes `damaged` have a flipped bit.
-    private func disk(_ member: MemberID, _ terms: [Term], committed: Index, damaged: [Int] = []) throws -> VirtualDisk {
+    private func disk(_ member: MemberID, _ terms: [Term], committed: Index, damaged: [Int] = [], term: Term = 5) throws -> VirtualDisk {
         let disk = VirtualDisk()
         let identity = Identity(member: member, name: "n", cluster: 9, configuration: Self.configuration.encode())
         let entries = zip(1..., terms).map { Entry(term: $1, index: Index($0), kind: .noOperation, timeMs: 1, data: Bytes()) }
         _ = try Storage.rewrite(try Storage.make(identity, in: disk, limits: limits), in: disk, limits: limits) {
             $0.note(committed: committed)
-            $0.write(token: 1, hardState: HardState(term: 5), truncateFrom: nil, entries: entries)
+            $0.write(token: 1, hardState: HardState(term: term), truncateFrom: nil, entries: entries)
         }
         for index in damaged {
             disk.damage(.segment(1)) { $0[Format.framesStart + Format.frameHeaderBytes + index * Frame.size(of: entries[0]) - 1] ^= 1 }
@@ -152,6 +152,48 @@ import VirtualDisk
         #expect(try repair(own, behind).result == nil)
         _ = try repair(own, behind, disk(3, [1, 1, 1], committed: 1))
         #expect(terms(on: own) == [1, 1, 1])
+    }
+
+    @Test("A term that was only in the kernel's memory is durable before the repaired log has an entry of it", arguments: 0..<16)
+    func unsyncedTerm(steps: Int) throws {
+        let own = try disk(1, [1, 1, 1], committed: 3, damaged: [2])
+        let later = try disk(1, [], committed: 0, term: 6).content(.state)
+        try own.perform(
+            [0, Format.blockBytes].map { .write(.state, offset: $0, slices: [Bytes(Array(later[$0..<$0 + Format.sectorBytes]))]) })
+        let others = try [2, 3].map { try disk($0, [1, 1, 1, 6], committed: 4, term: 6) }
+        _ = try repair(FailingDisk(own, after: steps), others[0], others[1])
+        var random = SplitMix64(seed: 1)
+        own.crash(.everything, &random)
+        if terms(on: own) == nil { _ = try repair(own, others[0], others[1]) }
+        #expect(terms(on: own) == [1, 1, 1, 6])
+    }
+
+    @Test("A removal that a later leader has overwritten does not keep the removed voter from being asked", arguments: [true, false])
+    func overwrittenRemoval(isOverwrittenHere: Bool) throws {
+        let own = try disk(1, [1, 1], committed: 2, term: 1)
+        let without = Configuration(members: Array(Self.configuration.members.prefix(2)), removed: [3])
+        var writes = [Entry(term: 1, index: 3, kind: .configuration, timeMs: 1, data: without.encode())]
+        if isOverwrittenHere { writes.append(Entry(term: 2, index: 3, kind: .noOperation, timeMs: 1, data: Bytes())) }
+        for entry in writes {
+            guard case .member(let found) = try Storage.recover(from: own, limits: limits) else { return }
+            _ = try Storage.rewrite(found, in: own, limits: limits) {
+                $0.write(token: 1, hardState: HardState(term: 5), truncateFrom: entry.term == 2 ? 3 : nil, entries: [entry])
+            }
+        }
+        own.damage(.segment(1)) { $0[Format.framesStart + Format.frameHeaderBytes + 2] ^= 1 }
+        let done = try repair(own, disk(2, [1, 1, 2], committed: 3, damaged: [1]), disk(3, [1, 1, 2], committed: 3))
+        #expect(terms(on: own) == [1, 1, 2], "\(String(describing: done.result))")
+    }
+
+    @Test("A start erases a damaged witness, so that a later torn tail is not taken for damage")
+    func damagedWitness() throws {
+        let own = try disk(1, [1, 1], committed: 2)
+        own.damage(.segment(1)) { $0[Witness.place(turn: 0)] ^= 1 }
+        #expect(terms(on: own) == [1, 1])
+        own.damage(.segment(1)) {
+            $0.replaceSubrange(Format.framesStart + 1_024..<Format.framesStart + 1_536, with: repeatElement(7, count: 512))
+        }
+        #expect(terms(on: own) == [1, 1])
     }
 
     @Test("A power failure at any step of a repair loses no entry that only this member holds", arguments: 0..<16)

@@ -1,118 +1,12 @@
-import Archive
 import Base
 import Consensus
-import LogFormat
-import Node
-import Replica
 @testable import Start
-import Storage
 import Testing
-import VirtualDisk
 
-/// Starts n1 of cluster 1 among peers that give fixed answers. The simulator covers what follows from the verdicts.
-private struct Scene {
-    static let wallMs: UInt64 = 1_000_000
-    static let own = Advertisement(token: "production")
+private typealias Scene = StartScene
 
-    var settings = StartSettings()
-    var voters = [1, 2, 3]
-    var learners: [Configuration.Member] = []
-    var removed: [MemberID] = []
-    var entries: [Entry.Kind] = []
-    var facts = DirectoryFacts()
-    /// By the number of the address.
-    var answers: [Int: Hello] = [:]
-    var loading: [Int] = []
-    private(set) var seconds = 0
-    private(set) var obstacle: String?
-
-    init(_ mode: BootstrapMode = .auto, listing count: Int = 3) {
-        (settings.name, settings.mode) = ("n1", mode)
-        settings.founders = (1...count).map { Founder(NamedAddress(name: "n\($0)", address: HostPort(host: "h", port: UInt16($0)))) }
-    }
-
-    static func members(_ numbers: [Int]) -> Configuration {
-        Configuration(members: numbers.map { .init(id: MemberID(UInt64($0)), name: "n\($0)", address: "h:\($0)") })
-    }
-
-    mutating func add(
-        _ numbers: [Int], in cluster: ClusterID, of voters: [Int], at index: Index = 0, _ features: [String] = ["auto=led"],
-        token: String = "production", telling record: StartRecord? = nil
-    ) {
-        let told = ["token=\(Advertisement(token: token).owner ?? "")"] + (record.map { ["record=\($0.text)"] } ?? [])
-        for number in numbers {
-            answers[number] = Hello(
-                cluster: cluster, from: MemberID(UInt64(number)), to: 1, features: features + told, name: "n\(number)",
-                address: "h:\(number)", configuration: .init(index: index, configuration: Self.members(voters)), version: "")
-        }
-    }
-
-    /// The verdict, or the first work that changes what the member is.
-    mutating func outcome() throws -> String {
-        let disk = VirtualDisk()
-        var limits = StorageLimits()
-        (limits.segmentBytes, limits.maxFrameBytes) = (64 << 10, 8 << 10)
-        let first = Configuration(members: Self.members(voters).members + learners, removed: removed)
-        let identity = Identity(member: 1, name: "n1", cluster: 1, configuration: first.encode())
-        let log = entries.enumerated().map { Entry(term: 1, index: Index(UInt64($0 + 1)), kind: $1, timeMs: 1, data: Bytes()) }
-        let found = try Storage.rewrite(Storage.make(identity, in: disk, limits: limits), in: disk, limits: limits) {
-            $0.write(token: 1, hardState: HardState(term: 1), truncateFrom: nil, entries: log)
-        }
-        facts.identity = identity
-        var (start, events, now) = (Start(settings, seed: 1), [StartEvent](), Instant.zero)
-        while now < .zero + .seconds(100) {
-            if events.isEmpty { now = now + .milliseconds(250) }
-            seconds = Int((now - .zero).milliseconds / 1_000)
-            for order in start.step(StartInput(now: now, wallMs: Self.wallMs, events.isEmpty ? nil : events.removeFirst())) {
-                switch order {
-                case .work(.force): return "force"
-                case .work(.emptyLog): return "leave"
-                case .work(.load):
-                    let log = WriteAheadLog(found, limits: limits, now: now)
-                    let replica = try Replica(
-                        found, on: log, from: disk, first: first, seed: 1, storageLimits: limits, now: now)
-                    events.append(.finished(.loaded(NodeReport(start.makeNode(replica, on: log, now: now)))))
-                case .work(let work): events.append(.finished(result(of: work, found)))
-                case .greet(let call, _): events.append(.answered(call, answer(at: Int(HostPort(call.endpoint)?.port ?? 0))))
-                case .list, .report: break
-                }
-            }
-            obstacle = start.obstacle
-            switch start.verdict {
-            case .wait: continue
-            case .run: return "run"
-            case .hold(let hold): return hold.cause.rawValue
-            case .refuse, .fail: return "refuse"
-            case .startOver: return "set aside"
-            }
-        }
-        return "wait"
-    }
-
-    private func result(of work: StartWork, _ found: Recovered) -> WorkResult {
-        switch work {
-        case .open: .opened(facts)
-        case .listen:
-            .listening(
-                StartPlace(listen: HostPort(host: "::", port: 1), address: HostPort(host: "h", port: 1), isAdvertised: false, Self.own))
-        case .recover: .recovered(LogSummary(found))
-        default: .done
-        }
-    }
-
-    private func answer(at number: Int) -> Result<Hello, CallFailure> {
-        answers[number].map { .success($0) }
-            ?? .failure(CallFailure(loading.contains(number) ? Start.loadingMessage : "refused", isUndone: true))
-    }
-}
-
-/// Cluster 2, which began at 500.
 private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold? = nil) -> StartRecord {
-    var record = StartRecord(cluster: 2, lineage: parent.map { Lineage().child(of: $0, after: 5) } ?? Lineage())
-    record.lineage.begin(atMs: 500)
-    record.lineage.note(writeAt: hasWrites ? 6 : 0)
-    record.hold = hold
-    return record
+    Scene.rival(of: parent, hasWrites: hasWrites, hold: hold)
 }
 
 @Suite struct StartRulesTests {
@@ -149,15 +43,11 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         }
         #expect(try force { _ in } == "force after 60")
         #expect(try force(listing: 1) { _ in } == "force after 10")
-        #expect(try force { $0.loading = [2] } == "wait after 100")
-        #expect(try force { $0.add([2], in: 1, of: [1, 2, 3], ["auto=leaderless"]) } == "run after 2")
+        #expect(try force { $0.failures = [2: .starting] } == "wait after 100")
+        #expect(try force { $0.add([2], in: 1, of: [1, 2, 3], .leaderless) } == "run after 2")
         #expect(try force { $0.add([2, 3], in: 2, of: [2, 3], telling: rival()) } == "superseded after 0")
-        #expect(try force { $0.facts.spentForce = "marker" } == "run after 2")
-        let emptied = try force {
-            $0.add([2, 3], in: 0, of: [])
-            for number in [2, 3] { $0.answers[number]?.from = 9 }
-        }
-        #expect(emptied == "force after 0")
+        #expect(try force { $0.facts.hasSpentForce = true } == "run after 2")
+        #expect(try force { $0.empty([2, 3]) } == "force after 0")
     }
 
     @Test("A copy is refused while its original answers, unless it is forced")
@@ -179,7 +69,7 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
     @Test("A volume from before the cluster grew is set aside only on the word of a quorum")
     func soleVoter() throws {
         var scene = Scene()
-        (scene.voters, scene.loading) = ([1], [2])
+        (scene.voters, scene.failures) = ([1], [2: .starting])
         #expect(try scene.outcome() == "run" && scene.seconds == 60)
         scene.add([2], in: 1, of: [1, 2, 3], at: 9)
         #expect(try scene.outcome() == "behind")
@@ -192,7 +82,7 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         func beside(_ fellow: Int, of voters: [Int], committed: Index = 0) throws -> String {
             try outcome {
                 ($0.voters, $0.learners) = ([1], [.init(id: 2, name: "n2", address: "h:2", standing: .joining)])
-                $0.add([fellow], in: 1, of: voters, at: 9, [])
+                $0.add([fellow], in: 1, of: voters, at: 9, nil)
                 $0.answers[fellow]?.succession.through = committed
             }
         }
@@ -208,7 +98,7 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
     func successors() throws {
         #expect(try outcome { $0.add([2], in: 2, of: [2], telling: rival()) } == "superseded")
         #expect(try outcome { $0.add([2], in: 2, of: [2], telling: rival(of: nil)) } == "superseded")
-        #expect(try outcome(.majority) { $0.add([2], in: 2, of: [2], telling: rival()) } == "run")
+        #expect(try outcome(.majority) { $0.add([2], in: 2, of: [2], telling: rival(of: nil)) } == "run")
         #expect(try outcome { $0.add([2], in: 2, of: [2]) } == "run")
         #expect(try outcome { $0.add([2], in: 2, of: [2], token: "staging", telling: rival()) } == "run")
         #expect(try outcome { $0.add([2], in: 2, of: [2], telling: rival(hasWrites: false)) } == "run")
@@ -242,7 +132,7 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         #expect(try alone { $0.add([2, 3], in: 2, of: [1, 2, 3]) } == "outnumbered")
         #expect(try alone { $0.add([2], in: 2, of: [1, 2, 3]) } == "run")
         #expect(try alone { $0.add([2, 3], in: 2, of: [2, 3]) } == "run")
-        #expect(try alone { $0.add([2, 3], in: 2, of: [1, 2, 3], ["auto=led", "waking"]) } == "run")
+        #expect(try alone { $0.add([2, 3], in: 2, of: [1, 2, 3]) { $0.features.isWaking = true } } == "run")
     }
 
     @Test(
@@ -252,8 +142,8 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         var (scene, record) = (Scene(), StartRecord(cluster: 1))
         record.hold = Hold(cause: cause, rival: 2, forkMs: 500)
         scene.facts.record = StartRecord(line: record.line)
-        scene.add([2], in: 1, of: [1, 2, 3], ["auto=led", "waking"])
-        #expect(try scene.outcome() == cause.rawValue && scene.obstacle?.contains("--force-new-cluster-on") == true)
+        scene.add([2], in: 1, of: [1, 2, 3]) { $0.features.isWaking = true }
+        #expect(try scene.outcome() == cause.rawValue && scene.obstacle.contains("--force-new-cluster-on"))
         scene.add([2], in: 1, of: [1, 2, 3])
         #expect(try scene.outcome() == "run")
     }
@@ -268,6 +158,8 @@ private func rival(of parent: ClusterID? = 1, hasWrites: Bool = true, hold: Hold
         #expect(record.line.utf8.count == 511 && record.lineage.text.utf8.count < 255 - 17 - 12)
         #expect(StartRecord(line: record.line) == record)
         #expect(StartRecord(line: "e" + record.line.dropFirst()) == nil)
+        record.activeThrough = .last
+        #expect(StartRecord(line: record.line) == record)
         #expect(rival().text == "2,0,0,0,free,1f4-5-1f4-1-1f4")
     }
 }

@@ -23,7 +23,66 @@ import Testing
     }
 
     /// Nil if the restore would wait.
-    private func choice(for owner: String) -> ClusterID? { try? archive.automaticRestore(for: owner)?.plan.base.timeline.cluster }
+    private func choice(for owner: String, code: String? = nil) -> ClusterID? {
+        var request = RestoreRequest(owner: owner)
+        request.choice.code = code
+        return try? archive.automaticRestore(for: request)?.plan.base.timeline.cluster
+    }
+
+    /// The code that a waiting restore prints for that cluster.
+    private func code(for cluster: ClusterID, owner: String) throws -> String {
+        let error = try #require(throws: ArchiveError.self) { try archive.automaticRestore(for: RestoreRequest(owner: owner)) }
+        let line = try #require(
+            "\(error)".split(separator: "\n").first { $0.contains(": timeline \(cluster)") && $0.contains("through revision") })
+        return String(line.dropFirst(2).prefix { $0 != ":" })
+    }
+
+    private func write(to cluster: ClusterID, at wallMs: UInt64) throws {
+        let end = ArchivePoint(index: Index(wallMs), term: 1, logMs: wallMs, wallMs: wallMs, revision: wallMs)
+        _ = try archive.put(ArchiveObject(.base, of: Timeline(cluster: cluster, keyID: nil, generation: 1), after: 0, end: end)) { nil }
+    }
+
+    @Test("A drill's timeline gives way to later writes of its ancestor, or a person chooses", arguments: [true, false], ["a", "dr"])
+    func drill(hasWrites: Bool, owner: String) throws {
+        try add(1, of: "a", during: 10...20)
+        try add(2, of: owner, from: 1, during: 30...60, hasWrites: hasWrites)
+        #expect(choice(for: owner) == 2)
+        try write(to: 1, at: 50)
+        #expect(choice(for: owner) == (hasWrites ? nil : 1))
+        guard hasWrites else { return }
+        let codes = try [1, 2].map { try code(for: $0, owner: owner) }
+        #expect(codes.map { choice(for: owner, code: $0) } == [1, 2])
+        try write(to: 1, at: 70)
+        #expect(codes.map { choice(for: owner, code: $0) } == [1, nil])
+    }
+
+    @Test("The writes of the ancestor's own successor count too")
+    func forcedSinceDrill() throws {
+        try add(1, of: "a", during: 10...20)
+        try add(2, of: "dr", from: 1, during: 30...40)
+        try add(3, of: "a", from: 1, during: 50...60)
+        let code = try code(for: 3, owner: "dr")
+        #expect(choice(for: "dr") == nil && choice(for: "dr", code: code) == 3)
+    }
+
+    @Test("After a choice, the next disaster restores the newest timeline, whichever code is still set", arguments: [1, 2] as [ClusterID])
+    func secondDisaster(chosen: ClusterID) throws {
+        try add(1, of: "a", during: 10...20)
+        try add(2, of: "dr", from: 1, during: 30...40)
+        try write(to: 1, at: 50)
+        var request = RestoreRequest(owner: "dr")
+        request.choice.code = try code(for: chosen, owner: "dr")
+        let restore = try #require(try archive.automaticRestore(for: request))
+        var lineage = try archive.label(of: restore.plan.base.timeline).lineage.child(of: chosen, after: 5)
+        lineage.begin(atMs: 60)
+        lineage.replace(restore.passedOver)
+        lineage.note(writeAt: 9)
+        try archive.put(TimelineLabel(owner: "dr", lineage: lineage), on: Timeline(cluster: 3, keyID: nil, generation: 1))
+        try write(to: 3, at: 70)
+        #expect(choice(for: "dr", code: request.choice.code) == 3)
+        try write(to: 1, at: 80)
+        #expect(choice(for: "dr", code: request.choice.code) == nil)
+    }
 
     @Test("A descendant is restored, unless its parent has outlived it", arguments: [true, false], [true, false])
     func ownDescendant(isOutlived: Bool, hasWrites: Bool) throws {

@@ -1,6 +1,9 @@
 import Base
-import Simulation
+import Consensus
+import Replica
 import Testing
+
+@testable import Simulation
 
 @Suite("Which fault met whom")
 struct CoverageTests {
@@ -35,6 +38,55 @@ struct CoverageTests {
         ])
         #expect(total(coverage, .loss) == 2 && coverage.count(of: .loss, meeting: .down) == 1)
         #expect(total(coverage, .partition) == 1 && coverage.count(of: .partition, meeting: .down) == 1)
+    }
+
+    @Test("Aimed faults of every kind reach a member in every standing", arguments: Coverage.Standing.allCases)
+    func pairs(standing: Coverage.Standing) {
+        var coverage = Coverage()
+        var missing: [Fault.Kind] { coverage.gaps.filter { $0.standing == standing }.map(\.fault) }
+        for seed: UInt64 in 1...200 where !missing.isEmpty {
+            var plan = Plan(.storm, seed: seed, members: 3, storm: .seconds(8), aim: standing)
+            var mix = FaultMix(of: .all)
+            mix.kinds = missing.map { ($0, 1) }
+            mix.aims = [standing]
+            mix.meanPauseMs = 300
+            plan.drawFaults(mix)
+            var simulation = Simulation(plan)
+            let result = simulation.run()
+            #expect(result.violation == nil, "seed \(seed)")
+            coverage.add(result.coverage)
+        }
+        #expect(missing == [])
+    }
+
+    @Test("A fault that needs a process never meets a member that is down, and all other pairs can occur")
+    func impossiblePairs() {
+        let all = Fault.Kind.allCases.count * Coverage.Standing.allCases.count
+        let kinds = Fault.Kind.allCases.filter { !Coverage.canOccur($0, meeting: .down) }
+        #expect(
+            kinds == [
+                .breakClients, .foreignEntry, .crash, .powerLoss, .pause, .drift, .leap, .setWallClock, .syncFails, .writeFails, .full,
+                .slow,
+                .hang, .wipe, .putBack, .damage, .replace, .snapshot, .fallBehind, .rot,
+            ])
+        #expect(Coverage().gaps.count == all - kinds.count)
+    }
+
+    @Test("Seeds draw their features independently: every pair occurs, on and off")
+    func features() {
+        var seen = Set<[Int]>()
+        var count = 0
+        for seed: UInt64 in 1...3_000 {
+            let plan = Plan(.storm, seed: seed)
+            let features = [
+                plan.hasArchive, plan.hasLittleMemory, plan.mixesTimeouts, plan.copiesOnWrite, plan.syncsTake != nil, plan.oldLevel != nil,
+                plan.parameters.savesWakeups, plan.replicaLimits.installBytes == 4 << 10, plan.parameters.maxUnappliedBytes == 1 << 10,
+                plan.members == 1, plan.faults.contains { $0.fault.kind == .hang },
+            ].enumerated().map { 2 * $0 + ($1 ? 1 : 0) }
+            count = features.count
+            for first in features { for second in features where first < second { seen.insert([first, second]) } }
+        }
+        #expect(seen.count == 2 * count * (count - 1))
     }
 
     @Test("What several runs met adds up")

@@ -31,7 +31,7 @@ struct RunTests {
     func sickness() {
         var total = Statistics()
         for seed: UInt64 in 1...20 where total.powerCutsAheadOfLog == 0 || total.corruptMessages == 0 {
-            let result = run(Recipe(seed: seed).plan)
+            let result = run(Plan(seed: seed, storm: .seconds(60)))
             #expect(result.violation == nil, "seed \(seed)")
             total.add(result.statistics)
         }
@@ -70,9 +70,34 @@ struct RunTests {
         #expect(wasAdmitted, "no seed reaches this case")
     }
 
-    @Test("A snapshot that is asked for during a long entry does not take a member over its memory budget")
-    func snapshotBesideLongEntry() {
-        #expect(run(Recipe(seed: 8_763_430).plan).violation == nil)
+    @Test("A member that outlives a rollback of the majority is held in that episode, not in the harmless one after it")
+    func holdAfterRollback() {
+        var holds = 0
+        for seed: UInt64 in 1...12 {
+            let installation = Installation(Plan(seed: seed, groups: .none), .mishandled) {
+                if $0.text.hasPrefix("warns: this member is held: its cluster has gone on") { holds += 1 }
+            }
+            installation.release.script = { [unowned installation] in
+                let release = installation.release
+                return release.episodesLeft % 2 == 0 ? [] : installation.rollback(of: Array(release.pods.prefix(release.count / 2 + 1)))
+            }
+            installation.run()
+            #expect(installation.violation == nil, "seed \(seed)")
+        }
+        #expect(holds > 0)
+    }
+
+    @Test("A paused leader that was replaced gives the archive no outdated revision for a time")
+    func pausedLeaderWithArchive() {
+        for seed: UInt64 in 1...4 {
+            var plan = Plan(seed: seed, members: 3, groups: .none, storm: .seconds(30))
+            plan.hasArchive = true
+            plan.faults = (0..<12).map {
+                PlannedFault(at: .seconds(UInt64(2 + 2 * $0)), fault: .pause($0 % 3 + 1, lasting: .milliseconds(900)))
+            }
+            let result = run(plan)
+            #expect(result.violation == nil && result.statistics.elections > 2, "seed \(seed)")
+        }
     }
 
     @Test("Appends that are asked for again and again are there once, also when members come and go")

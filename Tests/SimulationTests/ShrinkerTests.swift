@@ -15,7 +15,7 @@ struct ShrinkerTests {
 
     @Test("What is left is what it takes, and the storm ends with the failure", arguments: [[5], [1, 2], [3, 40, 77]])
     func dropsTheRest(needed: [Int]) throws {
-        let recipe = Recipe(seed: 9)
+        let recipe = Recipe(seed: 9, storm: .seconds(120))
         let run = needing(Set(needed), seenAfter: .milliseconds(3))
         let violation = try #require(run(recipe))
         var shrinker = Shrinker(recipe, violation, mayGoOn: { true }, run: run)
@@ -39,7 +39,7 @@ struct ShrinkerTests {
 
     @Test("Another failure is not taken for this one, and no time means nothing is tried")
     func keepsTheSame() throws {
-        let recipe = Recipe(seed: 9)
+        let recipe = Recipe(seed: 9, storm: .seconds(120))
         let whole = Violation(checker: "first", what: "", at: .zero + .seconds(119))
         var other = Shrinker(recipe, whole, mayGoOn: { true }) { recipe in
             Violation(checker: recipe.faultNumbers.count > 100 ? "first" : "second", what: "", at: whole.at)
@@ -70,16 +70,24 @@ struct ShrinkerTests {
         #expect(run(shrinker.recipe) == shrinker.violation && shrinker.violation.checker == violation.checker)
     }
 
-    @Test("A recipe without anything is the plan of its seed with damaged disks, and numbers that no fault has stand for none")
-    func recipes() {
-        let (faults, drawn) = (Recipe(seed: 4).plan.faults, Plan(seed: 4).faults)
-        #expect(faults.filter { drawn.contains($0) } == drawn)
-        let kinds = faults.filter { !drawn.contains($0) }.map(\.fault.kind)
-        let others: [Fault.Kind] = [.putBack, .flipBit, .slow, .snapshot, .powerLoss]
-        #expect(kinds.filter { !others.contains($0) } == [.decay, .decay, .damage, .damage] && others.allSatisfy(kinds.contains))
-        #expect(Recipe(seed: 4, groups: FaultGroups.none).faultNumbers == [])
-        let some = Recipe(seed: 4, storm: .seconds(3), onlyFaults: [1, 999])
-        #expect(some.faultNumbers == [1] && some.plan.faults == [Plan(seed: 4).faults[0]])
+    @Test(
+        "A shorter storm keeps its faults' numbers, and numbers that no fault has stand for none", arguments: 1...40 as ClosedRange<UInt64>)
+    func recipes(seed: UInt64) {
+        let faults = Recipe(seed: seed, storm: .seconds(20)).plan.faults
+        #expect(Recipe(seed: seed, storm: .seconds(3)).plan.faults == faults.filter { $0.at < .seconds(3) })
+        #expect(Recipe(seed: seed, groups: FaultGroups.none).faultNumbers == [])
+        let some = Recipe(seed: seed, storm: .seconds(3), onlyFaults: [1, 999])
+        #expect(some.faultNumbers == [1] && some.plan.faults == [faults[0]])
+    }
+
+    @Test("Only a storm is made smaller")
+    func otherKinds() {
+        var recipe = Recipe(seed: 1)
+        recipe.kind = .laws
+        let violation = Violation(checker: "service", what: "", at: .zero + .seconds(1))
+        var shrinker = Shrinker(recipe, violation, mayGoOn: { true }) { _ in violation }
+        shrinker.shrink()
+        #expect(shrinker.runs == 0 && shrinker.recipe == recipe)
     }
 
     @Test("Of a long trace the turning points and the end are kept, in their order")

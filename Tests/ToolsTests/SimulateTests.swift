@@ -48,7 +48,10 @@ struct SimulateTests {
         arguments: [
             ("--seed 1 --seeds 1..2", "--seed and --seeds are mutually exclusive"),
             ("--seeds 5..1", "--seeds takes a range of at most 100,000,000 seeds, like 1..100, not '5..1'"),
-            ("--members 4", "--members must be 1, 3, 5 or 7, not 4"),
+            ("--members 8", "--members must be from 1 to 7, not 8"),
+            ("--kind flood", "--kind must be storm, installation, ailment or laws, not 'flood'"),
+            ("--kind laws --members 3", "--members, --faults, --duration, --appends and --archive apply only to --kind storm"),
+            ("--ordinary", "--ordinary needs a bug: --sabotage NAME"),
             ("--faults fire", "--faults takes any of network, process, disk, membership, or none, not 'fire'"),
             ("--duration soon", "--duration takes a length of time like 120s or 2m, not 'soon'"),
             ("--sabotage vote-twcie", "unknown bug 'vote-twcie'"),

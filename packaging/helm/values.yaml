@@ -78,6 +78,8 @@ archive:
 
 # After a majority of the volumes is lost for good: the pod whose data becomes a new cluster. Ignored if a quorum answers.
 forceNewClusterOn: ""
+# The code that a waiting pod prints, to go on with a force or a restore that loses writes. It fits no later question.
+recoveryChoice: ""
 # Upgrades even if that restarts a pod which the quorum needs while another is down.
 allowQuorumLoss: false
 

@@ -6,6 +6,8 @@ public enum ErrorReason: String, Sendable, CaseIterable {
     case other
 
     case noLeader, notLeader, removed, behind, stopping
+    /// The member runs no node yet: it is loading, converting or waiting, or else repairing its disk.
+    case starting, repairing
     /// The member cannot check the caller's credentials without a leader.
     case unjudged
 
@@ -46,6 +48,10 @@ extension ErrorReason {
             self = Self(rawValue: wireName) ?? .other
         } else if message.hasPrefix("this member is at its limit of ") {
             self = .atLimit
+        } else if message == "this member is starting" || message.hasPrefix("this member is converting etcd's data") {
+            self = .starting
+        } else if message.hasPrefix("this member is repairing its damaged disk") {
+            self = .repairing
         } else {
             self = Self.olderMessages.first { $0.key == message }?.value ?? .other
         }

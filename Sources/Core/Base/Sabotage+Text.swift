@@ -28,6 +28,8 @@ extension Sabotage {
         case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns: 23
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes: 23
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: 23
+        case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: 23
+        case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: 23
         case .receivedCopyCounts: 36
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken: 25
         case .refusedWriteSkipped: 24
@@ -37,7 +39,7 @@ extension Sabotage {
         case .minorityFounds: 35
         case .learnerPromotesItself, .promotedBehind: 43
         case .fullDiskIgnored, .fullDiskLeads: 24
-        case .hungDiskLeads: 25
+        case .hungDiskLeads, .stepsDownInVain, .laggardSlowsWriters, .laggardStaysReady: 25
         case .answersNotInSnapshot, .historyNotInSnapshot, .givenUpApplied: 26
         case .configurationNotRolledBack, .absenceMeansRemoval, .staleConfigurationInSnapshot: 28
         case .clockDecidesApply, .logByWallClock, .historyByWallClock, .comparesOnArrival, .unknownEntryTaken: 27
@@ -137,6 +139,15 @@ extension Sabotage {
         case .restoresForeignTimeline: "an automatic restore prefers another owner's descendant"
         case .rivalNotReported: "two clusters serve at the listed addresses, and neither says so"
         case .movesNotPublished: "a moved cluster keeps using its old addresses"
+        case .forcedVoterIgnored: "without --bootstrap auto, an old majority runs beside the member that was forced out of it"
+        case .laterWritesIgnored: "a forced member holds a majority that has taken writes since the force"
+        case .drillRestored: "a restore takes a drill's timeline, although its ancestor has later writes"
+        case .betterCopyIgnored: "--force-new-cluster-on passes over a member with a better copy"
+        case .archivedCopyIgnored: "--force-new-cluster-on passes over a better copy in the archive"
+        case .anyChoiceAccepted: "a recovery choice that was left in the settings passes over later writes"
+        case .convertsUnasked: "a member with etcd's data forces without asking, and exits if it was removed"
+        case .repairsAtOldAddresses: "a damaged member looks for moved peers only at their recorded addresses"
+        case .futureTimeTrusted: "a time from a clock that was years ahead outlives every successor"
         case .receivedCopyCounts: "a leader counts entries that a slow follower has received but not synced"
         case .leaderAwaitsOwnDisk: "a leader proposes nothing while its own slow disk writes"
         case .slowFollowerStarved: "a follower gets no committed entries while its slow disk writes"
@@ -177,6 +188,9 @@ extension Sabotage {
         case .directoryNotSynced: "a new segment's name is not synced"
         case .syncErrorIgnored: "a sync that failed is taken for one that succeeded"
         case .hungDiskLeads: "a leader goes on leading while its disk hangs"
+        case .stepsDownInVain: "a leader whose disk hangs steps down although nobody else can be elected"
+        case .laggardSlowsWriters: "a follower that applies nothing still has writers paced and history dropped"
+        case .laggardStaysReady: "a follower that falls ever further behind says that it is ready"
         case .fullDiskLeads: "a leader goes on leading while its disk is full and the others have room"
         case .fullDiskIgnored: "a segment that found no space is used all the same"
         case .sentBeforeSync: "votes and acknowledgements are sent before the corresponding write is durable"
@@ -276,6 +290,8 @@ extension Sabotage {
         case .setAsideWithoutQuorum, .soleVoterAsksNobody, .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes:
             "dissertation 3.8"
         case .restoresForeignTimeline, .rivalNotReported, .movesNotPublished: "dissertation 3.8"
+        case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: "dissertation 3.8"
+        case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: "dissertation 3.8"
         case .receivedCopyCounts, .refusedWriteSkipped: "dissertation 3.8"
         case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays: "etcd, issues 14501 and 15247"
         case .checksumIgnored: "etcd, issue 12850"
@@ -292,6 +308,7 @@ extension Sabotage {
         case .readNumberReused: "etcd, issue 20418"
         case .leaseOnArrival, .leaseOutlivesTransfer, .promiseForgotten, .leaseUnasked: "dissertation 6.4.1"
         case .campaignsDoNotWait, .changeWithoutTrial, .ownSilence, .fullDiskLeads: "Swiftwater itself"
+        case .stepsDownInVain, .laggardSlowsWriters, .laggardStaysReady: "Swiftwater itself"
         case .singleNotDurable: "etcd, issue 14370"
         case .lateCompletion: "etcd-io/raft, testdata async_storage_writes_append_aba_race"
         case .fullDiskIgnored: "dqlite, issues 283 and 309"

@@ -72,6 +72,9 @@
     case fullDiskIgnored = "full-disk-ignored"
     case hungDiskLeads = "hung-disk-leads"
     case fullDiskLeads = "full-disk-leads"
+    case stepsDownInVain = "steps-down-in-vain"
+    case laggardSlowsWriters = "laggard-slows-writers"
+    case laggardStaysReady = "laggard-stays-ready"
 
     // Repair
     case repairTrustsOwnEnd = "repair-trusts-own-end"
@@ -162,6 +165,15 @@
     case restoresForeignTimeline = "restores-foreign-timeline"
     case rivalNotReported = "rival-not-reported"
     case movesNotPublished = "moves-not-published"
+    case forcedVoterIgnored = "forced-voter-ignored"
+    case laterWritesIgnored = "later-writes-ignored"
+    case drillRestored = "drill-restored"
+    case betterCopyIgnored = "better-copy-ignored"
+    case archivedCopyIgnored = "archived-copy-ignored"
+    case anyChoiceAccepted = "any-choice-accepted"
+    case convertsUnasked = "converts-unasked"
+    case repairsAtOldAddresses = "repairs-at-old-addresses"
+    case futureTimeTrusted = "future-time-trusted"
 
     // Memory
     case slowReaderKept = "slow-reader-kept"

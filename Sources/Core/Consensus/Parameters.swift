@@ -83,8 +83,10 @@ public struct Parameters: Sendable, Equatable {
     /// The longest pause before a member that could not take a snapshot is sent another one.
     public var longestSnapshotPause: Interval = .seconds(10)
 
-    /// How long a leader's disk may finish nothing, while a follower's has, before it hands over.
+    /// How long a leader's disk may finish nothing, while a quorum of the others writes, before it hands over.
     public var diskPatience: Interval = .seconds(1)
+    /// The leader's disk also gets the time that the others took, up to this. A longer time is that of an outage, not of slow disks.
+    var longestDiskGrace: Interval { diskPatience + diskPatience + diskPatience }
 
     /// How long a follower may fail to catch up before its clients are sent elsewhere.
     public var stallPatience: Interval = .seconds(2)

@@ -16,6 +16,10 @@ struct Following: Sendable {
     var leaderCommit: Index = 0
     /// The commit index, and when it last rose or was the leader's.
     var advanced: (index: Index, at: Instant) = (0, .zero)
+    /// A commit index that a leader told, and when. Once this member has reached it, the newest one takes its place.
+    var owed: (index: Index, since: Instant) = (0, .zero)
+    /// Reaching the one before took `stallPatience` or longer.
+    var wasLate = false
     /// What was acknowledged to the term's leader.
     var acknowledged: Index = 0
     var repliedAt = Instant.zero
@@ -51,7 +55,7 @@ struct Leading: Sendable {
     struct DiskTrial: Sendable {
         var index: Index
         var begun: Instant
-        /// How long it took until a follower had it on disk.
+        /// How long it took until a quorum had it on disk.
         var took: Interval?
     }
 

@@ -6,7 +6,7 @@ public struct Identity: Sendable, Equatable {
     public var member: MemberID
     /// The name it was started with: at most 255 bytes of UTF-8.
     public var name: String
-    /// Until the first configuration is known: zero, or a founder's pledge (`Rendezvous`).
+    /// Until the first configuration is known: zero, or a founder's pledge (`FoundingByMajority`).
     public var cluster: ClusterID
     /// The first configuration, as `Configuration.encode` wrote it; empty until it is known. It stands before
     /// the log, as if at index 0.

@@ -8,7 +8,7 @@ import Replica
 public struct Advertisement: Sendable, Equatable {
     public var peerURLs: [String]
     public var clientURLs: [String]
-    /// The token with which it would found a cluster (`Rendezvous`).
+    /// The token with which it would found a cluster.
     public var token: String?
 
     public init(peerURLs: [String] = [], clientURLs: [String] = [], token: String? = nil) {
@@ -17,16 +17,16 @@ public struct Advertisement: Sendable, Equatable {
 
     /// Whether the other member was started with another token.
     public func contradicts(_ hello: Hello) -> Bool {
-        guard let owner, let theirs = hello.owner else { return false }
+        guard let owner, let theirs = hello.features.owner else { return false }
         return theirs != owner
     }
 
     /// The token's digest, which tells one installation from another.
-    public var owner: String? { token.map(Rendezvous.digest) }
+    public var owner: String? { token.map { hexadecimal(Bytes(utf8: $0).identifyingHash) } }
 
-    func add(to hello: inout Hello) {
+    public func add(to hello: inout Hello) {
         (hello.peerURLs, hello.clientURLs) = (peerURLs, clientURLs)
-        if let owner { hello.features.append(Rendezvous.tokenFeature + owner) }
+        hello.features.owner = owner
     }
 }
 

@@ -134,7 +134,7 @@ extension Node {
                 $0.greetedAt = now
                 $0.greetAt = .never
                 $0.complaint = ""
-                $0.httpAddress = hello.httpAddress
+                $0.httpAddress = hello.features.httpAddress
             }
             checkQuota(answeredIn: hello)
             effects.notes.append(.connected(id))

@@ -26,6 +26,8 @@ public struct Node: ~Copyable {
     var lastLeader: MemberID?
     /// Since when this member has had a leader and no connection to it.
     var cannotCallSince: Instant?
+    /// That has lasted too long to be a reconnection.
+    private(set) var cannotCallLeader = false
 
     /// The other members that it speaks to, by id.
     var peers: [Peer] = []
@@ -57,8 +59,8 @@ public struct Node: ~Copyable {
     /// When a leader next compares the configuration with what the members announce.
     var publishAt = Instant.never
 
-    /// Further features for this member's `Hello`.
-    public var announcements: [String] = []
+    /// What its start adds to this member's `Hello`.
+    public var announcements = HelloFeatures()
 
     var comparing = Comparing()
     let startedAt: Instant
@@ -121,6 +123,8 @@ public struct Node: ~Copyable {
         pursueClaim(into: &effects)
         compare(into: &effects)
         findDeadline()
+        // The simulator, which keeps a record, reports this by itself.
+        assert(replica.record != nil || brokenInvariant == nil, "\(brokenInvariant ?? "")")
     }
 
     /// The replica takes its turn; then the log writes what it has gathered, with one sync. False: the process must stop.
@@ -132,6 +136,7 @@ public struct Node: ~Copyable {
         input.completions.clear()
         log.startTurn(now: now)
         input.turn.uncallable = uncallableLeader()
+        cannotCallLeader = input.turn.uncallable != nil
         intake.admit(&input.turn.requests, to: &replica, into: &effects.group)
         replica.step(&input.turn, on: log, into: &effects.group)
         intake.settle(&replica, &effects.group, queued: &effects.queued)
@@ -178,17 +183,14 @@ public struct Node: ~Copyable {
     /// What this process says of itself. `peer` is 0 where it is not known who answers.
     public func hello(to peer: MemberID) -> Hello {
         var hello = Hello(
-            cluster: identity.cluster, from: identity.member, to: peer,
-            features: [httpAddress.map { Hello.httpFeature + $0 }].compactMap { $0 } + replica.limits.quotaFeatures + announcements,
-            name: identity.name, address: address,
+            cluster: identity.cluster, from: identity.member, to: peer, features: announcements, name: identity.name, address: address,
             configuration: PlacedConfiguration(index: replica.configurationIndex, configuration: replica.configuration), version: version,
             featureLevel: replica.highestFeatureLevel, isReceiverRemoved: replica.hasRemoved(peer), succession: replica.succession)
-        if replica.featureLevel >= .guardedDirectories, !announcements.contains(DirectoryLayout.finalFeature) {
-            hello.features.append(DirectoryLayout.finalFeature)
-        }
-        if isAutomatic {
-            hello.features.append((replica.leader == nil || replica.isRemoved ? AutoState.leaderless : .led).feature)
-        }
+        hello.features.httpAddress = httpAddress
+        hello.features.quota = replica.limits.quota
+        hello.features.largerQuota = replica.limits.largerQuota
+        if replica.featureLevel >= .guardedDirectories { hello.features.hasFinalLayout = true }
+        if isAutomatic { hello.features.auto = replica.leader == nil || replica.isRemoved ? .leaderless : .led }
         advertisement.add(to: &hello)
         return hello
     }

@@ -36,7 +36,7 @@ public struct Repair {
     public private(set) var obstacle: String?
 
     var remains: Remains
-    var own: Holdings
+    public internal(set) var own: Holdings
     var phase = Phase.pausing(until: .zero)
     var report = Report()
     var now: Instant
@@ -44,7 +44,12 @@ public struct Repair {
     private let began: Instant
 
     /// The members of every configuration that it has heard of.
-    private var peers: [Configuration.Member] = []
+    private var known: [Configuration.Member] = []
+    /// The newest in its identity and its snapshots.
+    private var settled: PlacedConfiguration
+    /// What each member last answered, and under id 0 what the last caller said. Members tell only what their own disks hold, and take
+    /// it back if it turns out to be overwritten.
+    private var told: [(member: MemberID, placed: PlacedConfiguration)] = []
     /// Of this round.
     var answers: [(peer: Configuration.Member, holdings: Holdings)] = []
     var unusableSnapshots: [Index] = []
@@ -79,31 +84,46 @@ public struct Repair {
             .repairing, term: remains.term, committed: remains.commitHint.index, configuration: .init(index: 0, configuration: first),
             snapshots: [], stretches: remains.log.stretches)
         own.witnessed = remains.log.witnessedEntry
-        var configurations = [own.configuration, remains.log.configuration].compactMap { $0 }
+        settled = own.configuration
         for (index, header) in remains.snapshots {
             let head: SnapshotHead?
             do { head = SnapshotHead(beginning: try remains.readSnapshot(index, offset: 0)) } catch { throw .disk(error) }
             own.snapshots.append(LogPosition(index: index, term: header?.term ?? (head?.index == index ? head?.term : nil) ?? 0))
-            if let head, let configuration = try? Configuration(decoding: head.configuration) {
-                configurations.append(PlacedConfiguration(index: head.configurationIndex, configuration: configuration))
+            if let head, head.configurationIndex >= settled.index, let configuration = try? Configuration(decoding: head.configuration) {
+                settled = PlacedConfiguration(index: head.configurationIndex, configuration: configuration)
             }
         }
-        learn(configurations.max { $0.index < $1.index } ?? own.configuration)
+        reviewOwnConfiguration()
     }
 
     var sabotage: Sabotage? { limits.sabotage }
     public var identity: Identity { remains.identity }
-    public var configuration: Configuration { own.configuration.configuration }
+    public var configuration: Configuration {
+        told.reduce(own.configuration) { $1.placed.index >= $0.index ? $1.placed : $0 }.configuration
+    }
+    private var peers: [Configuration.Member] {
+        let newest = configuration
+        return known.filter { !newest.removed.contains($0.id) }.map { newest[$0.id] ?? $0 }
+    }
     /// No other voter holds what this member acknowledged.
     public var isAlone: Bool { configuration.voters == [identity.member] && !remains.hasPeers }
 
     /// Takes in a configuration that another member has told of.
-    public mutating func learn(_ placed: PlacedConfiguration) {
-        guard placed.index >= own.configuration.index, !placed.configuration.members.isEmpty else { return }
-        own.configuration = placed
-        let gone = placed.configuration.removed
-        peers.removeAll { placed.configuration[$0.id] != nil || gone.contains($0.id) }
-        peers = (peers + placed.configuration.members.filter { $0.id != identity.member }).suffix(Configuration.maxMembers)
+    public mutating func learn(_ placed: PlacedConfiguration, from member: MemberID = 0) {
+        guard !placed.configuration.members.isEmpty else { return }
+        told = told.filter { $0.member != member } + [(member, placed)]
+        noteMembers()
+    }
+
+    private mutating func reviewOwnConfiguration() {
+        let logged = remains.log.configuration(beside: answers.flatMap(\.holdings.stretches))
+        own.configuration = logged.flatMap { $0.index > settled.index ? $0 : nil } ?? settled
+        noteMembers()
+    }
+
+    private mutating func noteMembers() {
+        let new = configuration.members.filter { member in member.id != identity.member && !known.contains { $0.id == member.id } }
+        known = (known + new).suffix(Configuration.maxMembers)
     }
 
     /// The answer to another member's question.
@@ -148,7 +168,8 @@ public struct Repair {
         guard case .asking = phase else { return take(answer, from: peer) }
         if case .holdings(let holdings) = answer {
             answers.append((peer, holdings))
-            learn(holdings.configuration)
+            learn(holdings.configuration, from: peer.id)
+            reviewOwnConfiguration()
         }
         if unanswered.isEmpty || leader != nil && !lacksRoom && failedFetches.isEmpty { decide() }
     }
@@ -163,7 +184,8 @@ public struct Repair {
     mutating func endRound(_ obstacle: String, isCostly: Bool = false) {
         // With TLS, the others give no records to a removed member.
         let isRemoved = configuration.removed.contains(identity.member)
-        self.obstacle = isRemoved ? "this member was removed from its cluster: stop it, or join with an empty data directory" : obstacle
+        let removal = "this member was removed from its cluster: stop it, or move its data aside and join with an empty data directory"
+        self.obstacle = isRemoved ? removal : obstacle
         phase = .pausing(until: now + (isCostly ? limits.repairPatience : limits.repairPause))
     }
 
@@ -257,6 +279,8 @@ public struct Repair {
         if hasHeardAll { return endRound("no intact copy yet of \(loss.summary)") }
         let silent = silentVoters.map(\.name).sorted().joined(separator: ", ")
         guard silent.isEmpty else { return endRound("waiting for a leader, or for \(silent)") }
-        endRound("waiting for another member to call. If the cluster does not list this member, join with an empty data directory")
+        endRound(
+            "waiting for another member to call. If the cluster does not list this member, move its data aside and join with an empty data "
+                + "directory")
     }
 }

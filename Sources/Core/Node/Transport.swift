@@ -62,8 +62,10 @@ public struct CallFailure: Error, Sendable, Equatable {
     public var reason: String
     /// Certain: the other side did nothing about it, now or ever.
     public var isUndone: Bool
+    public var cause: ErrorReason
 
-    public init(_ reason: String, isUndone: Bool) {
+    public init(_ reason: String, isUndone: Bool, cause: ErrorReason = .other) {
+        self.cause = cause
         self.reason = reason
         self.isUndone = isUndone
     }

@@ -44,10 +44,12 @@ extension Replica {
     /// How many sessions are open.
     public var sessionCount: Int { core.keyspace.sessionCount }
     public var isStalled: Bool { core.raft.isStalled }
+    public var isFarBehind: Bool { core.raft.isFarBehind }
     public var cannotStore: Bool { core.raft.cannotStore }
     public var slowMembers: [(member: MemberID, slowness: Slowness)] { core.raft.slowMembers }
     public var unsyncedBytes: Int { core.raft.unsyncedBytes }
     public var durableIndex: Index { core.raft.durableIndex }
+    public var durableEnd: LogPosition { LogPosition(index: durableIndex, term: core.raft.term(at: durableIndex) ?? 0) }
     /// How long ago a leader was heard; zero on a leader, nil when none was since the start.
     public var leaderHeard: Interval? { core.raft.leaderHeard(before: core.now) }
     public func leaderHeard(before now: Instant) -> Interval? { core.raft.leaderHeard(before: now) }
@@ -72,7 +74,7 @@ extension Replica {
     /// The revision after which a watch of etcd's API starts: this member's own, or that of a write which it has acknowledged and not
     /// yet applied. Nil while the member may be too far behind, and has to ask the leader.
     public var watchStart: UInt64? {
-        let isBehind = isWarmingUp || hasBacklog || isStalled || core.now < forwarder.mayLagUntil
+        let isBehind = isWarmingUp || hasBacklog || isFarBehind || core.now < forwarder.mayLagUntil
         return featureLevel < .history || isBehind ? nil : max(revision, forwarder.newestRevision)
     }
 

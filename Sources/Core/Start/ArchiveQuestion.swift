@@ -6,14 +6,14 @@ public struct ArchiveQuestion: Sendable {
     let cluster: ClusterID
     let owner: String?
     let ancestors: [ClusterID]
-    /// Also find out whether an automatic restore would work.
-    let wantsForecast: Bool
+    /// Also find out whether this restore would work.
+    let forecast: RestoreRequest?
 
     /// Blocking.
     public func run(on archive: Archive) -> ArchiveAnswer {
         var answer = ArchiveAnswer(cluster: cluster, relatives: try? archive.relatives(of: cluster, owner: owner, ancestors: ancestors))
-        guard wantsForecast, answer.relatives != nil else { return answer }
-        do { _ = try archive.automaticRestore(for: owner) } catch {
+        guard let forecast, answer.relatives != nil else { return answer }
+        do { _ = try archive.automaticRestore(for: forecast) } catch {
             // The archiver reports an outage.
             if error.kind != .unavailable { answer.restoreObstacle = "\(error)" }
         }
@@ -26,6 +26,8 @@ public struct ArchiveAnswer: Sendable {
     /// Nil if the archive could not be listed.
     let relatives: Relatives?
     var restoreObstacle: String?
+
+    public var hasFailed: Bool { relatives == nil }
 }
 
 /// What an empty member finds in the archive.
@@ -38,9 +40,9 @@ public enum ArchiveContents: Sendable {
     case missing
 
     /// Blocking.
-    public init(of archive: Archive, for owner: String?) {
+    public init(of archive: Archive, for request: RestoreRequest) {
         do { self = try archive.holdsData() ? .data(obstacle: nil) : .nothing } catch { self = .unreadable(error) }
         guard case .data = self else { return }
-        do { _ = try archive.automaticRestore(for: owner) } catch { self = .data(obstacle: error) }
+        do { _ = try archive.automaticRestore(for: request) } catch { self = .data(obstacle: error) }
     }
 }

@@ -11,6 +11,7 @@ public struct LogSummary: Sendable {
     let first: Configuration?
     let lastIndex: Index
     let hardState: HardState
+    let lastSegment: UInt64?
     /// The last write of a client among the newest entries.
     let lastWrite: (index: Index, timeMs: UInt64)?
     /// The entries through this one were not looked at, and may be writes.
@@ -21,7 +22,11 @@ public struct LogSummary: Sendable {
     let dataKinds: Set<Entry.Kind>
 
     public init(_ disk: Recovered) {
-        (identity, first, lastIndex, hardState) = (disk.identity, disk.bootstrap, disk.lastIndex, disk.hardState)
+        identity = disk.identity
+        first = disk.bootstrap
+        lastIndex = disk.lastIndex
+        hardState = disk.hardState
+        lastSegment = disk.lastSegment
         lastWrite = disk.tail.last(where: \.isClientWrite).map { ($0.index, $0.timeMs) }
         unreadThrough = disk.tail.first?.index.previous ?? disk.lastIndex
         let configurations = [disk.bootstrap].compactMap(\.self) + disk.configurations.map(\.configuration)

@@ -9,8 +9,7 @@ extension Start {
     mutating func opened(_ facts: DirectoryFacts) {
         directory = facts
         if facts.needsConversion {
-            agenda = [.listen(Identity(member: 0, name: settings.name ?? "n1")), .convert(isForced: force != nil)]
-            agenda += [.markForce(isSpent: force.take() != nil), .recover(loadsStore: true)]
+            agenda = [.listen(Identity(member: 0, name: settings.name ?? "n1")), .readEtcd]
             return
         }
         reviewForceFlag()
@@ -18,7 +17,10 @@ extension Start {
             if let new = createMember() { agenda.append(.listen(new)) }
             return
         }
-        if let objection = settings.objection(to: identity) { return verdict = .refuse(.usage(objection)) }
+        if let objection = settings.objection(to: identity) {
+            verdict = .refuse(.usage(objection))
+            return
+        }
         // Forcing loads the snapshot by itself, and two stores may not fit.
         agenda += [.listen(identity), .recover(loadsStore: force != .always && facts.record?.isForcing != true)]
     }

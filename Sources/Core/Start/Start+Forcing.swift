@@ -1,14 +1,18 @@
 import Archive
 @_spi(Sabotage) import Base
+import Consensus
 import LogFormat
 import Node
 
 // A force flag acts at the first start that has it. Left in a unit file, it would otherwise split the regrown cluster at each restart.
 extension Start {
     mutating func reviewForceFlag() {
-        guard let marker = directory.spentForce, sabotage != .forcesAgain else { return }
+        guard directory.hasSpentForce, sabotage != .forcesAgain else { return }
         guard let flag = force.take() else { return agenda.append(.markForce(isSpent: false)) }
-        report(.warning("ignoring \(flag.rawValue), which the previous start had too. Remove the flag; to force again, delete \(marker)"))
+        report(
+            .warning(
+                "ignoring \(flag.rawValue), which the previous start had too. Remove the flag; to force again, delete \(directory.forceMarker)"
+            ))
     }
 
     mutating func spendForceFlag() { if force.take() != nil { agenda.append(.markForce(isSpent: true)) } }
@@ -21,16 +25,34 @@ extension Start {
         } else if log.first == nil {
             spendForceFlag()
         } else if force == .always {
-            agenda = [.force(successor(of: record(of: cluster), log))]
+            agenda = [.force(forcing(record(of: cluster), log))]
         }
         return !agenda.isEmpty
     }
 
-    /// A lone member gets a new ID too, because its directory may be a copy of one that still runs.
-    mutating func successor(of old: StartRecord, _ log: LogSummary) -> StartRecord {
-        let id = sabotage == .forceKeepsID && log.hasBeenAlone ? old.cluster : ClusterID(max(dice.next(), 1))
-        var new = StartRecord(cluster: id, lineage: old.lineage.child(of: old.cluster, after: log.lastIndex))
+    /// The record of a new cluster that continues `old` behind this entry.
+    mutating func successor(of old: StartRecord, after index: Index, keepsID: Bool = false) -> StartRecord {
+        let id = keepsID ? old.cluster : ClusterID(max(dice.next(), 1))
+        var new = StartRecord(cluster: id, lineage: old.lineage.child(of: old.cluster, after: index))
         new.lineage.begin(atMs: max(wallMs, old.activeMs + 1, (old.hold?.forkMs ?? 0) + 1))
+        return new
+    }
+
+    /// Says what the member knows to be missing. A lone member gets a new ID too, because its directory may be a copy of one that runs.
+    private mutating func forcing(_ old: StartRecord, _ log: LogSummary) -> StartRecord {
+        let committed = max(directory.committed, log.hardState.lostThrough.index)
+        if committed > log.lastIndex {
+            report(
+                .warning(
+                    """
+                    this directory lacks committed entries: its log ends at \(log.lastIndex), but the cluster had reached \(committed). The \
+                    new cluster goes on without them. Keep the other members' directories and the archive, which may hold them
+                    """))
+        }
+        if let hold = old.hold {
+            report(.warning("this member was held: the new cluster lacks what cluster \(hold.rival) has written since"))
+        }
+        var new = successor(of: old, after: log.lastIndex, keepsID: sabotage == .forceKeepsID && log.hasBeenAlone)
         new.isForcing = true
         return new
     }
@@ -41,7 +63,9 @@ extension Start {
         if log?.identity.cluster == record.cluster { report(.forced(record.cluster)) }
         spendForceFlag()
         agenda.append(.save(record))
-        (directory.record, hasChosenCluster) = (record, true)
+        directory.record = record
+        directory.committed = 0
+        hasChosenCluster = true
     }
 
     mutating func refuseForcingDamage() {
@@ -51,24 +75,27 @@ extension Start {
                     + "rescues what is readable (docs/operate/recovery.md)"))
     }
 
-    /// `--force-new-cluster-on` stands in settings that are shared and rolled back, so it may be left over. True: it has yet to settle.
-    mutating func weighForce(_ vigil: Vigil, _ log: LogSummary) -> Bool {
+    /// True while `--force-new-cluster-on` has yet to settle. Damaged data cannot be forced, so the flag waits for the repair.
+    mutating func weighForce(_ check: ClusterCheck) -> Bool {
         guard let flag = force?.rawValue else { return false }
-        switch sabotage == .forcesBesideQuorum ? .lost : vigil.quorum {
-        case .present(let cluster):
+        switch check.forceOutlook {
+        case .needless(let cluster):
             report(.warning("ignoring \(flag): a quorum of cluster \(cluster) answers. Remove the setting"))
-            spendForceFlag()
-        case .unknown(let silent, let patience):
-            guard vigil.hasAskedEnough else { break }
-            show(
-                obstacle: """
-                    \(flag) waits up to \(patience.milliseconds / 1_000) s for \(silent.joined(separator: ", ")), and then forces a new \
-                    cluster. To prevent that, start those members, or stop this one
-                    """)
-        case .lost:
-            (self.vigil, verdict) = (nil, .wait)
             show(obstacle: nil)
-            agenda = [.recover(loadsStore: false), .force(successor(of: vigil.record, log))]
+            spendForceFlag()
+            return true
+        case _ where check.own.form == .damaged: return false
+        case .wait(let text): if let text { show(obstacle: text) }
+        case .proceed(let warning):
+            if let warning { report(.warning(warning)) }
+            verdict = .wait
+            show(obstacle: nil)
+            guard check.own.form == .intact, let log else {
+                convertAlone()
+                return true
+            }
+            self.check = nil
+            agenda = [.recover(loadsStore: false), .force(forcing(check.record, log))]
         }
         return true
     }

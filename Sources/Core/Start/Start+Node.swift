@@ -1,17 +1,17 @@
 public import Archive
 @_spi(Sabotage) public import Base
-import Consensus
+public import Consensus
 import LogFormat
 public import Node
 public import Replica
 public import Storage
 
-// Building the node, and acting on what `Vigil` finds.
+// Building the node, and acting on what `ClusterCheck` finds.
 extension Start {
     /// For `StartWork.load`. `httpAddress` is given the address at which the peers reach the member.
     public func makeNode(
-        _ replica: consuming Replica, on writeAheadLog: consuming WriteAheadLog, limits: NodeLimits = NodeLimits(), features: [String] = [],
-        httpAddress: (String) -> String? = { _ in nil }, now: Instant
+        _ replica: consuming Replica, on writeAheadLog: consuming WriteAheadLog, limits: NodeLimits = NodeLimits(),
+        features: HelloFeatures = HelloFeatures(), httpAddress: (String) -> String? = { _ in nil }, now: Instant
     ) -> Node {
         guard let log, let place else { preconditionFailure("a node is built only on order") }
         let address = address(at: place, recorded: replica.configuration[log.identity.member])
@@ -19,7 +19,8 @@ extension Start {
             replica, on: writeAheadLog, identity: log.identity, address: address, httpAddress: httpAddress(address),
             version: settings.version, limits: limits, join: settings.join?.description, isLearner: settings.isLearner, now: now)
         node.advertisement = place.advertisement
-        node.announcements = features + (RestoredCluster.isRestored(log.lastIndex) ? [Hello.restoredFeature] : [])
+        node.announcements = features
+        if RestoredCluster.isRestored(log.lastIndex) { node.announcements.isRestored = true }
         node.look(forPeersAt: settings.founders.map(\.named))
         if let other = settings.join {
             node.claimReservation(through: [other.description])
@@ -38,26 +39,51 @@ extension Start {
         return listed?.address ?? recorded.address
     }
 
-    mutating func loaded(_ node: NodeReport) {
-        guard let log, let place else { return }
-        compareFlags(with: node, at: place)
-        var vigil = Vigil(
-            settings, record(of: log.identity.cluster), log, node, isNew: hasChosenCluster, nonce: dice.next(), now: now, wallMs: wallMs)
-        if let own = node.configuration[log.identity.member], own.address != place.listen.description, !hasChosenCluster {
-            orders.append(vigil.lookForOriginal(at: own.endpoint(at: own.address)))
+    mutating func beginCheck(of summary: DataSummary) {
+        guard let place else { preconditionFailure("a member listens before it asks the others") }
+        var own = summary
+        let recorded = own.configuration[own.id]
+        switch own.form {
+        case .intact:
+            compareFlags(with: own, at: place)
+            conversion = nil
+        case .damaged:
+            own.hello.address = address(at: place, recorded: recorded)
+            own.hello.version = settings.version
+            place.advertisement.add(to: &own.hello)
+        case .etcd: break
         }
-        self.vigil = vigil
+        let segments = directory.segmentTimes.filter { own.form != .intact || $0.number == log?.lastSegment }
+        own.copy.writtenMs = segments.map(\.modifiedMs).max() ?? 0
+        own.copy.committed = max(own.copy.committed, directory.committed)
+        var begun = ClusterCheck(
+            settings, record(of: own.cluster), own, own.form == .intact ? log : nil, owner: place.advertisement.owner,
+            isNew: hasChosenCluster, process: dice.next(), now: now, wallMs: wallMs)
+        begun.forceMarker = directory.forceMarker
+        if let recorded, recorded.address != place.listen.description, !hasChosenCluster, own.form != .etcd {
+            begun.roster.askOwnFormerAddress(recorded.endpoint(at: recorded.address))
+        }
+        check = begun
     }
 
-    private mutating func compareFlags(with node: NodeReport, at place: StartPlace) {
-        let (configuration, listed) = (node.configuration, settings.nativeList)
+    /// The data is about to change, and is checked again once it is loaded.
+    mutating func endCheck() {
+        if let record = check.take()?.record { directory.record = record }
+        show(obstacle: nil)
+    }
+
+    private mutating func compareFlags(with node: DataSummary, at place: StartPlace) {
+        let configuration = node.configuration
+        let listed = settings.nativeList
         if let own = configuration[node.hello.from], own.address == node.hello.address, HostPort(own.address)?.port != place.address.port {
             let remedy = own.peerURLs.isEmpty ? "set --advertise" : "run etcdctl member update"
             report(.warning("listening at \(place.address), but peers expect this member at \(own.address): \(remedy)"))
         }
         let isAlone = "is ignored: this member is a cluster of one and holds data"
         if let other = settings.join, configuration.members.map(\.id) == [node.hello.from] {
-            report(.warning("--join \(other) \(isAlone). To join the other cluster, start it with an empty data directory"))
+            report(
+                .warning(
+                    "--join \(other) \(isAlone). To join the other cluster, move its data aside and start it with an empty data directory"))
         }
         guard !isAutomatic, !listed.isEmpty, !configuration.members.isEmpty,
             let difference = Founders(listed).difference(from: Founders(configuration), there: "the cluster")
@@ -70,46 +96,60 @@ extension Start {
             .warning(
                 """
                 --initial-cluster \(isAlone). To keep the data, start the other members with --join and empty data directories. Otherwise \
-                start this one with an empty data directory
+                move this one's data aside, and start it with an empty data directory
                 """))
     }
 
     mutating func judge() {
-        guard var vigil, let log else { return }
-        orders += vigil.ask(isForcing: force != nil)
-        self.vigil = vigil
-        if weighForce(vigil, log) { return }
-        verdict = vigil.decide(waitsForAnswers: !hasChosenCluster || settings.force != nil)
-        for note in vigil.takeNotes() { report(note) }
-        switch verdict {
+        guard var current = check else { return }
+        orders += current.ask(isForcing: force != nil)
+        check = current
+        if let probe = conversion?.probe(current.roster, now: now) {
+            agenda = [probe]
+            return
+        }
+        if force == .ifQuorumIsLost, weighForce(current) { return }
+        // A restored copy is what the operator asked for, so it never gives way.
+        let outcome = conversion?.restore != nil ? .run : current.decide(waitsForAnswers: !hasChosenCluster || settings.force != nil)
+        for note in current.takeNotes() { report(note) }
+        let unsaved = agenda.isEmpty ? current.takeUnsaved() : nil
+        check = current
+        let goesOn = if case .run = outcome { true } else { false }
+        verdict = goesOn && current.own.form != .intact ? .wait : outcome
+        switch outcome {
         case .wait, .hold, .run:
-            let text = vigil.obstacle
-            show(obstacle: text ?? vigil.node.whyNotEnrolled, isLogged: text == nil)
-            if agenda.isEmpty, let record = vigil.takeUnsaved() { agenda = [.save(record)] }
+            if let unsaved { agenda = [.save(unsaved)] }
+            if goesOn, current.own.form == .etcd {
+                if agenda.isEmpty { convert(current) }
+                return
+            }
+            let text = current.obstacle(ignoresForce: force == nil)
+            show(obstacle: text ?? current.own.whyNotEnrolled, isLogged: text == nil)
         case .refuse, .fail, .startOver: break
         }
-        self.vigil = vigil
+        guard goesOn, repair == .due else { return }
+        repair = .running
+        orders.append(.repair)
     }
 
     // MARK: Beside the running node
 
     /// Call it once before the node's first step.
     public mutating func step(_ input: StartInput, beside node: inout Node) -> [StartOrder] {
-        let report = NodeReport(node)
-        vigil.update { $0.node = report }
+        let summary = DataSummary(node)
+        check.update {
+            $0.wallMs = input.wallMs
+            $0.follow(summary)
+        }
         let orders = step(input)
-        node.announcements = vigil?.announcing(node.announcements) ?? node.announcements
+        check?.announce(in: &node.announcements)
         return orders
     }
 
     public func instruct(_ archiver: inout Archiver) {
-        guard let vigil else { return }
-        (archiver.label.owner, archiver.mayWrite) = (vigil.owner, vigil.mayArchive)
-        archiver.label.lineage.merge(vigil.record.lineage)
+        guard let check else { return }
+        archiver.label.owner = check.owner
+        archiver.mayWrite = check.mayArchive
+        archiver.label.lineage.merge(check.record.lineage)
     }
-
-    /// Names the other clusters that answer at the members' addresses, or count this member as theirs.
-    public var rivals: String? { vigil?.rivals }
-    /// Why an automatic restore would wait if all disks were lost now. Only a leader knows.
-    public var restoreObstacle: String? { vigil?.restoreObstacle }
 }

@@ -1,6 +1,6 @@
 import Archive
-@_spi(Sabotage) public import Base
-public import Consensus
+@_spi(Sabotage) import Base
+import Consensus
 import LogFormat
 import Node
 import Storage
@@ -8,12 +8,9 @@ import Storage
 /// Decides how a member starts: which data it uses, which cluster it belongs to, and whether it may serve. The daemon and the simulator
 /// only carry out its orders. docs/internals/decisions/start.md has the rules and their reasons.
 ///
-/// It prepares the directory, finds a cluster if the member has none, has the node built, and then leaves the verdict to `Vigil`. It goes
-/// on beside the running node, because evidence may come late.
+/// It opens the directory, and finds a cluster if the member has none. `ClusterCheck` then asks the others before any data is repaired,
+/// converted or served. It goes on beside the running node, because evidence may come late.
 public struct Start: Sendable {
-    /// What a member that is loading its data answers to any call.
-    public static let loadingMessage = "this member is starting"
-
     public internal(set) var verdict = StartVerdict.wait
     /// Why the member cannot serve, and the way out. The log, `status` and `/readyz` all show this text.
     public private(set) var obstacle: String?
@@ -32,15 +29,22 @@ public struct Start: Sendable {
     var log: LogSummary?
     /// The force flag, until it has acted or was found to be spent.
     var force: StartSettings.Force?
-    private var hasRepaired = false
-    var search: Search?
+    /// It stays `finished`, so that damage is repaired only once.
+    var repair = RepairPhase.unneeded
+    var search: ClusterSearch?
+    var conversion: Conversion?
+    var hasForcedConversion = false
     /// This start has founded, joined, restored or forced the cluster.
     var hasChosenCluster = false
-    /// From when the node is built.
-    var vigil: Vigil?
+    /// While the member knows what data it has.
+    var check: ClusterCheck?
+
+    enum RepairPhase { case unneeded, due, running, finished }
 
     public init(_ settings: StartSettings, seed: UInt64) {
-        (self.settings, force, dice) = (settings, settings.force, SplitMix64(seed: seed))
+        self.settings = settings
+        force = settings.force
+        dice = SplitMix64(seed: seed)
     }
 
     var sabotage: Sabotage? { settings.limits.sabotage }
@@ -48,8 +52,10 @@ public struct Start: Sendable {
 
     /// Call it for each event, and several times a second. Once the verdict is `run`, use `step(_:beside:)`.
     public mutating func step(_ input: StartInput) -> [StartOrder] {
-        (now, wallMs) = (max(now, input.now), input.wallMs)
-        vigil.update { [now] in ($0.now, $0.wallMs) = (now, input.wallMs) }
+        now = max(now, input.now)
+        wallMs = input.wallMs
+        check.update { [now] in ($0.now, $0.wallMs) = (now, input.wallMs) }
+        search.update { [now] in $0.now = now }
         if let event = input.event { take(event) }
         switch verdict {
         case .wait, .hold: if agenda.isEmpty { plan() }
@@ -61,48 +67,74 @@ public struct Start: Sendable {
             isWorking = true
             orders.append(.work(work))
         }
+        assert(sabotage != nil || brokenInvariant == nil, "\(brokenInvariant ?? "")")
         return exchange(&orders, with: [])
     }
-
-    /// The answer to a greeting until the node runs. Nil: the call fails with `loadingMessage`.
-    public func hello(to peer: MemberID) -> Hello? { search?.method.hello(to: peer) ?? (isAutomatic ? vigil?.hello(to: peer) : nil) }
 
     private mutating func take(_ event: StartEvent) {
         switch event {
         case .finished(let result):
             isWorking = false
             if !agenda.isEmpty { finish(agenda.removeFirst(), with: result) }
-        case .answered(let call, let answer):
-            if let place = call.place { heard(answer, from: place) } else { vigil?.heard(answer, to: call) }
+        case .answered(let call, let outcome):
+            search?.heard(outcome, to: call)
+            check?.heard(outcome, to: call)
         case .greeted(let hello):
-            search?.method.greeted(by: hello)
-            vigil?.greeted(by: hello)
-        case .listed(let answer): vigil?.listed(answer)
+            search?.greeted(by: hello)
+            conversion?.greeted(by: hello, now: now)
+            check?.greeted(by: hello)
+        case .listed(let answer): check?.listed(answer)
+        case .repaired(let failure?): verdict = .fail(failure)
+        case .repaired:
+            endCheck()
+            repair = .finished
+            agenda.append(.recover(loadsStore: true))
         }
     }
 
     private mutating func finish(_ work: StartWork, with result: WorkResult) {
         switch result {
-        case .done: break
+        case .done:
+            switch work {
+            case .convert, .download: finishConversion()
+            case .refuseEtcd:
+                // Counted from its end, because a probe of a host that is switched off takes seconds.
+                search.update { [now] in $0.probeAt = now + .seconds(3) }
+                conversion.update { [now] in $0.probeAt = now + .seconds(1) }
+            default: break
+            }
         case .opened(let facts): opened(facts)
         case .listening(let found): place = found
         case .recovered(let summary, let record):
-            (log, directory.record) = (summary, record ?? directory.record)
-            if case .rewrite = work { search?.method.didSave() }
+            log = summary
+            directory.record = record ?? directory.record
+            if let identity = summary?.identity { search.update { $0.identity = identity } }
             if case .force(let record) = work { finishForcing(record) }
         case .inspected(let contents, let folder): inspected(contents, setAside: folder)
         case .damaged(let failure):
-            guard !hasRepaired, failure.isDamage else { return verdict = .fail(failure) }
-            guard force == nil else { return refuseForcingDamage() }
-            (hasRepaired, agenda) = (true, [.repair(failure), .recover(loadsStore: true)])
-        case .loaded(let report): loaded(report)
+            guard repair == .unneeded, failure.isDamage else {
+                verdict = .fail(failure)
+                return
+            }
+            guard force != .always else { return refuseForcingDamage() }
+            repair = .due
+            agenda = [.examine(failure)]
+        case .summarized(let own): beginCheck(of: own)
+        case .foundEtcd(let etcd): found(etcd)
+        case .digested(let claim): digested(claim)
+        case .surveyed(let offers): conversion.update { $0.offers = offers }
+        case .interrupted:
+            if case .download(let plan) = work { conversion?.postpone("cannot download the store from \(plan.source.name) yet", now: now) }
         }
     }
 
     /// Adds the next work to the agenda. The first step that has something to do ends it.
     private mutating func plan() {
-        guard vigil == nil else { return judge() }
-        guard let log else { return _ = createMember() }
+        guard check == nil else { return judge() }
+        guard let log else {
+            _ = createMember()
+            return
+        }
         if adoptName(log) || leaveEmptyCluster(log) || refuseSeparateRestores(log) || beginForcing(log) { return }
         if log.first == nil { findCluster(for: log.identity) } else { agenda = [.load] }
     }

@@ -1,3 +1,4 @@
+public import Archive
 public import Base
 public import Consensus
 public import LogFormat
@@ -12,6 +13,8 @@ public enum StartOrder: Sendable {
     case greet(StartCall, Hello)
     /// Run it on another thread. Answered by `StartEvent.listed`.
     case list(ArchiveQuestion)
+    /// Run the `Repair` that `StartWork.examine` has made, beside any other work. Answered by `StartEvent.repaired`.
+    case repair
     case report(StartNote)
 }
 
@@ -22,17 +25,26 @@ public enum StartWork: Sendable {
     case checkFirstFlags(String)
     /// Gives `listening`.
     case listen(Identity)
-    case convert(isForced: Bool)
-    case repair(RecoveryFailure)
+    /// Make a `Repair`, which changes nothing yet. Gives `summarized`.
+    case examine(RecoveryFailure)
+    /// Gives `foundEtcd`.
+    case readEtcd
+    /// For the output of `etcdutl snapshot restore`. Gives `digested`.
+    case digestEtcd
+    case convert(ConversionPlan)
+    /// Ask these members what they hold. The header names no receiver. Gives `surveyed`.
+    case survey([DownloadPlan.Source], Header)
+    /// May give `interrupted`.
+    case download(DownloadPlan)
     /// Fail if a real etcd answers at one of these endpoints.
     case refuseEtcd([String])
     /// Look for data of earlier clusters. Gives `inspected`.
-    case inspect(owner: String?)
+    case inspect(RestoreRequest)
     /// Record whether a force flag has been used.
     case markForce(isSpent: Bool)
     /// The host logs a failure, and goes on: a member with a full disk must still start.
     case save(StartRecord)
-    /// Build the node with `Start.makeNode`. Gives `loaded` or `damaged`.
+    /// Build the node with `Start.makeNode`. Gives `summarized` or `damaged`.
     case load
 
     // The rest give `recovered`.
@@ -45,7 +57,7 @@ public enum StartWork: Sendable {
     /// Record the cluster that was found, in the layout that suits these peers.
     case settle(Identity, among: [Hello])
     /// The other founders are voters from the start, so the restored cluster serves nothing unless a majority is still empty.
-    case restore(Identity, owner: String?)
+    case restore(Identity, RestoreRequest)
     /// See `ForcedCluster`. It must not act unless the record is saved.
     case force(StartRecord)
 }
@@ -59,7 +71,11 @@ public enum WorkResult: Sendable {
     case damaged(RecoveryFailure)
     /// `setAside`: a folder with a removed member's data.
     case inspected(ArchiveContents, setAside: String?)
-    case loaded(NodeReport)
+    case summarized(DataSummary)
+    case foundEtcd(EtcdData)
+    case digested(RestoreClaim)
+    case surveyed([DownloadChoice.Offer])
+    case interrupted
 }
 
 /// What a data directory shows before its log is read.
@@ -69,17 +85,21 @@ public struct DirectoryFacts: Sendable {
     /// A file of another program's.
     public var foreignName: String?
     public var record: StartRecord?
-    /// The path of the marker, if the previous start had a force flag.
-    public var spentForce: String?
+    /// The previous start had a force flag, and has left the marker at this path.
+    public var hasSpentForce = false
+    public var forceMarker = "the marker"
+    /// When each segment of the log was last modified, or etcd's newest one. Milliseconds since 1970.
+    public var segmentTimes: [(number: UInt64, modifiedMs: UInt64)] = []
+    /// The member stopped before its slow disk had the committed entries up to here.
+    public var committed: Index = 0
 
     public init() {}
 }
 
 public struct StartCall: Sendable {
-    public let name: String?
+    /// Empty if it is not known who should answer.
+    public let name: String
     public let endpoint: String
-    /// The contact's place in a `ClusterSearch`.
-    var place: Int?
 }
 
 public enum StartEvent: Sendable {
@@ -87,6 +107,8 @@ public enum StartEvent: Sendable {
     case answered(StartCall, Result<Hello, CallFailure>)
     case greeted(Hello)
     case listed(ArchiveAnswer)
+    /// With the failure, if the repair has given up.
+    case repaired(RecoveryFailure?)
 }
 
 public struct StartInput: Sendable {
@@ -94,7 +116,11 @@ public struct StartInput: Sendable {
     let wallMs: UInt64
     let event: StartEvent?
 
-    public init(now: Instant, wallMs: UInt64, _ event: StartEvent? = nil) { (self.now, self.wallMs, self.event) = (now, wallMs, event) }
+    public init(now: Instant, wallMs: UInt64, _ event: StartEvent? = nil) {
+        self.now = now
+        self.wallMs = wallMs
+        self.event = event
+    }
 }
 
 public enum StartNote: Sendable, Equatable {
@@ -102,7 +128,8 @@ public enum StartNote: Sendable, Equatable {
     case notice(String)
     case warning(String)
     case forced(ClusterID)
-    /// Installers erase the member's disk when they read this one.
+    /// Installers erase the member's disk when they read these two.
+    case removed
     case replaced(by: ClusterID)
 }
 
@@ -112,10 +139,17 @@ public enum StartVerdict: Sendable {
     /// The same until an operator acts, also across restarts.
     case hold(Hold)
     case run
-    case refuse(Bootstrap.Refusal)
+    case refuse(StartRefusal)
     case fail(RecoveryFailure)
     /// Stop the node at once, leave this on the disk, and begin a new start.
     case startOver(Parting)
+}
+
+/// Why a member must not start.
+public enum StartRefusal: Error, Equatable {
+    case usage(String)
+    /// Its data and its cluster do not fit together.
+    case identity(String)
 }
 
 /// What a process leaves for the next start.

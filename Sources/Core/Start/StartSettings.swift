@@ -1,7 +1,8 @@
+public import Archive
 @_spi(Sabotage) public import Base
 import Consensus
 public import LogFormat
-@_spi(Sabotage) public import Node
+public import Node
 
 /// What a member with an empty directory does with its list of members.
 public enum BootstrapMode: String, CaseIterable, Sendable {
@@ -11,7 +12,7 @@ public enum BootstrapMode: String, CaseIterable, Sendable {
     case majority
     /// Claims the place that their cluster has reserved for it.
     case existing
-    /// Founds the cluster with all of them, joins it, or takes its own place again: see `AutoBootstrap`.
+    /// Founds the cluster with all of them, joins it, or takes its own place again: see `AutomaticFounding`.
     case auto
 }
 
@@ -29,6 +30,7 @@ public struct StartSettings: Sendable {
     public var join: HostPort?
     public var isLearner = false
     public var force: Force?
+    public var choice = RecoveryChoice()
     public var hasPeerListener = false
     /// `--convert-etcd-data`. As in etcd, a new member's directory may then hold other files.
     public var isInPlaceOfEtcd = false
@@ -57,6 +59,12 @@ public struct StartSettings: Sendable {
         founders.filter { $0.name != name }.map(\.endpoint) + (join.map { [$0.description] } ?? [])
     }
 
+    /// A setting that etcd lacks, as this member accepts it. Without a value it is a switch.
+    func spelling(of flag: String, _ value: String? = nil) -> String {
+        guard choice.usesVariables else { return "--\(flag)" + (value.map { " \($0)" } ?? "") }
+        return "SWIFTWATER_\(String(flag.uppercased().map { $0 == "-" ? "_" : $0 }))=\(value ?? "true")"
+    }
+
     /// `--initial-cluster`, which is the same on every member. etcd's list, which has URLs, need not be.
     var nativeList: [NamedAddress] { founders.filter(\.peerURLs.isEmpty).map(\.named) }
 }
@@ -64,7 +72,12 @@ public struct StartSettings: Sendable {
 public struct StartLimits: Sendable {
     /// The longest that a start waits for the first answers of the other members and the archive.
     public var firstAnswers = Interval.seconds(2)
-    /// `--force-new-cluster-on` waits this long for silent voters, or `unlistedSilence` if the listed ones are too few for a quorum.
+    /// Without `--bootstrap auto`, it waits only this long for members that refuse the connection. They may be starting too.
+    public var lateStarters = Interval.milliseconds(300)
+    /// For this long after the start, a member without a leader repeats failed calls quickly.
+    public var urgency = Interval.seconds(10)
+    /// `--force-new-cluster-on` waits this long for the archive and for silent voters, or `unlistedSilence` if the listed ones are too few
+    /// for a quorum.
     public var silence = Interval.seconds(60)
     public var unlistedSilence = Interval.seconds(10)
     /// After this long without a leader, a member is waking again, and says what is missing.
@@ -75,9 +88,7 @@ public struct StartLimits: Sendable {
     public var savePause = Interval.seconds(10)
     /// The longest pause between two listings of the archive. The first pauses are shorter.
     public var listingPause = Interval.seconds(30)
-    /// For the search for a cluster.
-    private(set) var search = NodeLimits()
-    @_spi(Sabotage) public var sabotage: Sabotage? { didSet { search.sabotage = sabotage } }
+    @_spi(Sabotage) public var sabotage: Sabotage?
 
     public init() {}
 }
@@ -92,6 +103,9 @@ public struct StartPlace: Sendable {
     let advertisement: Advertisement
 
     public init(listen: HostPort, address: HostPort, isAdvertised: Bool, _ advertisement: Advertisement) {
-        (self.listen, self.address, self.isAdvertised, self.advertisement) = (listen, address, isAdvertised, advertisement)
+        self.listen = listen
+        self.address = address
+        self.isAdvertised = isAdvertised
+        self.advertisement = advertisement
     }
 }

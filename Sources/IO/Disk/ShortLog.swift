@@ -15,6 +15,8 @@ public enum ShortLog {
         close(file)
     }
 
+    public static func forget(in directory: String) throws(RealDirectory.Failure) { try MarkerFile(name, in: directory).remove() }
+
     /// Zero without that file.
     public static func committed(in directory: String) -> Index {
         Index((try? MarkerFile(name, in: directory).lines().first).flatMap { UInt64($0) } ?? 0)

@@ -114,7 +114,7 @@ final class GRPCFrontend {
         let serves = !store.isStopping && lastReady.map { now - $0 < Self.electionPatience } ?? false
         guard serves != isServing else { return }
         isServing = serves
-        if !serves, store.cluster.hasHungDisk { log.warning("\(Cluster.hungDisk): check the device") }
+        if !serves, store.cluster.hasHungDisk { log.warning("\(Node.hungDisk): check the device") }
         for service in ["", "swiftwater.v1.KV", "swiftwater.v1.Lease", "swiftwater.v1.Cluster"] {
             health.set(service, serves ? .serving : .notServing)
         }

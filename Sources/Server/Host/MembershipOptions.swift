@@ -4,10 +4,10 @@ import Consensus
 import LogFormat
 import MemberFiles
 public import Node
-
-/// How a member gets into its cluster, how it is listed there, and which changes it passes on.
 import Platform
 public import Start
+
+/// How a member gets into its cluster, how it is listed there, and which changes it passes on.
 public struct MembershipOptions: Sendable {
     public var start = BootstrapMode.all
     public var token = ""
@@ -53,6 +53,7 @@ extension MemberOptions {
         settings.limits.firstAnswers = peerTimeouts.answer
         (settings.name, settings.mode, settings.founders) = (name, membership.start, founders)
         (settings.join, settings.isLearner, settings.force) = (join, isLearner, recovery.force)
+        settings.choice = recovery.choice
         (settings.hasPeerListener, settings.isInPlaceOfEtcd) = (listeners.hasPeerListener, recovery.convertsEtcdData)
         (settings.archive, settings.restoresArchive) = (archive?.url.description, archive?.restores ?? false)
         (settings.directory, settings.version) = (dataDirectory, softwareVersion)

@@ -1,3 +1,4 @@
+public import Archive
 public import Start
 
 /// What a member may do to its data directory as it starts.
@@ -6,6 +7,7 @@ public struct RecoveryOptions: Sendable {
     public var convertsEtcdData = false
     /// Removes all other members, without a quorum.
     public var force: StartSettings.Force?
+    public var choice = RecoveryChoice()
 
     public init() {}
 }

@@ -22,6 +22,7 @@ package final class StartRunner: @unchecked Sendable {
     package var directory: DataDirectory?
     /// What `Start` waits for.
     package var work: StartWork?
+    package var isRepairOrdered = false
 
     private let loop: Loop
     private let log: Logger
@@ -67,10 +68,17 @@ package final class StartRunner: @unchecked Sendable {
         case .work(let next): work = next
         case .greet(let call, let hello): greet(call, with: hello)
         case .list(let question): if let archive = options.archive?.archive { inBackground { .listed(question.run(on: archive)) } }
+        case .repair: isRepairOrdered = true
+        case .report(.removed): log.noteRemoval()
         case .report(.info(let text, let cluster)): log.info("\(text)", metadata: cluster.map { ["cluster": "\($0)"] })
         case .report(.notice(let text)): log.notice("\(text)")
         case .report(.warning(let text)): log.warning("\(text)")
-        case .report(.forced(let cluster)): log.noteForced(cluster)
+        case .report(.forced(let cluster)):
+            log.warning(
+                """
+                forced a new cluster with only this member. Writes that only the others held are lost; move their data directories aside, \
+                and add them again with empty ones
+                """, metadata: ["cluster": "\(cluster)"])
         case .report(.replaced(let cluster)): log.noteReplacement(by: cluster)
         }
     }
@@ -85,10 +93,10 @@ package final class StartRunner: @unchecked Sendable {
 
     private func greet(_ call: StartCall, with hello: Hello) {
         let silence = StartEvent.answered(call, .failure(CallFailure("no answer", isUndone: true)))
-        guard faults?.admits(.hello, to: call.name ?? "") ?? true else { return OneShot(loop).start(after: .zero) { self.step(silence) } }
+        guard faults?.admits(.hello, to: call.name) ?? true else { return OneShot(loop).start(after: .zero) { self.step(silence) } }
         OneCall.make(on: loop, to: call.endpoint, by: options, .hello, Wire.Codec().encode(hello), timeout: options.peerTimeouts.answer) {
             [self] result in
-            step(faults?.hears(call.name ?? "") ?? true ? .answered(call, result.hello) : silence)
+            step(faults?.hears(call.name) ?? true ? .answered(call, result.hello) : silence)
         }
     }
 
@@ -111,13 +119,5 @@ package final class StartRunner: @unchecked Sendable {
 extension DataDirectory {
     package func save(_ record: StartRecord, log: Logger) {
         do { try record.save(in: path) } catch { log.warning("cannot record the cluster's lineage: \(error)") }
-    }
-}
-
-extension Logger {
-    package func noteForced(_ cluster: ClusterID) {
-        warning(
-            "forced a new cluster with only this member. Writes that only the others held are lost; add them again with empty directories",
-            metadata: ["cluster": "\(cluster)"])
     }
 }

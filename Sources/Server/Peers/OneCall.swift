@@ -41,7 +41,8 @@ extension UnaryResult {
     /// Another member's answer, or why there is none.
     package func decoded<Answer>(_ decode: (RawSpan) throws(Wire.DecodeFailure) -> Answer) -> Result<Answer, CallFailure> {
         guard status.isOK else {
-            return .failure(CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1"))
+            return .failure(
+                CallFailure(status.message, isUndone: neverSent || trailers[Metadata.notAppliedName] == "1", cause: status.reason))
         }
         do throws(Wire.DecodeFailure) {
             return .success(try message.withSpan { span throws(Wire.DecodeFailure) in try decode(span) })

@@ -5,6 +5,8 @@ public struct FlagNames: Sendable {
     /// Keys are native names. Neither keys nor values have leading dashes.
     public init(_ names: [String: String] = [:]) { self.names = names }
 
+    public var isEmpty: Bool { names.isEmpty }
+
     public func applied(to message: String) -> String {
         guard !names.isEmpty else { return message }
         return message.split(separator: " ", omittingEmptySubsequences: false).map { word in

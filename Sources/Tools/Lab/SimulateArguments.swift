@@ -14,6 +14,9 @@ struct SimulateArguments: ParsableCommand {
             run and the same trace hash. Invariants are checked at every step. A fault phase (the storm) is followed by a calm \
             phase in which the cluster must recover.
 
+            Each seed draws what it runs: its size, features, limits and kinds of fault. An option fixes one of these. \
+            --members, --faults, --duration, --appends and --archive imply --kind storm.
+
             The last line is `seed N: ok, trace HASH` or `seed N: FAILED: CHECKER: WHAT, trace HASH`, or `seeds A..B: ok, \
             HASH` when several seeds pass. Exits with 0, or with 1 if a seed fails. A failing run is shrunk for ten seconds; \
             the report lists the remaining faults, the events before the failure, and the command that reproduces it.
@@ -21,21 +24,18 @@ struct SimulateArguments: ParsableCommand {
 
     @Option(help: ArgumentHelp("Seed to run (default: 1).", valueName: "N")) var seed: UInt64?
     @Option(help: ArgumentHelp("Range of seeds to run on all cores; stops at the first failure.", valueName: "A..B")) var seeds: String?
-    @Option(help: ArgumentHelp("1, 3, 5 or 7 (default: 5, or as the planted bug needs).", valueName: "M")) var members: Int?
-    @Option(
-        help: ArgumentHelp(
-            "Any of network, process, disk, membership; or none (default: all, or as the planted bug needs).", valueName: "F,…"))
+    @Option(help: ArgumentHelp("storm, installation, ailment or laws.", valueName: "K")) var kind: String?
+    @Option(help: ArgumentHelp("Voters at the start, from 1 to 7.", valueName: "M")) var members: Int?
+    @Option(help: ArgumentHelp("Draw faults only from these: network, process, disk, membership; or none.", valueName: "F,…"))
     var faults: String?
-    @Option(
-        help: ArgumentHelp(
-            "Length of the fault phase in virtual time (default: 120s, or as the planted bug needs).", valueName: "120s"))
-    var duration: String?
+    @Option(help: ArgumentHelp("Length of the fault phase in virtual time.", valueName: "120s")) var duration: String?
     @Flag(help: "Clients only append, retrying until they get a response; each item must appear exactly once.")
     var appends = false
     @Flag(help: "Members write an archive to a store that fails, and restores from it are checked.")
     var archive = false
     @Option(help: ArgumentHelp("Plant a bug in every member, to test that the checkers find it.", valueName: "NAME")) var sabotage: String?
     @Flag(help: "With --sabotage: run the same scenario without the bug.") var uproot = false
+    @Flag(help: "With --sabotage: plant the bug in ordinary seeds instead of its own scenario.") var ordinary = false
     @Flag(help: "List the bugs that can be planted, tab-separated: NAME, pitfall, what it breaks.") var listSabotage = false
     @Option(help: ArgumentHelp("Inject only the faults with these numbers, such as 3,7-9; or none.", valueName: "I,…")) var onlyFaults:
         String?
@@ -52,6 +52,7 @@ struct SimulateArguments: ParsableCommand {
     func settings(_ format: OutputFormat) throws(UsageError) -> SimulateSettings {
         let range = try seedRange()
         var recipe = Recipe(seed: 0)
+        recipe.kind = try runKind()
         recipe.members = try memberCount()
         recipe.groups = try groups()
         if let duration {
@@ -62,6 +63,7 @@ struct SimulateArguments: ParsableCommand {
         }
         recipe.bug = try bug()
         recipe.isUprooted = uproot
+        recipe.isOrdinary = ordinary
         recipe.isOfAppends = appends
         recipe.hasArchive = archive
         recipe.onlyFaults = try faultNumbers()
@@ -104,9 +106,22 @@ struct SimulateArguments: ParsableCommand {
         return first...last
     }
 
+    private func runKind() throws(UsageError) -> RunKind? {
+        guard let kind else { return nil }
+        guard let known = RunKind(rawValue: kind) else {
+            throw UsageError("--kind must be storm, installation, ailment or laws, not '\(kind)'")
+        }
+        let describesStorm = members != nil || faults != nil || duration != nil || appends || archive
+        guard known == .storm || !describesStorm else {
+            throw UsageError("--members, --faults, --duration, --appends and --archive apply only to --kind storm")
+        }
+        guard sabotage == nil || ordinary else { throw UsageError("a bug's scenario has its own kind: add --ordinary") }
+        return known
+    }
+
     private func memberCount() throws(UsageError) -> Int? {
         guard let members else { return nil }
-        guard [1, 3, 5, 7].contains(members) else { throw UsageError("--members must be 1, 3, 5 or 7, not \(members)") }
+        guard 1...7 ~= members else { throw UsageError("--members must be from 1 to 7, not \(members)") }
         return members
     }
 
@@ -126,6 +141,7 @@ struct SimulateArguments: ParsableCommand {
     private func bug() throws(UsageError) -> PlantableBug? {
         guard let sabotage else {
             guard !uproot else { throw UsageError("--uproot needs a bug: --sabotage NAME") }
+            guard !ordinary else { throw UsageError("--ordinary needs a bug: --sabotage NAME") }
             return nil
         }
         if let bug = PlantableBug.all.first(where: { $0.name == sabotage }) { return bug }

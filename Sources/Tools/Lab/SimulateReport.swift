@@ -92,13 +92,16 @@ struct SimulateReport: Sendable {
         return lines
     }
 
-    /// Which fault met whom, in columns; a point stands for never.
+    /// How often faults met a member in each standing, and which never did.
     private var coverage: [String] {
-        let standings = Coverage.Standing.allCases
-        var table = TextTable([("FAULT, AND WHOM IT MET", .left)] + standings.map { ($0.words.uppercased(), .right) })
-        for kind in Fault.Kind.allCases {
-            let counts = standings.map { totals.coverage.count(of: kind, meeting: $0) }
-            table.add([kind.words] + counts.map { $0 == 0 ? "." : grouped(UInt64($0)) })
+        let gaps = totals.coverage.gaps
+        var table = TextTable([("MEMBER MET", .left), ("FAULTS", .right), ("NEVER BY", .left)])
+        for standing in Coverage.Standing.allCases {
+            let count = Fault.Kind.allCases.reduce(0) { $0 + totals.coverage.count(of: $1, meeting: standing) }
+            let missing = gaps.filter { $0.standing == standing }.map(\.fault.words)
+            table.add([
+                standing.words, grouped(UInt64(count)), missing.count > 5 ? "\(missing.count) kinds" : missing.joined(separator: ", "),
+            ])
         }
         return table.lines
     }
@@ -107,15 +110,16 @@ struct SimulateReport: Sendable {
         let plan = story.small.plan
         let numbers = story.small.faultNumbers
         var lines: [String] = []
-        if settings.shrinks {
+        if settings.shrinks, story.whole.isStorm {
             let whole = story.whole.plan
             lines.append(
                 "Made smaller in \(story.runs) runs: \(numbers.count) of \(whole.faults.count) faults, "
                     + "a storm of \(Durations.text(plan.storm)) instead of \(Durations.text(whole.storm)).")
         }
-        lines += ["Fails: \(story.violation)", "", "Faults"]
-        lines += zip(numbers, plan.faults).map { "  \($0): \($1)" }
-        if numbers.isEmpty { lines.append("  none") }
+        lines.append("Fails: \(story.violation)")
+        if story.whole.isStorm {
+            lines += ["", "Faults"] + (numbers.isEmpty ? ["  none"] : zip(numbers, plan.faults).map { "  \($0): \($1)" })
+        }
         lines += ["", "What led to it: turning points, then everything"]
         lines += story.lines.map { "  \($0)" }
         return lines + ["", "To repeat it: \(story.small.commandLine)"]

@@ -33,6 +33,8 @@ extension Recipe {
     var commandLine: String {
         var words = ["swiftwater", "simulate", "--seed", "\(seed)"]
         if let bug { words += ["--sabotage", bug.name] + (isUprooted ? ["--uproot"] : []) }
+        if isOrdinary { words.append("--ordinary") }
+        if let kind { words += ["--kind", kind.rawValue] }
         if isOfAppends { words.append("--appends") }
         if hasArchive { words.append("--archive") }
         if let members { words += ["--members", "\(members)"] }

@@ -1,4 +1,5 @@
 import Base
+import Disk
 import CLI
 import Consensus
 import Console
@@ -20,6 +21,12 @@ struct InspectReport {
     private var lostThrough: Index? {
         let last = LogPosition(index: inspection.log?.upperBound ?? snapshots.last?.header.index ?? 0, term: inspection.lastTerm ?? 0)
         return inspection.hardState.flatMap { last < $0.lostThrough ? $0.lostThrough.index : nil }
+    }
+
+    /// The member stopped before its slow disk had the committed entries up to here.
+    private var unsyncedThrough: Index? {
+        let committed = ShortLog.committed(in: directory)
+        return committed > inspection.log?.upperBound ?? snapshots.last?.header.index ?? 0 ? committed : nil
     }
 
     private var isIntact: Bool { failures.isEmpty && lostThrough == nil }
@@ -72,6 +79,10 @@ struct InspectReport {
             lines.append("log: entries \(log.lowerBound) to \(log.upperBound)\(term)")
         } else if failures.isEmpty {
             lines.append("log: no entries")
+        }
+        if let unsyncedThrough {
+            lines.append(
+                "it lacks committed entries up to \(unsyncedThrough): it stopped before its slow disk had them, so prefer another copy")
         }
         if inspection.setsLogAside {
             lines.append("the log does not continue from the snapshot received from another member, and will be set aside at startup")
@@ -147,6 +158,7 @@ struct InspectReport {
 extension InspectReport {
     private var json: JSONText {
         var members: [(String, any JSONValue)] = [("directory", directory), ("intact", isIntact), ("lost_through", lostThrough)]
+        if let unsyncedThrough { members.append(("unsynced_through", unsyncedThrough)) }
         if let identity = inspection.identity {
             members += [("name", identity.name), ("member_id", "\(identity.member)"), ("cluster_id", "\(identity.cluster)")]
         }

@@ -1,11 +1,6 @@
-import Base
-import Consensus
-import Node
-import Replica
-
 /// Which fault met which members: how often each kind found one in each standing.
 public struct Coverage: Sendable, Equatable {
-    /// What a member was doing when a fault met it. Where several hold, the first.
+    /// What a member was doing when a fault met it. Several may hold at once.
     public enum Standing: UInt8, Sendable, CaseIterable {
         /// No process, or one that stays out for good.
         case down
@@ -28,7 +23,19 @@ public struct Coverage: Sendable, Equatable {
         case leaderless
         /// Follows, and lacks entries that are committed.
         case behind
+        /// Follows as a voter, and has all that is committed.
         case follower
+        /// `Start` is at work, with or without a repair.
+        case starting, repairing
+        /// Leads, and hands over or has an uncommitted configuration.
+        case handingOver, changingMembers
+        /// A learner that gets its vote once it has caught up.
+        case joining
+        /// Another thread applies an entry.
+        case longEntry
+        /// Its last step dropped history.
+        case compacting
+        case shortOfMemory, diskFull
     }
 
     private var meetings = [Int](repeating: 0, count: Fault.Kind.allCases.count * Standing.allCases.count)
@@ -47,28 +54,20 @@ public struct Coverage: Sendable, Equatable {
         meetings[Self.place(fault, standing)]
     }
 
+    /// A fault of a process or its disk does nothing to a member that is down. One that names no member meets all of them.
+    public static func canOccur(_ fault: Fault.Kind, meeting standing: Standing) -> Bool {
+        standing != .down || !fault.needsProcess
+    }
+
+    /// The pairs that can occur, and have not.
+    public var gaps: [(fault: Fault.Kind, standing: Standing)] {
+        Fault.Kind.allCases.flatMap { fault in
+            Standing.allCases.filter { Self.canOccur(fault, meeting: $0) && count(of: fault, meeting: $0) == 0 }.map { (fault, $0) }
+        }
+    }
+
     /// What several runs met.
     public mutating func add(_ other: Coverage) {
         for place in meetings.indices { meetings[place] += other.meetings[place] }
-    }
-}
-
-extension World {
-    func standing(of member: SimulatedMember) -> Coverage.Standing {
-        guard member.isUp, let process = member.process else { return .down }
-        if member.isPaused { return .paused }
-        if process.node.replica.isInstalling { return .installing }
-        let glance = process.node.replica.glance()
-        switch glance.role {
-        case .leader: return process.node.replica.term(at: glance.commitIndex) == glance.term ? .leader : .newLeader
-        case .candidate: return .candidate
-        case .preCandidate: return .preCandidate
-        case .follower: break
-        }
-        if !process.node.replica.isVoter { return .learner }
-        if glance.commitIndex <= glance.baseIndex, glance.commitIndex < glance.lastIndex { return .recovering }
-        if member.snapshotWork != nil { return .snapshotting }
-        if glance.leader == nil { return .leaderless }
-        return Int(glance.lastIndex.rawValue) < oracle.committed.count ? .behind : .follower
     }
 }

@@ -36,6 +36,7 @@ extension Plan {
     /// Slow syncs and small lanes, so that a few hundred requests are an overload.
     mutating func addFlood() {
         hasFlood = true
+        oldLevel = nil
         (workload.hasSideClients, workload.transferEvery) = (false, 0)
         (syncsTake, calm, history) = (.milliseconds(30), .seconds(16), HistoryLimits())
         storageLimits.maxFrameBytes = 8 << 10

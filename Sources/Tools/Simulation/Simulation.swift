@@ -5,6 +5,9 @@ import Base
 public struct Simulation {
     private let plan: Plan
     private let trace: ((TraceLine) -> Void)?
+    /// Of a plan with several clusters, which run one after the other.
+    private var total = RunResult(
+        traceHash: 0, statistics: Statistics(), history: History(), linearizability: Linearizability(), coverage: Coverage())
 
     public init(_ plan: Plan, trace: ((TraceLine) -> Void)? = nil) {
         self.plan = plan
@@ -12,28 +15,48 @@ public struct Simulation {
     }
 
     public mutating func run() -> RunResult {
-        var result = World(plan, sink: trace).run()
-        var elapsed = result.statistics.virtualTime
-        for kind in plan.installations where result.violation == nil {
-            let installation = Installation(plan, kind, after: elapsed, sink: trace)
+        if let trial = plan.trial {
+            judge(trial)
+        } else if plan.installations.isEmpty {
+            return World(plan, sink: trace).run()
+        }
+        for kind in plan.installations where total.violation == nil {
+            let installation = Installation(plan, kind, sink: continuedTrace)
             installation.run()
-            result.violation = installation.violation
-            result.traceHash ^= installation.hash.value
-            elapsed = elapsed + (installation.now - .zero)
+            add(installation)
         }
-        if let ailment = plan.followingAilment, result.violation == nil {
-            var short = Plan(
-                seed: plan.seed, members: plan.seed.isMultiple(of: 2) ? 3 : 5, groups: FaultGroups.none, storm: Ailment.duration)
-            short.add(ailment)
-            let later = trace.map { trace in
-                { (line: TraceLine) in
-                    trace(TraceLine(at: line.at + elapsed, member: line.member, text: line.text, isTurningPoint: line.isTurningPoint))
-                }
-            }
-            let run = World(short, sink: later).run()
-            result.violation = run.violation.map { Violation(checker: $0.checker, what: $0.what, at: $0.at + elapsed) }
-            result.traceHash ^= run.traceHash
+        return total
+    }
+
+    private mutating func judge(_ trial: Trial) {
+        guard let sick = service(in: trial), let healthy = service(in: trial.variant(nil)) else { return }
+        let dead = trial.conditions[trial.subject] == .dead ? nil : service(in: trial.variant(.dead))
+        guard total.violation == nil, let breach = trial.breach(in: sick, dead: dead, healthy: healthy) else { return }
+        total.violation = Violation(checker: "service", what: breach, at: .zero + total.statistics.virtualTime)
+    }
+
+    /// Nil if a checker has ended the run.
+    private mutating func service(in trial: Trial) -> ServiceRecord? {
+        var plan = plan
+        plan.trial = trial
+        let world = World(plan, sink: continuedTrace)
+        _ = world.run()
+        add(world)
+        return total.violation == nil ? world.service : nil
+    }
+
+    /// Goes on where the cluster before has ended.
+    private var continuedTrace: ((TraceLine) -> Void)? {
+        trace.map { [elapsed = total.statistics.virtualTime] trace in
+            { trace(TraceLine(at: $0.at + elapsed, member: $0.member, text: $0.text, isTurningPoint: $0.isTurningPoint)) }
         }
-        return result
+    }
+
+    private mutating func add(_ fleet: Fleet) {
+        let elapsed = total.statistics.virtualTime
+        total.violation = fleet.violation.map { Violation(checker: $0.checker, what: $0.what, at: $0.at + elapsed) }
+        total.traceHash = total.traceHash &* 31 ^ fleet.hash.value
+        fleet.statistics.virtualTime = Interval(nanoseconds: fleet.now)
+        total.statistics.add(fleet.statistics)
     }
 }

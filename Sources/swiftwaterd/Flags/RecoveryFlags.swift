@@ -1,3 +1,4 @@
+import Archive
 import ArgumentParser
 import Server
 import Start
@@ -11,11 +12,19 @@ struct RecoveryFlags: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The same, but only if this is --name and no quorum answers. For settings that all members share.", valueName: "name"))
+            "The same, but only if this is --name, no quorum answers, and no better copy is in reach. For settings that all members share.",
+            valueName: "name"))
     var forceNewClusterOn: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "Go on with a force or a restore that would lose writes. The waiting member prints the code, which fits no later question.",
+            valueName: "code"))
+    var recoveryChoice: String?
 
     func apply(to options: inout MemberOptions) {
         options.recovery.convertsEtcdData = convertEtcdData
+        options.recovery.choice.code = recoveryChoice
         if let forceNewClusterOn, forceNewClusterOn == options.name { options.recovery.force = .ifQuorumIsLost }
         if forceNewCluster { options.recovery.force = .always }
     }

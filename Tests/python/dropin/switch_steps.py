@@ -2,10 +2,10 @@
 
 import json
 import shutil
-from pathlib import Path
 
 from etcd_rig import initial_cluster, output
 from expect import eventually
+from rig import ROOT
 
 LAX = {"strict-reconfig-check": "false"}
 # For tests of failover, and for a lone member, which waits for one election timeout after each restart.
@@ -72,7 +72,7 @@ def released(etcd, kind):
     """A stopped member on a directory that release 6e8dfc39 has `converted` or `founded`, in which k is `after`."""
     member = etcd.member("n1", FLAGS)
     member.data.mkdir()
-    output(etcd.run("tar", "-xf", Path(__file__).with_name("directories-6e8dfc39.tar.xz"), "--no-same-owner", "-C", member.data,
+    output(etcd.run("tar", "-xf", ROOT / "Tests/released/6e8dfc39.tar.xz", "--no-same-owner", "-C", member.data,
                     "--strip-components=1", kind))
     return member
 

@@ -168,7 +168,7 @@ def test_the_archive_blocks_founding_or_restores(etcd, founders):
     put_and_archive(founders[0].wait_until_ready(), "k", "v")
     wipe(*founders)
     for member in founders:
-        says(member, "holds data. Set --archive-restore")
+        says(member, "holds data. Set " + ("--archive-restore" if isinstance(member, NativeMember) else "SWIFTWATER_ARCHIVE_RESTORE=true"))
     assert refuses_writes(founders[0])
     archive_to(etcd, founders, True)
     wipe(*founders)

@@ -142,8 +142,10 @@ def test_a_forced_cluster_keeps_its_data_and_ignores_old_peers(etcd, real):
     assert (after["member_id"], after["revision"]) == (before["member_id"], before["revision"] + 1)
     assert [member["name"] for member in survivor.json("member", "list")["members"]] == [survivor.name]
 
+    # The old peers would be held if they could reach the survivor.
+    survivor.kill()
     etcd.start(others, real=real)[0].ctl("put", "old cluster", "1")
-    new = add(etcd, [survivor], "new").start()
+    new = add(etcd, [survivor.start()], "new").start()
     survivor.kill()
     survivor.start().ctl("put", "regrown", "1")
     assert "ignoring --force-new-cluster" in survivor.log()

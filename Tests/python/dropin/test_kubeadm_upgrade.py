@@ -1,5 +1,6 @@
 """A converted cluster under kube-apiserver is upgraded, rolled back, upgraded, finalized and handed back to etcd."""
 
+import json
 import os
 from pathlib import Path
 
@@ -29,6 +30,13 @@ def test_every_object_survives_an_upgrade_a_rollback_and_the_way_back(plane, etc
         expected.update({f"{phase}-{i}": create(api, f"{phase}-{i}") for i in range(OBJECTS // 3)})
         assert all(stored(node) == stored(plane.first) for node in plane.nodes)
 
+    def tell(*words):
+        first = plane.first
+        return etcd.run(*first.prefix, etcd.binaries / "swiftwater", f"--endpoints={first.client_url}", *first.ctl_flags, *words)
+
+    def supported_level():
+        return json.loads(output(tell("--output=json", "status")))["members"][0]["supported_feature_level"]
+
     def roll(programs, phase):
         use(programs)
         for node in plane.nodes:
@@ -44,13 +52,13 @@ def test_every_object_survives_an_upgrade_a_rollback_and_the_way_back(plane, etc
     use(OLD)
     etcd.start(plane.nodes)
     check_and_write("old")
+    old_level = supported_level()
     roll(etcd.binaries, "new")
     plane.join()
     roll(OLD, "old-again")
     roll(etcd.binaries, "new-again")
-    first = plane.first
-    words = [*first.prefix, etcd.binaries / "swiftwater", f"--endpoints={first.client_url}", *first.ctl_flags, "upgrade", "finalize"]
-    eventually(lambda: etcd.run(*words).returncode == 0, "the upgrade is finalized")
+    has_new_level = supported_level() > old_level
+    eventually(lambda: tell("upgrade", "finalize").returncode == 0, "the upgrade is finalized")
     for node in plane.nodes:
         eventually((node.data / "member/snap/db").is_dir, f"{node.name} has its guard")
     check_and_write("finalized")
@@ -60,7 +68,7 @@ def test_every_object_survives_an_upgrade_a_rollback_and_the_way_back(plane, etc
     use(OLD)
     for node in plane.nodes:
         assert_keeps_etcd_out(node)
-        assert node.start(wait=False).wait_for_exit() == 1
+        assert not has_new_level or node.start(wait=False).wait_for_exit() == 1
     output(tool(etcd, "etcd-snapshot", last.data, "back.db"))
     etcd.restore("back.db", plane.nodes)
     etcd.start(plane.nodes, real=True)

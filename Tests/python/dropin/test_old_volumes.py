@@ -1,6 +1,7 @@
 """The wiring of the rules for old volumes, left-over flags and copies. The simulator's mishandled installations test the rules."""
 
 import json
+import re
 import shutil
 
 import pytest
@@ -23,7 +24,7 @@ def assert_tells(member, phrase):
     def is_told():
         member.assert_running()
         said = [json.loads(line)["msg"] for line in member.log().splitlines() if phrase in line]
-        return said and said[-1] in http_get(f"{member.client_url}/readyz")[1] and said[-1] in status(member)
+        return said and said[-1] in http_get(f"{member.client_url}/readyz")[1] and said[-1] in " ".join(status(member).split())
     eventually(is_told, f"{member.name} tells '{phrase}'", pause=0.2)
     assert f"{member.endpoint}  unreachable" not in status(member)
     assert not [line for line in ERASING if line in member.log()]
@@ -42,6 +43,13 @@ def restart(member, forces=False):
     member.stop()
     member.env = member.env | {"SWIFTWATER_FORCE_NEW_CLUSTER_ON": member.name if forces else "nobody"}
     return member.start(wait=False)
+
+
+def choose(member, pattern):
+    """Restarts the member with the first code that it prints."""
+    member.env |= {"SWIFTWATER_RECOVERY_CHOICE": re.search(pattern, http_get(f"{member.client_url}/readyz")[1])[1]}
+    member.stop()
+    return member.start()
 
 
 def mount(member, volume):
@@ -77,6 +85,51 @@ def test_old_volumes_are_held_after_a_force_and_a_rollback_forces_nothing(etcd):
     assert wait_for_votes(members) == before and [value(member) for member in members] == ["after"] * 3
 
 
+@pytest.mark.main_path
+def test_old_members_are_held_under_etcds_flags(etcd):
+    survivor, *lost = members = etcd.cluster(3, failover=True)
+    put(survivor, "before")
+    kill(lost)
+    assert_tells(survivor, "The best copy is m1's: to go on from it, restart m1 with --force-new-cluster,")
+    survivor.flags["force-new-cluster"] = "true"
+    put(restart(survivor), "after")
+    for member in lost:
+        member.start(wait=False)
+    for member in lost:
+        assert_tells(member, "this member is held")
+    assert [refuses_writes(member) for member in members] == [False, True, True]
+
+
+def test_the_printed_restore_brings_back_what_only_the_archive_has(etcd):
+    survivor, *lost = members = etcd.founders(3, failover=True)
+    archive_to(etcd, members, False)
+    etcd.start(members)
+    survivor.kill()
+    put_and_archive(lost[0].wait_until_ready(), "k", "late")
+    kill(lost)
+    assert_tells(survivor.start(wait=False), "The best copy is the archive")
+    command = re.search("'swiftwater (restore .*?)'", status(survivor))[1]
+    survivor.stop()
+    survivor.data.rename(etcd.directory / "aside")
+    etcd.swiftwater(*command.split(), status=0)
+    survivor.flags["force-new-cluster"] = "true"
+    assert value(survivor.start()) == "late"
+
+
+def test_a_majority_that_has_written_since_a_force_restarts(etcd):
+    forced, *others = etcd.cluster(3, failover=True)
+    forced.flags["force-new-cluster"] = "true"
+    put(restart(forced), "forced")
+    put(others[0], "majority")
+    for member in others:
+        assert value(restart(member).wait_until_ready()) == "majority"
+    kill(others)
+    # Without --bootstrap auto, 0.3.0 saved no time.
+    for member in others:
+        next(member.data.rglob(".lineage")).unlink()
+    assert [value(member) for member in etcd.start(others)] == ["majority"] * 2
+
+
 def test_the_archive_holds_a_superseded_volume_until_it_is_forced(etcd):
     member, archive = etcd.member(flags=AUTO), etcd.directory / "archive"
     archive.mkdir()
@@ -92,10 +145,14 @@ def test_the_archive_holds_a_superseded_volume_until_it_is_forced(etcd):
     assert_tells(restart(member), "has replaced its cluster")
     away.rename(archive)
 
-    assert value(restart(member, forces=True)) == "old"
+    assert_tells(restart(member, forces=True), "forcing would lose writes")
+    assert value(choose(member, r"SWIFTWATER_RECOVERY_CHOICE=(force-\w+)")) == "old"
     assert_alert(member, "archive_restore_blocked", "RestoreBlocked")
     for text in (status(member), etcd.swiftwater("archive", "verify", archive.as_uri(), status=0).stdout):
         assert "an automatic restore would be blocked: the archive has forked" in text
+    wipe(member)
+    logs(member, "the archive has forked")
+    assert value(choose(member, r"(restore-\w+): timeline")) in ("old", "new")
 
 
 def test_a_serving_member_is_held_on_late_evidence(etcd):

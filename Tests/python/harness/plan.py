@@ -43,11 +43,11 @@ CHECKS = {
 # BIN stands for the directory of the programs.
 SIMULATOR = {
     "sabotages": "scripts/sabotages --program BIN/swiftwater",
-    "simulate": "scripts/simulate 40 BIN",
-    "few-seeds": "scripts/simulate --only-seeds 6 BIN 101",
+    "simulate": "scripts/simulate 200 BIN",
+    "few-seeds": "scripts/simulate --only-seeds 30 BIN 1001",
 }
 EXTRAS = {
-    "long-simulate": "scripts/simulate 400 BIN SEED",
+    "long-simulate": "scripts/simulate 2000 BIN SEED",
     "library": "scripts/test-library all BIN",
     "upgrade": "scripts/upgrade-test",
     "turn-cost": "scripts/bench turn-cost --programs BIN",

@@ -21,11 +21,12 @@ public struct Parentage: Sendable {
 
 /// What the archive knows of one cluster's relatives of the same owner.
 public struct Relatives: Sendable {
-    public var descendants: [(cluster: ClusterID, lineage: Lineage)] = []
+    public var descendants: [(cluster: ClusterID, lineage: Lineage, end: ArchivePoint?)] = []
     /// With the time of the last archived entry.
     public var ancestors: [(cluster: ClusterID, lastMs: UInt64)] = []
-    /// The time of the cluster's own last entry or idle mark. It is looked up only if there are relatives.
+    /// The time of the cluster's own last entry or idle mark, and the end of the timeline that has it.
     public var ownMs: UInt64 = 0
+    public var ownEnd: ArchivePoint?
 }
 
 extension Archive {
@@ -36,15 +37,17 @@ extension Archive {
         for timeline in timelines where timeline.cluster != cluster {
             let label = try label(of: timeline)
             guard label.owner == owner else { continue }
-            if label.lineage.forkMs(from: cluster) != nil { found.descendants.append((timeline.cluster, label.lineage)) }
+            if label.lineage.forkMs(from: cluster) != nil {
+                found.descendants.append((timeline.cluster, label.lineage, try tail(of: timeline).end))
+            }
             if ancestors.contains(timeline.cluster), let end = try tail(of: timeline).end {
                 found.ancestors.append((timeline.cluster, end.wallMs))
             }
         }
-        guard !found.descendants.isEmpty || !found.ancestors.isEmpty else { return found }
         for timeline in timelines where timeline.cluster == cluster {
-            guard let branch = try branch(timeline), !branch.label.isForeign(to: owner) else { continue }
-            found.ownMs = max(found.ownMs, branch.lastMs)
+            guard let branch = try branch(timeline), !branch.label.isForeign(to: owner), branch.lastMs > found.ownMs else { continue }
+            found.ownMs = branch.lastMs
+            found.ownEnd = branch.end
         }
         return found
     }

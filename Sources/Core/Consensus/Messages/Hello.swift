@@ -14,7 +14,7 @@ public struct Hello: Equatable, Sendable, PeerLocation {
     public var from: MemberID
     public var to: MemberID
     public var protocolVersions: [UInt32]
-    public var features: [String]
+    public var features: HelloFeatures
     /// Kinds of entries that the member can apply, those that we do not know included.
     public var entryKinds: [Entry.Kind]
     public var name: String
@@ -36,7 +36,7 @@ public struct Hello: Equatable, Sendable, PeerLocation {
 
     public init(
         cluster: ClusterID, group: UInt64 = 0, from: MemberID, to: MemberID,
-        protocolVersions: [UInt32] = [Hello.protocolVersion], features: [String] = [],
+        protocolVersions: [UInt32] = [Hello.protocolVersion], features: HelloFeatures = HelloFeatures(),
         entryKinds: [Entry.Kind] = Hello.knownEntryKinds, name: String, address: String,
         configuration: PlacedConfiguration?, version: String, founders: [String] = [],
         featureLevel: FeatureLevel = .newest, isReceiverRemoved: Bool = false, succession: Succession = Succession()
@@ -63,27 +63,5 @@ public struct Hello: Equatable, Sendable, PeerLocation {
         var member = Configuration.Member(id: from, name: name, address: address)
         (member.peerURLs, member.clientURLs) = (peerURLs, clientURLs)
         return member
-    }
-
-    /// The value of the feature that begins with `prefix`.
-    public func feature(_ prefix: String) -> String? { features.first { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) } }
-
-    /// How a member announces its quota, in bytes, among its features.
-    public static let quotaFeature = "quota="
-
-    /// The same from `FeatureLevel.largerQuotas` on. Earlier releases read only `quotaFeature`.
-    public static let largerQuotaFeature = "larger-quota="
-
-    public var quota: Int? { quota(Self.quotaFeature) }
-    public var largerQuota: Int? { quota(Self.largerQuotaFeature) ?? quota }
-
-    private func quota(_ prefix: String) -> Int? { feature(prefix).flatMap { Int($0) }.map { max($0, 1) } }
-
-    /// How a member announces its HTTP gateway among its features.
-    public static let httpFeature = "http="
-
-    /// HOST:PORT of its HTTP gateway.
-    public var httpAddress: String? {
-        feature(Self.httpFeature).flatMap { HostPort($0)?.description }
     }
 }

@@ -42,25 +42,35 @@ extension Raft {
     /// A leader whose disk does not finish what it was told, and whose followers' disks do, hands over, and steps down when
     /// nobody takes over: heartbeats would go on and hide it from everybody, and no write would get on (hashicorp/raft 503).
     ///
-    /// As long as no other's disk is better there is nothing to win. So it first gives all of them an entry to write, one at a time:
+    /// That gains nothing unless a quorum of the others can store a vote. So it first gives all of them an entry to write, one at a time:
     /// a disk that several members share may stand still for seconds, and where every sync is slow the others' answers are, too.
     /// There the next trial comes later, as writes wait for it.
     mutating func checkDisk(into effects: inout Effects) {
-        if let trial = leading.diskTrial, trial.took == nil, let heir, let place = peer(heir), peers[place].match >= trial.index {
+        if let trial = leading.diskTrial, trial.took == nil, othersHaveStored(trial.index) || trial.index <= commitIndex {
             leading.diskTrial.update { $0.took = now - trial.begun }
         }
         guard let since = durability.waitingSince, now - since >= parameters.diskPatience, leading.transfer == nil,
             !peers.isEmpty, sabotage != .hungDiskLeads
         else { return }
+        let grace = min(leading.diskTrial?.took ?? .zero, parameters.longestDiskGrace)
         if let trial = leading.diskTrial, trial.took == nil || trial.index > durability.durableIndex {
-            guard let took = trial.took, now - since >= parameters.diskPatience + took + took else { return }
+            guard let took = trial.took, othersHaveStored(trial.index) else { return }
+            guard now - trial.begun >= took + grace, now - since >= parameters.diskPatience + grace + grace else { return }
             effects.note(.diskHangs)
             if !handsOver(to: heir, into: &effects) { stepDown(.diskHangs, into: &effects) }
-        } else if now - since >= parameters.diskPatience + (leading.diskTrial?.took ?? .zero) {
+        } else if now - since >= parameters.diskPatience + grace {
             append(Entry(term: term, index: log.lastIndex.next, kind: .noOperation, timeMs: entryTime(), data: Bytes()))
             leading.diskTrial = Leading.DiskTrial(index: log.lastIndex, begun: now)
             effects.noteRoutine(.appended(first: log.lastIndex, last: log.lastIndex))
         }
+    }
+
+    /// Whether the other voters that answer, and have this entry on disk, could elect one of themselves.
+    private func othersHaveStored(_ index: Index) -> Bool {
+        let able = peers.count {
+            electorate.includes($0.id) && $0.match >= index && now - $0.lastContact <= parameters.electionTimeout.upperBound
+        }
+        return able >= (sabotage == .stepsDownInVain ? 1 : electorate.quorum)
     }
 
     /// Whether the disk has finished no write of the log for `diskPatience`.

@@ -142,6 +142,7 @@ extension Raft {
     /// "If leaderCommit > commitIndex, set commitIndex = min(leaderCommit, index of last new entry)" (figure 3.1).
     /// An index that arrives before its entries is remembered for them.
     mutating func advanceCommit(toward index: Index, into effects: inout Effects) {
+        let before = commitIndex
         following.leaderCommit = max(following.leaderCommit, index)
         let compared = sabotage == .commitUnverified ? log.lastIndex : following.verified
         let known = min(following.leaderCommit, compared)
@@ -150,6 +151,9 @@ extension Raft {
             committed(into: &effects)
         }
         if commitIndex >= following.leaderCommit || commitIndex > following.advanced.index { following.advanced = (commitIndex, now) }
+        guard commitIndex >= following.owed.index else { return }
+        following.wasLate = commitIndex < following.leaderCommit && isOverdue && following.owed.index > before
+        following.owed = (following.leaderCommit, now)
     }
 
     /// The highest index known to be committed. This member may not have that entry yet.
@@ -160,6 +164,14 @@ extension Raft {
     public var isStalled: Bool {
         role != .leader && following.leaderCommit > commitIndex && now - following.advanced.at >= parameters.stallPatience
     }
+
+    /// Whether entries reach this follower `stallPatience` or more after their commit, as on a slow disk or link. It may make progress.
+    public var isFarBehind: Bool {
+        guard role != .leader, following.leaderCommit > commitIndex else { return false }
+        return isStalled || sabotage != .laggardStaysReady && (following.wasLate || commitIndex < following.owed.index && isOverdue)
+    }
+
+    private var isOverdue: Bool { now - following.owed.since >= parameters.stallPatience }
 
     /// Answers at once what asks for nothing of the disk, or what is durable already, or the first word of a round
     /// that reads wait for; else the answer comes when the entries are durable (`acknowledgeDurable`), one for all

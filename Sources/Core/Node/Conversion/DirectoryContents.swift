@@ -8,14 +8,11 @@ public enum DirectoryLayout: Sendable {
     /// In `member/swiftwater`, so that an operator's commands on etcd's folder apply to them.
     case nested
 
-    /// A `Hello` feature: the sender cannot roll back to a release that knows only the flat layout.
-    public static let finalFeature = "layout=final"
-
     /// For a new member under etcd's name. It must be able to roll back for as long as its peers can.
     public init(joining cluster: ClusterID, among peers: [Hello]) {
         let members = peers.filter { $0.cluster == cluster }
         let mayRollBack = !members.isEmpty || peers.contains { $0.cluster == 0 && $0.featureLevel < .guardedDirectories }
-        self = mayRollBack && !members.contains { $0.features.contains(Self.finalFeature) } ? .flat : .nested
+        self = mayRollBack && !members.contains(where: \.features.hasFinalLayout) ? .flat : .nested
     }
 }
 

@@ -135,11 +135,6 @@ public struct Greeting: Sendable, Equatable {
 extension ReplicaLimits {
     /// The quota stays as it was until the upgrade is finalized, because a member may still go back to a release that needs more memory.
     public func quota(at level: FeatureLevel) -> Int? { level >= .largerQuotas ? largerQuota ?? quota : quota }
-
-    /// For this member's `Hello`.
-    public var quotaFeatures: [String] {
-        [quota.map { "\(Hello.quotaFeature)\($0)" }, largerQuota.map { "\(Hello.largerQuotaFeature)\($0)" }].compactMap { $0 }
-    }
 }
 
 extension Request.Body {

@@ -21,6 +21,8 @@ struct DiskReads: ~Copyable {
     /// Above the ids of `Turn.snapshotReads`.
     private var lastID: UInt64 = 1 << 62
 
+    var count: Int { purposes.count }
+
     mutating func read(_ purpose: DiskRead, from: Index, through: Index, maxBytes: Int, _ core: inout ReplicaCore) {
         lastID += 1
         purposes[lastID] = purpose

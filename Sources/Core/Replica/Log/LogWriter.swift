@@ -14,6 +14,12 @@ struct LogWriter: ~Copyable {
     var isSynced: Bool { issued == durable }
     var waitingMessages: Int { whenDurable.count }
 
+    func check(_ invariants: inout Invariants) {
+        invariants.expect(durable <= issued, otherwise: "a write is durable that was not issued")
+        invariants.expect(whenDurable.first?.token ?? issued.next > durable, otherwise: "a message waits for a write that is durable")
+        invariants.expect(whenDurable.last?.token ?? 0 <= issued, otherwise: "a message waits for a write that was not issued")
+    }
+
     mutating func write(_ core: inout ReplicaCore) {
         guard let write = core.raftEffects.write else { return }
         issued = write.token

@@ -43,6 +43,8 @@ struct MemoryGuard: ~Copyable {
     private var repacker = Repacker()
     private var endsReadersAt = Instant.zero
     private(set) var compactsAt = Instant.zero
+    /// The log's end at the last compaction. No other follows until that is committed, or they would fill the log while a quorum is away.
+    private var compactedBehind: Index = 0
 
     init(budget: Int) { bounds = MemoryBounds(budget: budget) }
 
@@ -153,9 +155,10 @@ struct MemoryGuard: ~Copyable {
 
     mutating func repack(_ core: inout ReplicaCore) { repacker.step(&core.keyspace, pageBytes: core.limits.allocatorPageBytes) }
 
-    /// Slower writers help only if history or an active reader is going to release memory.
+    /// Slower writers help only if history or an active reader is going to release memory, and only a member that keeps up with them.
     private mutating func reviewBackpressure(_ core: borrowing ReplicaCore) {
-        guard status.isShort else { return backpressure = nil }
+        let lags = (core.raft.isFarBehind || core.raft.cannotStore) && core.limits.sabotage != .laggardSlowsWriters
+        guard status.isShort, !lags else { return backpressure = nil }
         let (active, now) = (pins.readers.filter { $0.progress.isActive(core) }, core.now)
         let awaitsReaders = active.reduce(0) { $0 + $1.bytes } >= bounds.leastGain
         guard awaitsReaders || core.keyspace.pastBytes > bounds.leastGain else { return backpressure = nil }
@@ -173,12 +176,14 @@ struct MemoryGuard: ~Copyable {
         pace.bytesPerSecond = shortages.compactMap(\.backpressure?.bytesPerSecond).min()
         guard core.raft.role == .leader, core.now >= compactsAt else { return }
         compactsAt = core.now + Self.settlingTime
+        guard core.raft.commitIndex >= min(compactedBehind, core.raft.lastIndex) else { return }
         shortages.removeAll { !$0.wantsCompaction }
         guard !shortages.isEmpty, core.keyspace.pastBytes > bounds.leastGain, !core.storage.isFull else { return }
         let sparesRecent = shortages.allSatisfy { $0.backpressure?.sparesRecentHistory == true }
         let revision = min(core.keyspace.middleOfPast, sparesRecent ? endOfHistory(olderThan: core.limits.recentHistory, core) : .max)
         guard revision > core.keyspace.compactedRevision else { return }
         status.compactions += 1
+        compactedBehind = core.raft.lastIndex
         core.input.proposals.append(Proposal(kind: .compaction, caller: .member, data: Compaction.encode(revision)))
     }
 

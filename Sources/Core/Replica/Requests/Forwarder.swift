@@ -25,6 +25,8 @@ struct Forwarder: ~Copyable {
     /// The same for compactions and changes of users, which have no revision: until when one may be unapplied here.
     private(set) var mayLagUntil = Instant.zero
 
+    var count: Int { forwarded.count + held.count }
+
     func deadline(_ core: borrowing ReplicaCore) -> Instant {
         guard !held.isEmpty else { return .never }
         if core.raft.leader != nil { return mayRedispatch(core) ? core.now : redispatchAt }

@@ -25,6 +25,16 @@ struct Reads: ~Copyable {
     private var confirmed = Deque<ConfirmedRound>()
     private var lastReadToken: UInt64 = 0
 
+    var count: Int { gathered.count + rounds.reduce(0) { $0 + $1.requests.count } + confirmed.reduce(0) { $0 + $1.requests.count } }
+
+    func check(_ invariants: inout Invariants, _ core: borrowing ReplicaCore) {
+        invariants.expect(rounds.count <= core.limits.maxReadRounds, otherwise: "too many rounds of reads are under way")
+        for place in confirmed.indices.dropFirst() {
+            let isInOrder = confirmed[place - 1].index <= confirmed[place].index && confirmed[place - 1].expiry <= confirmed[place].expiry
+            invariants.expect(isInOrder, otherwise: "confirmed reads are out of order")
+        }
+    }
+
     func deadline(awaitsLongEntry: Bool, _ core: borrowing ReplicaCore) -> Instant {
         if !gathered.isEmpty, rounds.count < core.limits.maxReadRounds { return core.now }
         return awaitsLongEntry || confirmed.isEmpty ? .never : confirmed[0].expiry

@@ -35,6 +35,22 @@ struct Writes: ~Copyable {
     /// When this process first knew a leader.
     private var firstLeaderAt: Instant?
 
+    var count: Int { gathered.count + proposed.count + refusals.count }
+
+    func check(_ invariants: inout Invariants, _ core: borrowing ReplicaCore) {
+        for place in proposed.indices.dropFirst() {
+            invariants.expect(proposed[place - 1].index < proposed[place].index, otherwise: "proposed writes are out of order")
+        }
+        for place in refusals.indices.dropFirst() {
+            invariants.expect(refusals[place - 1].index <= refusals[place].index, otherwise: "held refusals are out of order")
+        }
+        let applied = core.keyspace.appliedIndex
+        let isLeader = core.raft.role == .leader
+        invariants.expect(proposed.first.map { $0.index > applied } ?? true, otherwise: "a write is applied, and still waits")
+        let isCommitted = proposed.last?.index ?? 0 <= core.raft.commitIndex
+        invariants.expect(isLeader || isCommitted || doubtExpiry != .never, otherwise: "a write is in doubt, and has no deadline")
+    }
+
     func deadline(proposingAt earliest: @autoclosure () -> Instant, _ core: borrowing ReplicaCore) -> Instant {
         let next = refusals.isEmpty ? doubtExpiry : min(doubtExpiry, refusals[0].request.expiry)
         return gathered.isEmpty ? next : min(next, max(core.now, earliest(), writableAt(core)))

@@ -66,6 +66,7 @@ struct LogReader<Image: DirectoryImage> {
             }
             var part = SegmentReading(found.segment, in: directory, member: member)
             try part.readWitnesses()
+            healing.copies += part.erasureOfDamagedWitnesses
             if let witness = part.witness, witness.committed > committed {
                 (committed, committedAt) = (witness.committed, witness.sequence)
             }

@@ -6,7 +6,7 @@ import LogFormat
 /// here: index and term name an entry, and each record names the one before it.
 public struct LogRemains {
     private var index = RecordIndex()
-    private var newestConfiguration: (position: LogPosition, value: Configuration?)?
+    private var configurations: [(position: LogPosition, value: Configuration)] = []
     /// The disk has lost an entry since the scan.
     public private(set) var isStale = false
     public private(set) var stretches: [Stretch] = []
@@ -44,10 +44,15 @@ public struct LogRemains {
     /// No frame that this log tells of has a higher sequence.
     var sequence: UInt64 { max(witnessed, lastFrame?.sequence ?? 0) }
 
-    /// The newest configuration among the entries.
-    public var configuration: PlacedConfiguration? {
-        guard case let (position, configuration?)? = newestConfiguration else { return nil }
-        return PlacedConfiguration(index: position.index, configuration: configuration)
+    /// The newest configuration among the entries that no later leader has overwritten, here or in the `others`.
+    public func configuration(beside others: [Stretch]) -> PlacedConfiguration? {
+        let all = stretches + others
+        let standing = configurations.filter { entry, _ in
+            guard let rival = all.filter({ $0.term > entry.term && $0.first <= entry.index }).map(\.term).max() else { return true }
+            // A still later leader may have kept it (dissertation, figure 3.7).
+            return all.contains { $0.term > rival && $0.first > entry.index && $0.previousTerm == entry.term }
+        }
+        return standing.max { $0.position < $1.position }.map { PlacedConfiguration(index: $0.position.index, configuration: $0.value) }
     }
 
     /// Reads some consecutive entries of one term: about `StorageLimits.readBytes`, or one larger entry. Empty if `first` is not intact.
@@ -123,8 +128,8 @@ public struct LogRemains {
 
     private mutating func note(_ record: EntryRecord, in segment: UInt64, at offsets: Range<Int>) {
         index.add(record, in: segment, at: offsets, maxBytes: limits.readBytes)
-        guard record.entry.kind == .configuration, record.entry.position >= newestConfiguration?.position ?? .start else { return }
-        newestConfiguration = (record.entry.position, record.entry.configuration)
+        guard record.entry.kind == .configuration, let configuration = record.entry.configuration else { return }
+        configurations.append((record.entry.position, configuration))
     }
 
     private mutating func note(_ header: FrameHeader, isLast: Bool) {

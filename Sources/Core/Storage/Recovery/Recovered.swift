@@ -56,6 +56,9 @@ public struct Recovered: Sendable {
     public internal(set) var tail: [Entry]
     var slot: StateSlot
     var positions: Positions
+
+    /// The segment that holds the last frame.
+    public var lastSegment: UInt64? { lastFrame?.segment }
 }
 
 /// Why a member cannot start from its directory.

@@ -110,10 +110,13 @@ public struct Remains {
         return true
     }
 
-    /// A term is durable before any entry of it.
+    /// A term is durable before any entry of it. The one that was read may be only in the kernel's memory, so it is always written.
     private mutating func enter(_ term: Term) throws(DiskError) {
-        guard term > state.term else { return }
-        (state.number, state.term, state.votedFor) = (state.number + 1, term, nil)
+        if term > state.term {
+            state.number = state.number + 1
+            state.term = term
+            state.votedFor = nil
+        }
         try directory.perform(StateFile.steps(renewing: .state, state, segments.isEmpty ? log.newestWitness : log.stateWitness))
     }
 

@@ -40,8 +40,8 @@ struct SegmentReading<Image: DirectoryImage> {
     let member: MemberID
     private(set) var witness: Witness?
     private(set) var witnessTurn: UInt64 = 0
-    /// A witness is there and cannot be read.
-    private var witnessIsDamaged = false
+    /// The places of witnesses that are there and cannot be read.
+    private var damagedWitnesses: [Int] = []
 
     init(_ segment: OpenSegment, in directory: Image, member: MemberID) {
         self.segment = segment
@@ -61,9 +61,14 @@ struct SegmentReading<Image: DirectoryImage> {
                 guard (found.sequence, found.committed) > known else { continue }
                 (witness, witnessTurn) = (found, turn)
             } catch {
-                if !bytes.withUnsafeBytes({ isBlank($0) }) { witnessIsDamaged = true }
+                if !bytes.withUnsafeBytes({ isBlank($0) }) { damagedWitnesses.append(Witness.place(turn: turn)) }
             }
         }
+    }
+
+    /// Left in place, a damaged witness would make the next torn tail in this segment look like damage.
+    var erasureOfDamagedWitnesses: [DiskStep] {
+        damagedWitnesses.flatMap { [DiskStep.write(file, offset: $0, slices: [Format.zeroBlock]), .sync(file)] }
     }
 
     /// What stands at `segment.offset`.
@@ -108,7 +113,7 @@ struct SegmentReading<Image: DirectoryImage> {
                     + "\(witness.lastTerm) and its checksum"
             )
         }
-        if witnessIsDamaged { return .damaged("its witness cannot be read either") }
+        if !damagedWitnesses.isEmpty { return .damaged("its witness cannot be read either") }
         if let header = bad.header, header.sequence != expected { return .damaged("it should be frame \(expected)") }
         guard bad.hasUnwrittenSectors else { return .damaged("all of its sectors have been written") }
         return Verdict(isTorn: true, why: "a write that a crash interrupted")

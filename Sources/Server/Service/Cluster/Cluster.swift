@@ -77,20 +77,7 @@ public final class Cluster {
     public var isReady: Bool { whyNotReady == nil }
 
     public var whyNotReady: String? {
-        if let obstacle = engine.obstacle { return obstacle }
-        if engine.node.replica.hasLostEntries { return "this member lost entries that it had acknowledged, and is waiting to recover them" }
-        if engine.node.replica.isLeftBehind { return "this member's disk is full, and it has fallen behind" }
-        if hasHungDisk { return Self.hungDisk }
-        if engine.input.turn.uncallable != nil { return "this member receives messages from its leader, but cannot connect to it" }
-        if engine.node.replica.leader == nil { return "no leader is known" }
-        if engine.node.replica.isWarmingUp { return "this member has not caught up since it started" }
-        if !engine.node.isListed { return "the member list does not show this member's role and URLs yet" }
-        if engine.awaitsRootPassword { return Failure.noRootPassword.message }
-        // A leader stays ready. Otherwise all members could be unready at once.
-        if engine.node.replica.hasBacklog, engine.node.replica.role != .leader {
-            return "this member is over a second behind in applying its log"
-        }
-        return engine.node.replica.isStalled ? "this member is behind its leader, and is waiting for entries or a snapshot" : nil
+        engine.obstacle ?? engine.node.whyNotReady ?? (engine.awaitsRootPassword ? Failure.noRootPassword.message : nil)
     }
 
     /// This member has started or joined, and does not have the cluster's data yet.
@@ -98,8 +85,7 @@ public final class Cluster {
         engine.node.replica.isWarmingUp || engine.node.replica.isStalled || configuration[memberID] == nil && !isRemoved
     }
 
-    var hasHungDisk: Bool { engine.node.replica.cannotStore || engine.node.replica.lagsByHungDisk }
-    static let hungDisk = "this member's disk is stalled, and it has fallen behind"
+    var hasHungDisk: Bool { engine.node.hasHungDisk }
 
     public func status() -> Wire.Status {
         let view = engine.node.replica.view

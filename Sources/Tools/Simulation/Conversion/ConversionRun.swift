@@ -1,6 +1,6 @@
 @_spi(Sabotage) import Base
 @_spi(Sabotage) import Consensus
-@_spi(Sabotage) import Node
+@_spi(Sabotage) import Start
 
 /// Starts members on the logs of an `EtcdModel` in any order, with lost answers and kills, and checks what `CopyChoice` decides.
 struct ConversionRun {
@@ -10,7 +10,7 @@ struct ConversionRun {
     private let model: EtcdModel
     private let sabotage: Sabotage?
     private var random: SplitMix64
-    private var claims: [ConversionClaim]
+    private var claims: [ConversionClaim.State]
     /// The member that has decided to convert its copy, whether or not it has finished.
     private var chosen: Int?
     private var restored: [Int] = []
@@ -49,7 +49,7 @@ struct ConversionRun {
 
     private mutating func step(_ place: Int, hasFaults: Bool) -> String? {
         guard case .holds(let copy) = claims[place], !restored.contains(place) else { return nil }
-        var answers: [(member: MemberID, claim: ConversionClaim)] = []
+        var answers: [(member: MemberID, claim: ConversionClaim.State)] = []
         for peer in claims.indices where peer != place && (!hasFaults || random.next(below: 4) > 0) {
             answers.append((EtcdModel.id(peer), claims[peer]))
         }

@@ -1,6 +1,6 @@
 @_spi(Sabotage) import Base
 import Consensus
-@_spi(Sabotage) import Node
+@_spi(Sabotage) import Start
 
 /// A voter of a converted cluster gets etcd's files back, and so forgets its log. Checks what `DownloadChoice` lets it vote for.
 enum DownloadRun {

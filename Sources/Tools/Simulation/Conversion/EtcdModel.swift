@@ -1,6 +1,7 @@
 import Base
 import Consensus
 import Node
+import Start
 
 /// Makes the logs that an etcd cluster may leave when it is killed: lagging, divergent, or in the middle of a membership change.
 struct EtcdModel {
@@ -53,6 +54,27 @@ struct EtcdModel {
             member: Self.id(place), end: member.end, committed: Index(UInt64(member.committed)),
             stage: isUsed ? .used : member.term == 1 ? .restored : .restoredAndStarted, voters: voters.map(Self.id),
             unstarted: member.last.unstarted.map(Self.id), isChangePending: member.last.voters != applied(at: place).voters)
+    }
+
+    /// That member's files, if the members run at these addresses.
+    func data(of place: Int, in cluster: ClusterID, at listings: [Founder]) -> EtcdData {
+        let member = members[place]
+        func all(in records: ArraySlice<Record>) -> [Int] {
+            members.indices.filter { other in records.contains { $0.voters.contains(other) || $0.learners.contains(other) } }
+        }
+        let present = all(in: member.log[(member.committed - 1)...])
+        let last = all(in: member.log.suffix(1))
+        let listed = present.map { other in
+            let listing = listings[other]
+            var known = Configuration.Member(
+                id: Self.id(other), name: listing.name, address: listing.address, isVoter: !member.last.learners.contains(other))
+            known.peerURLs = listing.peerURLs
+            known.clientURLs = member.last.unstarted.contains(other) ? [] : listing.peerURLs
+            return known
+        }
+        return EtcdData(
+            cluster: cluster, copy: copy(of: place), members: listed, leaving: present.filter { !last.contains($0) }.map(Self.id),
+            removed: all(in: member.log[...]).filter { !present.contains($0) }.map(Self.id))
     }
 
     private mutating func draw(_ bound: Int) -> Int { Int(random.next(below: UInt64(bound))) }

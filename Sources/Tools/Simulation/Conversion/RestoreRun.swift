@@ -1,6 +1,6 @@
 @_spi(Sabotage) import Base
 import Consensus
-@_spi(Sabotage) import Node
+@_spi(Sabotage) import Start
 
 /// Restores a running cluster member by member, twice, and checks what `RestoreChoice` decides.
 struct RestoreRun {
@@ -69,8 +69,10 @@ struct RestoreRun {
             if cluster != 0, started[Int(cluster.rawValue) - 1].contains(id) { member.clientURLs = ["http://\(id):2"] }
             return member
         }
+        var features = HelloFeatures()
+        features.restore = members[place]?.claim
         return Hello(
-            cluster: cluster, from: voters[place], to: 0, features: members[place].map { [$0.claim.feature] } ?? [], name: "", address: "",
+            cluster: cluster, from: voters[place], to: 0, features: features, name: "", address: "",
             configuration: cluster == 0 ? nil : PlacedConfiguration(index: 1, configuration: Configuration(members: listed)), version: "")
     }
 }

@@ -14,9 +14,9 @@ extension Installation {
                 return report("consent", "\(member.name) is replaced without a quorum of the old members")
             }
             guard member.isVoter, let needed = register.catchUps.removeValue(forKey: member.id) else { continue }
-            let machine = machines.first { $0.name == member.name }
-            // The disk that caught up may have been taken away just now.
-            if machine?.hello(to: 0)?.from == member.id, machine?.durableIndex ?? 0 < needed {
+            let machine = members.first { $0.name == member.name }
+            // The disk that caught up may have been taken away just time.
+            if machine?.hello(to: 0)?.from == member.id, machine?.volume.durableIndex ?? 0 < needed {
                 report("promotion", "\(member.name) votes with a new disk, but lacks entry \(needed)")
             }
         }
@@ -24,12 +24,12 @@ extension Installation {
 
     // MARK: Mishaps
 
-    private var running: [Machine] { machines.filter(\.isEnabled) }
+    private var running: [Machine] { members.filter(\.isEnabled) }
 
     private var isWhole: Bool {
-        !running.isEmpty && members.members.count == running.count
+        !running.isEmpty && roll.members.count == running.count
             && running.allSatisfy { machine in
-                let own = machine.process.flatMap { members[$0.node.identity.member] }
+                let own = machine.process.flatMap { roll[$0.node.identity.member] }
                 return own?.isVoter == true && machine.process?.node.replica.appliedIndex ?? 0 > register.committed.index
                     && machine.process?.node.replica.configurationIndex == register.committed.index
             }
@@ -51,15 +51,15 @@ extension Installation {
         note(machine, "loses its disk")
         installer.dismissed += [machine.hello(to: 0)?.from].compactMap(\.self)
         machine.disk.crash(.someSectors, &dice)
-        machine.lostDisk = machine.volume
-        machine.wipe()
+        installer.lostVolumes[machine.number] = machine.volume
+        discardVolume(of: machine)
         enable(machine)
     }
 
     private func returnDisk(of machine: Machine) {
-        guard let lost = machine.lostDisk.take() else { return }
+        guard let lost = installer.lostVolumes.removeValue(forKey: machine.number) else { return }
         note(machine, "gets its old disk back")
-        machine.wipe()
+        discardVolume(of: machine)
         machine.volume = lost
         enable(machine)
     }
@@ -74,11 +74,14 @@ extension Installation {
     /// A machine that was scaled away comes back with its removed member's disk.
     private func growth() -> [Step] {
         let added = (0..<(running.count == 4 ? 1 : 1 + dice.next(below: 2))).map { _ in
-            let machine = machines.first { !$0.isEnabled } ?? addMachine()
+            let machine = members.first { !$0.isEnabled } ?? addMachine()
             machine.isEnabled = true
             return machine
         }
-        for machine in running { (machine.others, machine.token) = (running.filter { $0 !== machine }.map(\.listing), "token") }
+        for machine in running {
+            machine.flags.others = running.filter { $0 !== machine }.map(\.listing)
+            machine.flags.token = "token"
+        }
         for machine in added { enable(machine) }
         return [recovery()]
     }
@@ -86,30 +89,30 @@ extension Installation {
     /// The machine may join again before it is stopped, so the removal is repeated afterwards.
     private func shrinkage(by machine: Machine) -> [Step] {
         let remove = Step("remove \(machine.name)") { [unowned self] in
-            members[name: machine.name].map { removal(of: $0).attempt() } ?? true
+            roll[name: machine.name].map { removal(of: $0).attempt() } ?? true
         }
         let stop = Step.once("stop \(machine.name)") { [unowned self] in
-            machine.stop()
+            disable(machine)
             installer.retired.append(machine.number)
-            for other in running { other.others.removeAll { $0.name == machine.name } }
+            for other in running { other.flags.others.removeAll { $0.name == machine.name } }
         }
         let finish = Step("do without \(machine.name)") { [unowned self] in
             remove.attempt() && isWhole
         }
-        let reapply = Step("see \(machine.name) apply again") {
-            machine.stopsAsApplicant = machine.isEnabled
+        let reapply = Step("see \(machine.name) apply again") { [unowned self] in
+            installer.stoppingApplicant = machine.isEnabled ? machine : nil
             return !machine.isEnabled
         }
-        machine.stopsAsApplicant = oneIn(2)
-        return [remove] + (machine.stopsAsApplicant ? [reapply] : []) + [stop, finish]
+        installer.stoppingApplicant = oneIn(2) ? machine : nil
+        return [remove] + (installer.stoppingApplicant == nil ? [] : [reapply]) + [stop, finish]
     }
 
     /// A stopped machine's last answer may reach the leader late, and get it admitted. It never catches up, so it never votes, and the
     /// operator's next `retire` removes it.
     func removeLateApplicants() {
-        installer.retired.removeAll { machines[$0 - 1].isEnabled }
-        for machine in installer.retired.map({ machines[$0 - 1] }) {
-            guard let member = members[name: machine.name], !member.isVoter else { continue }
+        installer.retired.removeAll { members[$0 - 1].isEnabled }
+        for machine in installer.retired.map({ members[$0 - 1] }) {
+            guard let member = roll[name: machine.name], !member.isVoter else { continue }
             note(machine, "was admitted after it had stopped, and is removed again")
             _ = removal(of: member).attempt()
         }
@@ -118,16 +121,18 @@ extension Installation {
     private func oneWayLinks(of machine: Machine) -> [Step] {
         machine.oneWay = oneIn(2) ? .dialsNobody : .acceptsNobody
         note(machine, machine.oneWay == .dialsNobody ? "cannot dial" : "cannot be dialled")
-        crash(machine)
+        cutPower(of: machine)
         return [
             Step("see all members connected both ways") { [unowned self] in
                 running.allSatisfy { each in
-                    members.members.allSatisfy { $0.name == each.name || each.process?.node.reaches($0.id) == true }
+                    roll.members.allSatisfy { $0.name == each.name || each.process?.node.reaches($0.id) == true }
                 }
             },
             agreement(),
             .once("mend the links of \(machine.name)") { machine.oneWay = nil },
-            Step("see direct connections again") { [unowned self] in !running.contains { $0.links.contains(where: \.isReturnPath) } },
+            Step("see direct connections again") { [unowned self] in
+                !connections.contains { $0.isWanted && ReturnPath(address: $0.endpoint) != nil }
+            },
         ]
     }
 
@@ -155,10 +160,10 @@ extension Installation {
 
     /// The leader survives, and may be cut off.
     private func loseQuorum() {
-        register.frozenMembers = members.members.map(\.id)
-        for machine in machines { machine.lostDisk = nil }
+        register.frozenMembers = roll.members.map(\.id)
+        installer.lostVolumes = [:]
         let leader = running.first { $0.process?.node.replica.role == .leader }
-        for machine in running.filter({ $0 !== leader }).prefix(running.count - members.quorum + 1) { loseDisk(of: machine) }
+        for machine in running.filter({ $0 !== leader }).prefix(running.count - roll.quorum + 1) { loseDisk(of: machine) }
         if let leader, oneIn(2) { isolate(leader) }
     }
 }

@@ -1,16 +1,15 @@
-import Base
+@_spi(Sabotage) import Archive
+@_spi(Sabotage) import Base
 import Consensus
 import Keyspace
-import Node
+@_spi(Sabotage) import Node
 import Replica
+@_spi(Sabotage) import Start
 
-/// The life of a cluster under an installer: a majority founds it, members are added before they start, disks are wiped, and at last
-/// one survivor is forced into a new cluster.
-///
-/// `World` knows every member id and the first configuration beforehand, and routes by id. Here those are the outcome, so this has
-/// machines of its own, which find each other by address.
-final class Installation {
+/// An operator's script: the life of a cluster whose member ids and first configuration are not known beforehand.
+final class Installation: Fleet {
     enum Kind: UInt64, CaseIterable {
+        /// A majority founds it, members are added before they start, disks are wiped, and at last one survivor is forced.
         case installed
         /// The members run with `--bootstrap auto`: see `Installation+Automatic`.
         case automatic
@@ -18,72 +17,73 @@ final class Installation {
         case mishandled
     }
 
-    let plan: Plan
     let kind: Kind
     var isAutomatic: Bool { kind != .installed }
-    private let sink: ((TraceLine) -> Void)?
-    /// Added to the times that are reported.
-    private let offset: Interval
-
-    private(set) var now = Instant.zero
+    private let seed: UInt64
     var dice: SplitMix64
-    var hash: TraceHash
-    private var queue = EventQueue()
-    private var actions = Slab<() -> Void>()
-    private(set) var violation: Violation?
 
-    private(set) var machines: [Machine] = []
     var register = Register()
     var installer = Installer()
     var release = Release()
     var pedigree = Pedigree()
-    private(set) var healsAt = Instant.never
+    private var healsAt = Instant.never
 
-    var stormEnd: Instant
-    var isStormy: Bool { now < stormEnd }
+    var stormEnd: Instant { didSet { slowAnswersEnd = stormEnd.nanoseconds } }
+    var isStormy: Bool { time < stormEnd }
+    var time: Instant { Instant(nanoseconds: now) }
 
-    init(_ plan: Plan, _ kind: Kind, after offset: Interval, sink: ((TraceLine) -> Void)?) {
-        (self.plan, self.kind, self.offset, self.sink) = (plan, kind, offset, sink)
+    init(_ plan: Plan, _ kind: Kind, sink: ((TraceLine) -> Void)?) {
+        var plan = plan
+        plan.syncsTake = nil
+        self.kind = kind
+        seed = Stream.installation.seed(of: plan.seed ^ kind.rawValue << 62)
         stormEnd = .zero + .seconds(kind == .mishandled ? 0 : 20)
-        dice = SplitMix64(seed: Stream.installation.seed(of: plan.seed ^ kind.rawValue << 62))
-        hash = TraceHash(seed: plan.seed)
+        dice = SplitMix64(seed: seed)
+        super.init(plan, seed: seed, capacity: 40, sink: sink)
+        slowAnswersEnd = stormEnd.nanoseconds
     }
 
     func run() {
         if kind == .mishandled { installer.steps = firstEpisode() } else { startFounders() }
         tick()
         while violation == nil, !installer.isFinished, let event = queue.next() {
-            now = Instant(nanoseconds: event.at)
-            actions.take(Int(event.number))()
+            now = event.at
+            dispatch(event)
         }
-        // They hold on to `self`.
-        actions = Slab()
-        for machine in machines { machine.end() }
+        dismantle()
     }
 
     private func startFounders() {
         let founders = (0..<[1, 3, 3, 3, 4, 5][Int(dice.next(below: 6))]).map { _ in addMachine() }
         note(nil, "an installer sets up a new cluster of \(founders.count)\(isAutomatic ? " that looks after itself" : "")")
         for founder in founders {
-            (founder.others, founder.token) = (founders.filter { $0 !== founder }.map(\.listing), "token")
+            founder.flags.others = founders.filter { $0 !== founder }.map(\.listing)
+            founder.flags.token = "token"
             later(.milliseconds(dice.next(below: oneIn(2) ? 50 : 5_000))) { self.enable(founder) }
         }
         if oneIn(2) { partition() }
     }
 
+    /// Its clock is less than half a second off.
     func addMachine(named name: String? = nil) -> Machine {
-        machines.append(Machine(machines.count + 1, name: name ?? "n\(machines.count + 1)"))
-        return machines[machines.count - 1]
+        let number = members.count + 1
+        let clock = VirtualClock(own: 0, wallOffset: 1_700_000_000_000 + Int64(dice.next(below: 400)))
+        let name = name ?? "n\(number)"
+        let machine = Machine(number: number, at: Founder(name, at: name), clock: clock, seed: seed)
+        machine.isEnabled = false
+        machine.flags.mode = isAutomatic ? .auto : .majority
+        members.append(machine)
+        return machine
     }
 
     private func tick() {
         later(.milliseconds(100)) { self.tick() }
-        if now >= healsAt { for machine in machines { machine.side = 0 } }
+        if time >= healsAt { split(off: [], for: nil) }
         if isStormy, oneIn(30) { partition() }
-        if isStormy, let victim = machines.randomly(&dice), victim.isUp {
-            if oneIn(10) { crash(victim) } else if oneIn(10) { victim.process?.node.replica.demandSnapshot() }
+        if isStormy, let victim = members.randomly(&dice), victim.isUp {
+            if oneIn(10) { cutPower(of: victim) } else if oneIn(10) { victim.process?.node.replica.demandSnapshot() }
         }
-        for machine in machines { maintainLinks(of: machine) }
+        if isAutomatic { members.forEach(reviewReturnPaths) }
         if kind == .mishandled {
             tendRelease()
         } else if oneIn(3) {
@@ -93,50 +93,116 @@ final class Installation {
         operate()
     }
 
-    // MARK: Faults
+    // MARK: Hooks
 
-    private func partition() {
-        for machine in machines { machine.side = dice.next(below: 2) }
-        healsAt = now + .milliseconds(dice.next(below: 3_000))
-        note(nil, "the network splits off \(machines.filter { $0.side == 1 }.map(\.name))")
+    override func settings(of machine: Machine) -> StartSettings {
+        var settings = StartSettings()
+        let flags = machine.flags
+        settings.mode = flags.mode == .majority && flags.token == nil ? .existing : flags.mode
+        settings.founders = (flags.others + [machine.listing]).map { settings.mode == .all ? Founder($0.named) : $0 }
+        settings.name = machine.name
+        settings.force = flags.force
+        settings.choice.code = release.choice
+        if release.hasArchive, flags.isAutomatic {
+            settings.archive = "memory"
+            settings.restoresArchive = true
+        }
+        settings.limits.silence = .seconds(8)
+        settings.limits.unlistedSilence = .seconds(4)
+        settings.limits.rejoinPause = .seconds(3)
+        settings.limits.savePause = .seconds(1)
+        settings.limits.listingPause = .seconds(3)
+        settings.limits.sabotage = plan.nodeLimits.sabotage
+        settings.choice.sabotage = plan.nodeLimits.sabotage
+        if kind == .mishandled, isStormy { machine.resolvesAt = now + dice.next(below: 3_000_000_000) }
+        return settings
     }
 
-    func isolate(_ machine: Machine) {
-        for other in machines { other.side = other === machine ? 1 : 0 }
-        healsAt = now + .seconds(3)
-        note(machine, "is cut off")
+    override func adjust(_: inout ReplicaLimits, _ parameters: inout Parameters, _ limits: inout NodeLimits, for machine: Machine) {
+        if kind == .mishandled { parameters.nonce = 1 + dice.next(below: 1 << 40) }
+        limits.transferPatience = .seconds(1)
+        limits.replacementGrace = .milliseconds(50)
+        limits.dialPatience = .milliseconds(400)
     }
 
-    func crash(_ machine: Machine) {
-        note(machine, "loses its power")
-        machine.end()
+    override var sharedArchive: Archive? { release.hasArchive ? release.archive : nil }
+    override func attempt(_ work: StartWork, on machine: Machine) { carryOut(work, on: machine) }
+    override func review(_ verdict: StartVerdict, of machine: Machine) { follow(verdict, of: machine) }
+    override func inspect(_ machine: Machine, _ process: Machine.Process) { check(machine, process) }
+    override func didEnd(_ machine: Machine) { release.archivers[machine.number] = nil }
+
+    override func finishTurn(of machine: Machine, _ process: Machine.Process) {
+        guard process.node.replica.isRemoved, machine.isEnabled, !isAutomatic else { return }
+        note(machine, "exits, as it was removed")
+        machine.isEnabled = false
+        later(.milliseconds(100), on: machine) { self.end(machine, resets: true) }
+    }
+
+    override func stop(_ machine: Machine, after failure: ReplicaFailure) {
+        guard pedigree.isRolledBack(machine) || machine.volume.wasDamaged else { return report("failure", machine, "stops: \(failure)") }
+        cutPower(of: machine)
+    }
+
+    override func didIntroduce(_ machine: Machine) {
+        if installer.stoppingApplicant === machine, machine.hello(to: 0)?.cluster == 0 { disable(machine) }
+    }
+
+    // MARK: Actions
+
+    func enable(_ machine: Machine) {
+        machine.isEnabled = true
+        start(machine)
+    }
+
+    func disable(_ machine: Machine) {
+        machine.isEnabled = false
+        end(machine, resets: true)
+    }
+
+    func discardVolume(of machine: Machine) {
+        disable(machine)
+        machine.volume = Volume()
+    }
+
+    func cutPower(of machine: Machine) {
         machine.disk.syncsUntilFailure = nil
-        machine.disk.crash(.someSectors, &dice)
-        later(.milliseconds(dice.next(below: 1_000)), on: machine) { self.start(machine) }
+        guard machine.isUp else { return start(machine) }
+        crash(machine, .someSectors, down: .milliseconds(dice.next(below: 1_000)))
+        for number in connections.indices where connections[number].to == machine.number { breakConnection(number) }
     }
 
-    // MARK: Time, chance and reports
+    private func partition() { split(off: members.filter { _ in oneIn(2) }, for: .milliseconds(dice.next(below: 3_000))) }
+    func isolate(_ machine: Machine) { split(off: [machine], for: .seconds(3)) }
 
-    func wallMs(of machine: Machine) -> UInt64 { 1_700_000_000_000 + now.nanoseconds / 1_000_000 + machine.skewMs }
-
-    func oneIn(_ count: UInt64) -> Bool { dice.next(below: count) == 0 }
-
-    func later(_ delay: Interval, _ action: @escaping () -> Void) {
-        queue.add(.errand, at: (now + delay).nanoseconds, number: actions.add(action))
+    private func split(off side: [Machine], for lasting: Interval?) {
+        healsAt = lasting.map { time + $0 } ?? .never
+        if lasting != nil { note(nil, "the network splits off \(side.map(\.name))") }
+        let numbers = MemberSet(side.map(\.number))
+        for from in 1...members.count {
+            for to in 1...members.count {
+                let wire = wire(from: from, to: to)
+                let isCut = numbers.contains(from) != numbers.contains(to)
+                wires[wire].cuts = isCut ? 1 : 0
+                if isCut { connections(from: from, to: to).forEach(breakConnection) }
+            }
+        }
     }
 
-    /// Not if the machine's process ends first.
-    func later(_ delay: Interval, on machine: Machine, _ action: @escaping () -> Void) {
-        later(delay) { [incarnation = machine.incarnation] in if machine.incarnation == incarnation { action() } }
-    }
+    func oneIn(_ count: UInt64) -> Bool { dice.oneIn(count) }
+    func note(_ machine: Machine?, _ text: @autoclosure () -> String) { note(machine?.number ?? 0, turningPoint: true, text()) }
+}
 
-    func note(_ machine: Machine?, _ text: @autoclosure () -> String) {
-        sink?(TraceLine(at: now + offset, member: machine?.number ?? 0, text: text(), isTurningPoint: true))
+extension Founder {
+    init(_ name: String, at host: String, port: UInt16 = 1) {
+        self.init(NamedAddress(name: name, address: HostPort(host: host, port: port)), peerURLs: ["http://\(host):\(port)"])
     }
+}
 
-    func report(_ checker: String, _ what: String) {
-        guard violation == nil else { return }
-        violation = Violation(checker: checker, what: what, at: now + offset)
-        note(nil, "\(checker): \(what)")
+extension Machine {
+    var startTime: Instant { Instant(nanoseconds: startedAt) }
+    /// A namespace, which is part of its host name.
+    var site: String {
+        get { String(listing.hostPort.host.dropFirst(name.count)) }
+        set { listing = Founder(name, at: name + newValue) }
     }
 }

@@ -1,3 +1,4 @@
+import Archive
 import Base
 import Consensus
 import LogFormat
@@ -34,13 +35,14 @@ struct Register {
 
 extension Installation {
     /// After each step.
-    func check(_ machine: Machine, _ process: SimulatedMember.Process) {
+    func check(_ machine: Machine, _ process: Machine.Process) {
         let (glance, identity) = (process.node.replica.glance(), process.node.identity)
         let applied = process.node.replica.record?.applied ?? []
         process.node.replica.record?.removeAll()
-        hash.fold(now.nanoseconds, machine.number, glance.lastIndex.rawValue)
-        machine.volume.durableIndex = max(machine.durableIndex, glance.durableIndex)
-        machine.appliedIndex = glance.appliedIndex
+        release.archivers[machine.number]?.times.note(process.node.replica, wallMs: machine.clock.wallMs(at: now))
+        hash.fold(now, machine.number, glance.lastIndex.rawValue)
+        machine.volume.durableIndex = max(machine.volume.durableIndex, glance.durableIndex)
+        machine.last.appliedIndex = glance.appliedIndex
         guard kind != .mishandled else { return checkHistory(of: machine, process, applied.map { ($0.index, $0.digest) }) }
         if let law = glance.brokenLaw { return report("invariant", "\(machine.name): \(law)") }
         guard identity.cluster != register.abandoned else { return }
@@ -79,7 +81,7 @@ extension Installation {
             guard let needed = register.promotions[member.listedID] else {
                 return report("promotion", "\(member.name) is promoted unasked")
             }
-            if machines.contains(where: { $0.name == member.name && $0.durableIndex < needed }) {
+            if members.contains(where: { $0.name == member.name && $0.volume.durableIndex < needed }) {
                 report("promotion", "\(member.name) is promoted, but lacks entry \(needed)")
             }
         }

@@ -5,7 +5,7 @@ import HeapModule
 /// event is about stands elsewhere, under the number that it carries.
 struct EventQueue: ~Copyable {
     enum Kind: UInt8 {
-        case letter, turn, timer, work, longEntry, stranger, fetch, diskDone, reconnect, keepalive, start
+        case letter, turn, timer, work, longEntry, action, diskDone, reconnect, keepalive, start
         case faultBegins, faultEnds, flap, errand, relief
         case arrival, request, answer, timeout, watcher, watchFlow, contender, holder, past, bulk
         case calm, deadline, lastOrders, end

@@ -21,6 +21,7 @@ extension Plan {
     /// With room in all limits, so that none of them delays a client.
     mutating func add(_ ailment: Ailment) {
         self.ailment = ailment
+        oldLevel = nil
         let usual = Parameters()
         (parameters.maxInflightBytes, parameters.maxBatchBytes) = (usual.maxInflightBytes, usual.maxBatchBytes)
         (parameters.tailBytes, parameters.maxUnappliedBytes, parameters.savesWakeups) = (usual.tailBytes, usual.maxUnappliedBytes, true)

@@ -45,6 +45,7 @@ extension Fault: CustomStringConvertible {
         case .fallBehind(let member, let time, let end):
             "n\(member) is cut off for \(time.shown) while others take snapshots\(end.map { ", and what it is sent is broken off after \($0.afterPieces) pieces: \($0.manner.words)" } ?? "")"
         case .rot(let member, let time): "bits flip in the snapshot of n\(member), which starts again \(time.shown) later"
+        case .drawn(let kind, let aim, _): "\(kind)\(aim.map { ", at a member that is \($0)" } ?? "")"
         }
     }
 }

@@ -83,6 +83,9 @@ public enum Fault: Sendable, Equatable {
     /// when it starts again, so much later.
     case rot(Int, lasting: Interval)
 
+    /// A fault of this kind, whose details are drawn when it begins. It meets a running member, or waits for one in the standing `aim`.
+    case drawn(Kind, aim: Coverage.Standing?, seed: UInt64)
+
     /// What a failing power does to writes that were not synced.
     public enum PowerLoss: UInt8, Sendable, Equatable, CaseIterable {
         /// All of them are lost.
@@ -140,6 +143,14 @@ public enum Fault: Sendable, Equatable {
         case addServer, removeServer, setVoting, replace, strikeChange, transfer, snapshot, fallBehind, rot
         case flipBit
 
+        var needsProcess: Bool {
+            switch self {
+            case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .flipBit: false
+            case .addServer, .removeServer, .setVoting, .strikeChange, .transfer, .decay: false
+            default: true
+            }
+        }
+
         public var group: FaultGroups {
             switch self {
             case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .breakClients, .foreignEntry,
@@ -161,14 +172,16 @@ public enum Fault: Sendable, Equatable {
     /// How long it lasts; nil for one that is done as it begins.
     var lasting: Interval? { traits.lasting }
 
-    /// The member without whose process there is nothing to be done; nil where it does not matter who is up.
-    var victim: Int? {
-        switch kind {
-        case .loss, .delay, .duplicate, .reorder, .partition, .oneWay, .isolate, .flap, .breakConnection, .flipBit: nil
-        case .addServer, .removeServer, .setVoting, .strikeChange, .transfer: nil
-        default: met.first
+    /// The machine that it brings in.
+    var newcomer: Int? {
+        switch self {
+        case .addServer(let member, _), .replace(_, let member): member
+        default: nil
         }
     }
+
+    /// The member without whose process there is nothing to be done; nil where it does not matter who is up.
+    var victim: Int? { kind.needsProcess ? met.first : nil }
 
     private var traits: (kind: Kind, met: [Int], lasting: Interval?) {
         switch self {
@@ -207,6 +220,7 @@ public enum Fault: Sendable, Equatable {
         case .snapshot(let member, _): (.snapshot, [member], nil)
         case .fallBehind(let member, _, _): (.fallBehind, [member], nil)
         case .rot(let member, _): (.rot, [member], nil)
+        case .drawn(let kind, _, _): (kind, [], nil)
         }
     }
 }

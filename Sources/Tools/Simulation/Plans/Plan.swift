@@ -7,12 +7,12 @@ public import Storage
 
 /// Everything that decides a run: the same plan gives the same run, to the byte, in every process.
 ///
-/// Faults are drawn from the seed before the run begins, and each part of the world has a generator of its own (faults,
-/// delays of each link, each client, each member's starts). So a fault can be left out and the rest stays as alike as
+/// The faults' kinds and times are drawn from the seed before the run begins, and each part of the world has a generator of its own
+/// (each fault, the delays of each link, each client, each member's starts). So a fault can be left out and the rest stays as alike as
 /// possible: this is what lets a failing plan be made smaller.
 public struct Plan: Sendable {
     public var seed: UInt64
-    /// 1, 3, 5 or 7 voters.
+    /// The voters at the start.
     public var members: Int
     /// How long faults may begin.
     public var storm: Interval
@@ -46,7 +46,7 @@ public struct Plan: Sendable {
     var checksCatchUp = false
     /// Whether one client overloads all members during the storm: see `Flood`.
     var hasFlood = false
-    /// Whether an `Installation` follows the run.
+    /// These run in place of a storm.
     var installations: [Installation.Kind] = []
     /// Whether the members write an archive, which is restored from during the run.
     var hasArchive = false
@@ -54,8 +54,20 @@ public struct Plan: Sendable {
     var copiesOnWrite = false
     /// What is wrong in this run, in place of a storm.
     var ailment: Ailment?
-    /// Whether a short run with an `Ailment` follows.
-    var followingAilment: Ailment?
+    /// Runs that compare the service of sick, dead and healed members, in place of a storm.
+    var trial: Trial?
+    /// Some founders can follow only this level until they start again.
+    var oldLevel: FeatureLevel? = .first
+    /// Whether the store is filled to its quota before the faults begin.
+    var beginsFull = false
+    /// Whether conversions of etcd's data and copies of a running member's disk are checked too.
+    var checksCopies = true
+
+    /// How many machines there are, with those that may join.
+    var capacity: Int {
+        let named = faults.reduce(members) { max($0, $1.fault.newcomer ?? 0) }
+        return named + min(8, faults.count { $0.fault.newcomer == nil && [.addServer, .replace].contains($0.fault.kind) })
+    }
 
     /// Whether slow readers and snapshots can exhaust a member's memory budget.
     var hasLittleMemory: Bool { replicaLimits.memoryBytes < .max }
@@ -63,7 +75,7 @@ public struct Plan: Sendable {
     /// Within this time of the calm's beginning a leader leads and a new write has succeeded.
     public var liveness: Interval { .seconds(syncsTake.map { $0 > .milliseconds(500) ? 11 : 7 } ?? 5) }
 
-    /// Draws everything from `seed`.
+    /// Draws small limits from `seed`, and every fault of the groups.
     public init(
         seed: UInt64, members: Int? = nil, groups: FaultGroups = .all, storm: Interval = .seconds(120)
     ) {
@@ -83,14 +95,12 @@ public struct Plan: Sendable {
         // Writes wait for room in the log, and many get too small an allowance at first: all members must fail the same entries.
         nodeLimits.scheduler.workInLog = 2_000
         nodeLimits.scheduler.leastWork = 10
-        nodeLimits.scheduler.allowancePercent = seed.isMultiple(of: 3) ? 200 : 40
+        nodeLimits.scheduler.allowancePercent = random.oneIn(3) ? 200 : 40
         parameters = .small(&random)
         parameters.keepsBrokenLaws = true
-        // Members that are short of memory.
-        if seed % 8 == 7 { (replicaLimits.installBytes, parameters.maxUnappliedBytes) = (4 << 10, 1 << 10) }
         history = .small(&random)
         faults = []
-        drawFaults()
+        drawFaults(FaultMix(of: groups))
     }
 }
 
@@ -125,7 +135,7 @@ public struct PlannedFault: Sendable, Equatable, CustomStringConvertible {
 /// The generators of a run: one for each part of the world, so that what one part draws changes nothing in another.
 enum Stream: UInt64 {
     case limits = 1
-    case faults, network, clients, members, disks, clocks, life, installation, archive, watchers, locks
+    case faults, network, clients, members, disks, clocks, life, installation, archive, watchers, locks, swarm
 
     func seed(of run: UInt64, _ number: Int = 0) -> UInt64 {
         var mixer = SplitMix64(seed: run &* 0x9e6c_63d0_676a_9a99 ^ rawValue << 56 ^ UInt64(number) << 32)

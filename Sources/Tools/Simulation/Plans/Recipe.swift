@@ -6,15 +6,19 @@ import Replica
 /// A run as somebody asks for it: small, and enough to make its plan again in any process.
 public struct Recipe: Sendable, Equatable {
     public var seed: UInt64
-    /// Nil: as the planted bug's scenario needs, else 5.
+    /// Nil: a storm if anything about it is given, else as the seed draws it.
+    public var kind: RunKind?
+    /// Nil: as the planted bug's scenario needs, else as the seed draws it.
     public var members: Int?
     /// Nil: all, or as the planted bug's scenario needs.
     public var groups: FaultGroups?
-    /// Nil: as the planted bug's scenario needs, else 120 seconds.
+    /// Nil: as the planted bug's scenario needs, else as the seed draws it.
     public var storm: Interval?
     public var bug: PlantableBug?
     /// The bug's scenario is run, and the bug is not there.
     public var isUprooted = false
+    /// The bug is planted in the seed's ordinary run, and not in its own scenario.
+    public var isOrdinary = false
     /// Clients do nothing but append (`Workload.appends`).
     public var isOfAppends = false
     public var hasArchive = false
@@ -49,25 +53,25 @@ public struct Recipe: Sendable, Equatable {
 
     /// With all its faults.
     private var wholePlan: Plan {
-        if let bug {
+        if let bug, !isOrdinary {
             guard var plan = Plan(seed: seed, members: members, groups: groups, storm: storm, sabotageNamed: bug.name) else {
                 preconditionFailure("each bug of the list can be planted")
             }
             if isUprooted { plan.uproot() }
             return plan
         }
-        var plan = Plan(seed: seed, members: members, groups: groups ?? .all, storm: storm ?? .seconds(120))
-        // Earlier releases do without.
-        plan.parameters.savesWakeups = !seed.isMultiple(of: 5)
-        plan.drawDisks()
-        plan.drawDamage()
-        plan.drawOldCopies()
-        plan.drawSickness()
-        if plan.groups == .all { plan.followingAilment = Ailment.allCases[Int(seed % UInt64(Ailment.allCases.count))] }
-        if plan.groups.contains(.membership) { plan.installations = Installation.Kind.allCases }
-        if seed.isMultiple(of: 2), !isOfAppends { plan.addQuotas() }
-        if seed % 4 == 2, !isOfAppends { plan.limitMemory() }
+        let describesStorm = members != nil || groups != nil || storm != nil || isOfAppends || hasArchive
+        let kind = kind ?? (describesStorm ? .storm : RunKind(seed: seed))
+        var plan = Plan(kind, seed: seed, members: members, groups: groups ?? .all, storm: storm)
+        if isOfAppends { plan = Plan(seed: seed, members: members, groups: groups ?? .all, storm: storm ?? .seconds(120)) }
+        if let bug, !isUprooted { plan.plant(bug) }
         return plan
+    }
+
+    /// Only a storm can be made smaller.
+    public var isStorm: Bool {
+        let plan = wholePlan
+        return plan.installations.isEmpty && plan.trial == nil && plan.ailment == nil && !plan.hasFlood
     }
 
     /// The numbers of the faults that its plan has, from 1.

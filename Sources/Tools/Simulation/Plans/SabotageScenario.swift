@@ -87,12 +87,9 @@ extension Plan {
         hasArchive = sabotage.isOfArchive
         if sabotage.isOfInstallation {
             installations = sabotage.isOfStart ? [.mishandled] : [.installed, .automatic]
-            workload.rate = 8
         }
-        if sabotage == .ownSilence {
-            mixesTimeouts = true
-            parameters.heartbeatInterval = .milliseconds(50)
-        }
+        if sabotage == .ownSilence { mixTimeouts() }
+        if let conditions = sabotage.conditions { addTrial(conditions) }
     }
 
     /// The same by the bug's name; nil when there is none of that name.
@@ -112,7 +109,9 @@ extension Plan {
         nodeLimits.sabotage = nil
     }
 
-    private mutating func plant(_ sabotage: Sabotage) {
+    mutating func plant(_ bug: PlantableBug) { plant(Sabotage(rawValue: bug.name)) }
+
+    private mutating func plant(_ sabotage: Sabotage?) {
         parameters.sabotage = sabotage
         storageLimits.sabotage = sabotage
         replicaLimits.sabotage = sabotage
@@ -127,12 +126,23 @@ extension Sabotage {
         case .singleNotDurable: 1
         case _ where isOfInstallation: 1
         case .learnerRefusesVotes, .campaignsDoNotWait, .changeWithoutQuorum, .changeWithoutTrial, .absenceMeansRemoval: 3
-        default: isOfScheduler ? 3 : 5
+        default: isOfScheduler || conditions != nil ? 3 : 5
         }
     }
 
     /// What befalls them: changes of members only where the bug is in these.
-    fileprivate var groups: FaultGroups { isOfScheduler || ailment != nil ? .none : isOfMembership ? .all : .storm }
+    fileprivate var groups: FaultGroups {
+        isOfScheduler || ailment != nil || conditions != nil ? .none : isOfMembership ? .all : .storm
+    }
+
+    fileprivate var conditions: [Trial.Condition?]? {
+        switch self {
+        case .stepsDownInVain: [.hungDisk, .hungDisk, .hungDisk]
+        case .laggardSlowsWriters: [nil, .hungDiskAndShortOfMemory, nil]
+        case .laggardStaysReady: [nil, .slowDisk, nil]
+        default: nil
+        }
+    }
 
     fileprivate var ailment: Ailment? {
         switch self {
@@ -157,14 +167,16 @@ extension Sabotage {
 
     fileprivate var isOfInstallation: Bool {
         [.minorityFounds, .pledgeIgnored, .foundsBesideCluster, .reservationKept, .learnerPromotesItself, .promotedBehind].contains(self)
-            || [.newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive].contains(self) || isOfStart
+            || [.newcomerInheritsVote, .replacedWithoutQuorum, .emptyMajorityFounds, .foundsOverArchive].contains(self)
+            || [.forcedVoterIgnored, .laterWritesIgnored].contains(self) || isOfStart
     }
 
     fileprivate var isOfStart: Bool {
         switch self {
         case .usersAreNoData, .forceKeepsID, .forcesBesideQuorum, .forcesAgain, .copyRuns, .setAsideWithoutQuorum, .soleVoterAsksNobody,
             .successorIgnored, .archivedSuccessorIgnored, .smallerRivalServes, .restoresForeignTimeline, .rivalNotReported,
-            .movesNotPublished:
+            .movesNotPublished, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored, .anyChoiceAccepted, .convertsUnasked,
+            .repairsAtOldAddresses, .futureTimeTrusted:
             true
         default: false
         }

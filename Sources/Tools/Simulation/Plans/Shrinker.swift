@@ -25,11 +25,13 @@ public struct Shrinker {
         self.violation = violation
         self.run = run
         self.mayGoOn = mayGoOn
+        guard recipe.isStorm else { return }
         self.recipe.storm = recipe.plan.storm
         self.recipe.onlyFaults = recipe.faultNumbers
     }
 
     public mutating func shrink() {
+        guard recipe.isStorm else { return }
         endAtViolation()
         shortenStorm()
         dropFaults()

@@ -10,6 +10,8 @@ public struct Workload: Sendable, Equatable {
     /// Operations that begin in a second of virtual time, all clients together. When all clients wait for answers,
     /// fewer do.
     public var rate = 13
+    /// Nil: the same in the calm.
+    var calmRate: Int?
     /// Clients, each with one operation at a time. One that does not know what became of its write goes on under
     /// another number: the operation may still happen.
     public var clients = 24
@@ -37,6 +39,8 @@ public struct Workload: Sendable, Equatable {
 
     /// Whether others watch keys, hold leases and locks, and read the past, outside of the history.
     public var hasSideClients = true
+    /// They act so many times as often as usual.
+    var sidePace: UInt64 = 1
 
     /// Nothing but items that are appended to lists, each asked for again and again, in a session, until it is answered: in the
     /// end each must be there once.

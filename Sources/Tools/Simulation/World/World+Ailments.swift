@@ -5,7 +5,7 @@ import Replica
 
 /// The course of an `Ailment`.
 struct Patient {
-    var member: SimulatedMember?
+    var member: Machine?
     /// At the onset.
     var term: Term = 0
     /// When a member last became leader.
@@ -41,11 +41,11 @@ extension World {
         }
     }
 
-    private func begin(_ ailment: Ailment, under leader: SimulatedMember) {
+    private func begin(_ ailment: Ailment, under leader: Machine) {
         let sick = ailment == .slowFollower || ailment == .hungFollower ? members[leader.number % members.count] : leader
         (patient.member, patient.term) = (sick, leader.last.term)
         note(sick.number, turningPoint: true, "ailment: \(ailment)")
-        let delay = Interval.milliseconds(100 + worldRandom.next(below: 300))
+        let delay = Interval.milliseconds(100 + networkDice.next(below: 300))
         switch ailment {
         case .slowLeader, .slowFollower: sick.syncDelay = delay
         case .hungLeader, .hungFollower: (sick.hangs, sick.hangsSince) = (1, now)

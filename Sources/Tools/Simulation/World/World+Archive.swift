@@ -53,7 +53,7 @@ final class SimulatedArchive {
 extension World {
     var archiveMs: UInt64 { 1_700_000_000_000 + now / 1_000_000 }
 
-    private func moment(of member: SimulatedMember) -> Archiver.Moment {
+    private func moment(of member: Machine) -> Archiver.Moment {
         Archiver.Moment(now: member.clock.instant(at: now), wallMs: archiveMs + UInt64(member.number) * 17 % SimulatedArchive.skewMs)
     }
 
@@ -67,7 +67,7 @@ extension World {
     }
 
     /// After each turn.
-    func noteForArchive(_ member: SimulatedMember, _ process: SimulatedMember.Process, _ shared: SimulatedArchive) {
+    func noteForArchive(_ member: Machine, _ process: Machine.Process, _ shared: SimulatedArchive) {
         while shared.appliedMs.count < oracle.digests.count { shared.appliedMs.append(archiveMs) }
         if shared.processes[member.number]?.incarnation != member.incarnation {
             shared.processes[member.number] = .init(incarnation: member.incarnation, archiver: Archiver(cluster: 1, limits: shared.limits))
@@ -77,8 +77,8 @@ extension World {
     }
 
     private func advanceArchiver(
-        of member: SimulatedMember, _ shared: SimulatedArchive,
-        after change: (inout SimulatedArchive.Process, SimulatedMember.Process) -> Void = { _, _ in }
+        of member: Machine, _ shared: SimulatedArchive,
+        after change: (inout SimulatedArchive.Process, Machine.Process) -> Void = { _, _ in }
     ) {
         guard member.isUp, !member.isPaused, let process = member.process,
             shared.processes[member.number]?.incarnation == member.incarnation, var own = shared.processes[member.number].take()
@@ -105,7 +105,7 @@ extension World {
         }
     }
 
-    func give(_ answer: Answer, toArchiverOf member: SimulatedMember, _ lane: Archiver.Lane) {
+    func give(_ answer: Answer, toArchiverOf member: Machine, _ lane: Archiver.Lane) {
         guard let archive else { return }
         advanceArchiver(of: member, archive) { own, process in
             // Only `SlowReader`s are held against the memory budget here.

@@ -5,7 +5,7 @@ import Keyspace
 // What the archive must hold.
 extension World {
     /// Only committed entries are archived, and a base holds the store that its name says.
-    func checkStored(_ object: ArchiveObject, by member: SimulatedMember, _ shared: SimulatedArchive) {
+    func checkStored(_ object: ArchiveObject, by member: Machine, _ shared: SimulatedArchive) {
         let index = Int(object.end.index.rawValue)
         guard index <= oracle.committed.count, oracle.committed[index - 1] == object.end.term.rawValue else {
             return report("archive", member, "archived entry \(index) of term \(object.end.term), which is not committed")

@@ -26,7 +26,7 @@ extension World {
 
     /// "To begin an election, a follower increments its current term and transitions to candidate state" (3.4): nothing
     /// else makes a term.
-    func checkTerm(_ glance: Glance, _ member: SimulatedMember) {
+    func checkTerm(_ glance: Glance, _ member: Machine) {
         let term = glance.term.rawValue
         if glance.role == .candidate {
             oracle.highestCampaign = max(oracle.highestCampaign, term)
@@ -41,7 +41,7 @@ extension World {
     /// "A candidate only increments its term if it first learns from a majority of the cluster that they would be willing
     /// to grant the candidate their votes" (9.6). Whoever is handed leadership need not ask. The majority is one of the voters
     /// that it knew then: its question leaves when its term is durable, which on a disk that hangs is much later.
-    func checkPreVotes(of member: SimulatedMember, _ term: UInt64) {
+    func checkPreVotes(of member: Machine, _ term: UInt64) {
         let voters = member.campaigns.last { $0.term == term }?.voters ?? member.configuration.voters
         let count = grants(Ballot(term: term, candidate: member.number, preVote: true), voters)
         guard count <= voters.count / 2 else { return }
@@ -49,7 +49,7 @@ extension World {
     }
 
     /// "A candidate wins an election if it receives votes from a majority of the servers" (3.4).
-    func checkBallot(of member: SimulatedMember, _ term: UInt64) {
+    func checkBallot(of member: Machine, _ term: UInt64) {
         let voters = member.configuration.voters
         let count = grants(Ballot(term: term, candidate: member.number, preVote: false), voters)
         guard count <= voters.count / 2 else { return }

@@ -8,13 +8,13 @@ import enum Keyspace.Operation
 
 // A client that fills the store to its quota and deletes its keys at once, and the thread that applies such long entries.
 extension World {
-    func actInBulk() {
+    func actInBulk(fills: Bool = false) {
         let member = members[anyone(&sideDice) - 1]
         guard member.isUp, let level = member.process?.node.replica.featureLevel else { return }
-        if level >= .prefixQuotas, !isCalm { actOnQuotas(at: member) }
+        if level >= .prefixQuotas, !isCalm, !fills { actOnQuotas(at: member) }
         let deletion = Operation.deleteRange(.prefix("b"), wantsBefore: false)
         let sets = (0..<12).map { _ in Operation.set(key: Bytes(utf8: "b\(sideDice.next(below: 10_000))"), value: .data("v")) }
-        let kind = isCalm ? 0 : sideDice.next(below: 16)
+        let kind = isCalm ? 0 : fills ? 15 : sideDice.next(below: 16)
         let command = kind == 0 ? Command.single(deletion) : .transaction(Transaction(kind == 1 ? [deletion] + sets : sets))
         var body: Request.Body = level < .quotas ? .finalizeUpgrade : .write(command.encode(), session: 0, sequence: 0)
         if kind < 3 { body = body.allowing(LongEntry.allowance) }
@@ -22,9 +22,10 @@ extension World {
     }
 
     /// The work is done first and reported later, so the member reads its own version beside the finished copy.
-    func beginLongEntry(of member: SimulatedMember) {
+    func beginLongEntry(of member: Machine) {
         guard let long = member.effects.group.longEntry else { return }
         long.run()
+        member.hasLongEntry = true
         var duration = member.dice.next(below: long.entry.kind == .command ? 300_000_000 : 10_000_000)
         let mayBeSlow = member.last.role != .leader && now + 5_000_000_000 < plan.storm.nanoseconds
         if mayBeSlow, member.dice.next(below: plan.slowLongEntries) == 0 { duration *= 12 }
@@ -35,13 +36,8 @@ extension World {
         queue.add(.longEntry, at: now + duration, member: member.number, incarnation: member.incarnation)
     }
 
-    func endLongEntry(_ member: SimulatedMember) {
-        member.input.turn.hasLongEntryRun = true
-        wake(member)
-    }
-
     /// The copy shares memory with the member's store. None of its changes may show there, now or in the history.
-    private func checkUnchanged(_ member: SimulatedMember) {
+    private func checkUnchanged(_ member: Machine) {
         guard let process = member.process else { return }
         let revision = process.node.replica.revision
         for revision in max(process.node.replica.earliestRevision ?? revision, revision - 1)...revision
@@ -51,7 +47,7 @@ extension World {
     }
 
     /// A read during a long entry finds all of its changes or none.
-    func give(_ result: Answer.Result, toBulkReaderAt member: SimulatedMember) {
+    func give(_ result: Answer.Result, toBulkReaderAt member: Machine) {
         guard case .outcome(let outcome) = result, case .single(.range(let page)) = outcome.result else { return }
         if page.entries.reduce(0, { $0 ^ $1.digest }) != oracle.chronicle.digest(of: .prefix("b"), at: outcome.revision) {
             report("long-entry", member, "shows keys at revision \(outcome.revision) as they never were")

@@ -9,7 +9,7 @@ import Storage
 // The checkers that look at every step. Each cites what it holds.
 extension World {
     /// After a step, before its effects are obeyed.
-    func look(at member: SimulatedMember, _ process: SimulatedMember.Process, _ glance: Glance) {
+    func look(at member: Machine, _ process: Machine.Process, _ glance: Glance) {
         swap(&process.node.replica.record, &member.record)
         if let write = member.record?.write { checkLog(write, member, process) }
         if glance.commitIndex > member.last.commitIndex { checkCommit(glance, member, process) }
@@ -44,17 +44,19 @@ extension World {
         member.last.commitIndex = glance.commitIndex
         member.last.appliedIndex = glance.appliedIndex
         member.last.featureLevel = glance.featureLevel
+        let earliest = exchange(&member.last.earliestRevision, with: process.node.replica.earliestRevision)
+        member.last.hasCompacted = earliest != nil && earliest != member.last.earliestRevision
     }
 
     /// Nobody is left behind by what others can.
-    private func checkFeatureLevel(_ glance: Glance, _ member: SimulatedMember) {
+    private func checkFeatureLevel(_ glance: Glance, _ member: Machine) {
         for other in directory where members[other - 1].featureLevel < glance.featureLevel {
             return report("feature-level", "the log is at feature level \(glance.featureLevel), which n\(other) cannot follow")
         }
     }
 
     /// Log matching (figure 3.2).
-    private func checkLog(_ write: Write, _ member: SimulatedMember, _ process: SimulatedMember.Process) {
+    private func checkLog(_ write: Write, _ member: Machine, _ process: Machine.Process) {
         if let from = write.truncateFrom, from <= member.last.commitIndex {
             report("committed", member, "cut its log from \(from) on, and had committed \(member.last.commitIndex)")
         }
@@ -81,7 +83,7 @@ extension World {
     }
 
     /// State machine safety, of the log: what is committed stays, and is on a quorum's disks.
-    private func checkCommit(_ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process) {
+    private func checkCommit(_ glance: Glance, _ member: Machine, _ process: Machine.Process) {
         var index = Int(member.last.commitIndex.rawValue) + 1
         let last = Int(glance.commitIndex.rawValue)
         // What a snapshot covers was committed before it was taken.
@@ -132,7 +134,7 @@ extension World {
 
     /// "If a server has applied a log entry at a given index, no other server will ever apply a different one for the
     /// same index" (figure 3.2), and the keyspaces are the same after it.
-    private func checkApplied(_ applied: [StepRecord.Applied], _ member: SimulatedMember) {
+    private func checkApplied(_ applied: [StepRecord.Applied], _ member: Machine) {
         for entry in applied {
             let index = Int(entry.index.rawValue)
             guard index <= oracle.committed.count, oracle.committed[index - 1] == entry.term.rawValue else {
@@ -170,7 +172,7 @@ extension World {
     }
 
     /// The same again of the whole, for one who got it from a snapshot.
-    private func checkKeyspace(_ glance: Glance, _ member: SimulatedMember) {
+    private func checkKeyspace(_ glance: Glance, _ member: Machine) {
         guard glance.appliedIndex != member.last.appliedIndex else { return }
         if glance.appliedIndex < member.last.appliedIndex {
             return report(
@@ -183,7 +185,7 @@ extension World {
     }
 
     /// "At most one leader can be elected in a given term", and it has all that is committed (figure 3.2).
-    private func checkLeader(_ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process) {
+    private func checkLeader(_ glance: Glance, _ member: Machine, _ process: Machine.Process) {
         statistics.elections += 1
         patient.electedAt = now
         let term = glance.term.rawValue
@@ -198,7 +200,7 @@ extension World {
 
     /// While somebody holds a lease nobody else can be elected in a later term (6.4.1), unless a clock has leapt. Votes that come
     /// late may still make one the leader of an earlier term: it can commit nothing, and answers no reads.
-    private func checkLeases(against elected: SimulatedMember, in term: Term) {
+    private func checkLeases(against elected: Machine, in term: Term) {
         guard plan.checksLeases, now >= leaptUntil else { return }
         for member in members where member.isUp && member.number != elected.number {
             guard let process = member.process, process.node.replica.term < term,
@@ -210,7 +212,7 @@ extension World {
 
     /// "If a log entry is committed in a given term, then that entry will be present in the logs of the leaders for all
     /// higher-numbered terms" (figure 3.2). With log matching the last one speaks for those before it.
-    private func checkCompleteness(_ member: SimulatedMember, _ process: SimulatedMember.Process, term: Term) {
+    private func checkCompleteness(_ member: Machine, _ process: Machine.Process, term: Term) {
         let index = oracle.lastCommitted(before: term.rawValue)
         guard index > 0, index > process.node.replica.firstIndex.rawValue,
             process.node.replica.term(at: Index(UInt64(index)))?.rawValue != oracle.committed[index - 1]
@@ -218,10 +220,10 @@ extension World {
         report("leader-completeness", member, "leads term \(term) and lacks entry \(index), which is committed")
     }
 
-    /// A leader's disk hangs, the others commit without it, and it leads on: nothing new can be written (hashicorp/raft 503).
-    private func checkDisk(_ glance: Glance, _ member: SimulatedMember) {
+    /// A leader's disk hangs, the others could do without it, and it leads on: nothing new can be written (hashicorp/raft 503).
+    private func checkDisk(_ glance: Glance, _ member: Machine) {
         let before = member.last.stuck
-        let isStuck = glance.role == .leader && glance.durableIndex < glance.commitIndex
+        let isStuck = glance.role == .leader && glance.durableIndex < glance.commitIndex && othersCanWrite(beside: member)
         // One that stands still notices nothing.
         let goesOn = isStuck && glance.durableIndex == before.durable && now < before.turn + 400_000_000
         member.last.stuck = (glance.durableIndex, goesOn ? before.since : now, now)
@@ -232,32 +234,37 @@ extension World {
     }
 
     /// A leader whose disk is full takes no writes: it leads on only where the others could not write without it, or do not hear it.
-    private func checkRoom(_ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process) {
+    private func checkRoom(_ glance: Glance, _ member: Machine, _ process: Machine.Process) {
         guard glance.role == .leader, process.node.replica.isDiskFull else {
             member.last.fullSince = nil
             return
         }
-        let voters = member.configuration.voters
-        var roomy = 0
-        for other in members where voters.contains(other.number) && other.number != member.number {
-            guard other.isUp, !other.isPaused, other.hangs == 0, other.process?.node.replica.isDiskFull == false,
-                other.last.heardFrom == member.id, let heard = other.last.heard,
-                other.clock.instant(at: now) - heard < .milliseconds(250)
-            else { continue }
-            roomy += 1
-        }
-        guard roomy > voters.count / 2 else {
+        guard othersCanWrite(beside: member) else {
             member.last.fullSince = nil
             return
         }
         let since = member.last.fullSince ?? now
         member.last.fullSince = since
         guard now >= since + 6_000_000_000 else { return }
-        report("full-leader", member, "leads, has had no room for 6 s, and \(roomy) others have")
+        report("full-leader", member, "leads, has had no room for 6 s, and a quorum of others has")
+    }
+
+    /// Whether a quorum of other voters follows this leader, with disks that work and have room.
+    private func othersCanWrite(beside leader: Machine) -> Bool {
+        let voters = leader.configuration.voters
+        let able = members.count { other in
+            guard voters.contains(other.number), other !== leader, other.isUp, !other.isPaused, let heard = other.last.heard else {
+                return false
+            }
+            let hasDisk = other.hangs == 0 && other.process?.node.replica.isDiskFull == false
+            let follows = other.last.heardFrom == leader.id && other.clock.instant(at: now) - heard < .milliseconds(250)
+            return hasDisk && follows && wires[wire(from: other.number, to: leader.number)].cuts == 0
+        }
+        return able > voters.count / 2
     }
 
     /// What leaves must be durable: votes (3.8), once in a term (3.4), and acknowledgements.
-    private func check(_ message: Message, of member: SimulatedMember) {
+    private func check(_ message: Message, of member: Machine) {
         switch message.body {
         case .requestVoteReply(let reply) where reply.voteGranted && !reply.preVote:
             let term = message.term.rawValue
@@ -300,7 +307,7 @@ extension World {
     }
 
     /// Law 11: everything that a member holds has a bound.
-    private func checkBounds(_ glance: Glance, _ member: SimulatedMember) {
+    private func checkBounds(_ glance: Glance, _ member: Machine) {
         let limits = plan.replicaLimits
         // An eighth more is reserved for keep-alives, changes of members have their own limit, and the last request may overdraw.
         let (most, mostBytes) = (limits.maxRequests * 9 / 8 + 3 + glance.changes, limits.maxRequestBytes * 9 / 8)
@@ -322,7 +329,7 @@ extension World {
     }
 
     /// What a disk had synced is found again (3.8), and nothing but that, or what was on its way.
-    func judge(_ recovered: borrowing Recovered, of member: SimulatedMember) {
+    func judge(_ recovered: borrowing Recovered, of member: Machine) {
         var terms = [UInt64](repeating: DurableState.covered, count: Int(recovered.firstIndex.rawValue) - 1)
         for place in recovered.runs.indices {
             let end = place + 1 < recovered.runs.count ? recovered.runs[place + 1].first : recovered.lastIndex.next

@@ -12,7 +12,7 @@ extension World {
     /// A client begins an operation, when one is free.
     func clientArrives() {
         guard !clients.haveStopped else { return }
-        let pause = 1_000_000_000 / UInt64(plan.workload.rate)
+        let pause = 1_000_000_000 / UInt64(isCalm ? plan.workload.calmRate ?? plan.workload.rate : plan.workload.rate)
         queue.add(.arrival, at: now + pause / 2 + clients.dice.next(below: pause))
         let every = UInt64(plan.workload.transferEvery)
         if every > 0, clients.dice.next(below: every) == 0 { askForTransfer() }
@@ -75,7 +75,7 @@ extension World {
     }
 
     /// A member's answer leaves for its client.
-    func give(_ result: Answer.Result, to number: Int, of member: SimulatedMember) {
+    func give(_ result: Answer.Result, to number: Int, of member: Machine) {
         check(result, to: number, of: member)
         checkLatency(since: clients.pending[number].arrivedAt, of: number)
         guard clients.pending[number].isOpen else { return }
@@ -84,7 +84,7 @@ extension World {
     }
 
     /// An acknowledgement is a promise: the entry is on a quorum's disks. So is a denial: it never will be.
-    private func check(_ result: Answer.Result, to number: Int, of member: SimulatedMember) {
+    private func check(_ result: Answer.Result, to number: Int, of member: Machine) {
         if case .failed(let failure) = result, failure.notApplied, clients.pending[number].session == 0 {
             clients.pending[number].isDenied = true
             if clients.pending[number].isCommitted {

@@ -24,7 +24,7 @@ struct KnownConfiguration {
     }
 }
 
-extension SimulatedMember {
+extension Machine {
     /// The newest one of its log, which is in force for it (4.1).
     var configuration: KnownConfiguration { configurations[configurations.count - 1] }
 }
@@ -32,20 +32,20 @@ extension SimulatedMember {
 // What must hold of changes of members (dissertation chapter 4), worked out from the logs, not asked of the members.
 extension World {
     /// What a start finds: the snapshot's configuration, or the first one, and those in the log behind it.
-    func find(_ terms: [UInt64], covered: Int, _ member: SimulatedMember) {
+    func find(_ terms: [UInt64], covered: Int, _ member: Machine) {
         var base = oracle.configuration(asOf: covered)
         if covered == 0 { base = firstConfiguration(of: member) }
         member.configurations = [base] + oracle.configurations(of: terms, after: covered)
     }
 
-    private func firstConfiguration(of member: SimulatedMember) -> KnownConfiguration {
+    private func firstConfiguration(of member: Machine) -> KnownConfiguration {
         KnownConfiguration(index: 0, member.isNewcomer ? Configuration(members: []) : configuration)
     }
 
     /// "A server always uses the latest configuration in its log, regardless of whether the entry is committed", and "must
     /// be prepared to fall back to the previous configuration in its log" (4.1).
     func followConfigurations(
-        _ write: Write, _ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process
+        _ write: Write, _ glance: Glance, _ member: Machine, _ process: Machine.Process
     ) {
         if let from = write.truncateFrom {
             member.configurations.removeAll { $0.index >= from.rawValue && $0.index > 0 }
@@ -71,7 +71,7 @@ extension World {
 
     /// A leader changes the configuration.
     private func checkChange(
-        _ next: KnownConfiguration, _ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process
+        _ next: KnownConfiguration, _ glance: Glance, _ member: Machine, _ process: Machine.Process
     ) {
         let last = member.configuration
         statistics.configurations += 1
@@ -96,7 +96,7 @@ extension World {
     }
 
     /// Entries go to a learner only in a term that has a commit: a learner that is ahead of the voters can block every election.
-    func checkReplication(_ message: Message, _ member: SimulatedMember) {
+    func checkReplication(_ message: Message, _ member: Machine) {
         guard !member.configuration.voters.contains(Int(message.to.rawValue)), let process = member.process,
             let committedTerm = process.node.replica.term(at: process.node.replica.glance().commitIndex), committedTerm < message.term
         else { return }
@@ -104,7 +104,7 @@ extension World {
     }
 
     /// What a member takes for its configuration must be the newest of its log.
-    func checkConfiguration(_ glance: Glance, _ member: SimulatedMember, _ process: SimulatedMember.Process) {
+    func checkConfiguration(_ glance: Glance, _ member: Machine, _ process: Machine.Process) {
         let index = Int(glance.configurationIndex.rawValue)
         let known = member.configuration
         if process.node.replica.isRemoved { checkRemoval(glance, member) }
@@ -124,7 +124,7 @@ extension World {
     }
 
     /// A removed member exits, and its data may be erased. The oracle has not seen yet what the member committed in this step.
-    private func checkRemoval(_ glance: Glance, _ member: SimulatedMember) {
+    private func checkRemoval(_ glance: Glance, _ member: Machine) {
         let committed = [oracle.inForce] + member.configurations.filter { $0.index <= glance.commitIndex.rawValue }
         guard !committed.contains(where: { $0.configuration.removed.contains(MemberID(UInt64(member.number))) }) else { return }
         report("membership", member, "considers itself removed, although no quorum committed that")
@@ -132,7 +132,7 @@ extension World {
 
     /// Who campaigns must have a vote in a configuration that may be in force: the newest one that it knows to be committed,
     /// or a later one. "A removed server … should not disrupt the cluster" (4.2.3), and a learner does not campaign (4.2.1).
-    func checkCandidate(_ member: SimulatedMember) {
+    func checkCandidate(_ member: Machine) {
         let committed = Int(member.last.commitIndex.rawValue)
         var place = member.configurations.count - 1
         while place >= 0 {
@@ -145,7 +145,7 @@ extension World {
 
     /// "A leader that is removed from the configuration steps down once the Cnew entry is committed" (4.2.2), or as soon as it
     /// has handed over, or failed to (3.10): two transfers end within 1.5 s, also by a clock that is slow.
-    func checkRetirement(_ glance: Glance, _ member: SimulatedMember) {
+    func checkRetirement(_ glance: Glance, _ member: Machine) {
         let known = member.configuration
         guard known.index <= glance.commitIndex.rawValue, !known.voters.contains(member.number) else { return }
         if member.last.retiring?.term != glance.term { member.last.retiring = (glance.term, now) }
@@ -155,7 +155,7 @@ extension World {
 
     /// "If a server receives a RequestVote request within the minimum election timeout of hearing from a current leader, it
     /// does not update its term or grant its vote" (4.2.3): whoever is removed cannot disturb those who have a leader.
-    func checkPatience(of voter: SimulatedMember, _ grant: Message) {
+    func checkPatience(of voter: Machine, _ grant: Message) {
         guard let heard = voter.last.heard, let process = voter.process, !process.node.replica.isDiskFull,
             process.node.replica.term == voter.last.term
         else { return }
@@ -168,7 +168,7 @@ extension World {
     }
 
     /// After a step: whether it had a word of the leader that it follows.
-    func listen(_ glance: Glance, _ member: SimulatedMember) {
+    func listen(_ glance: Glance, _ member: Machine) {
         let hungUp = member.hungUp
         member.hungUp = MemberSet()
         let isGone = member.last.heardFrom.map { hungUp.contains(Int($0.rawValue)) } ?? false
@@ -187,7 +187,7 @@ extension World {
 
     /// "The leader … sends its log entries to the target server until the target's log matches its own" (3.10), and the target
     /// can be elected. Nothing that was taken may be in doubt when this leader steps down.
-    func checkTransfer(_ message: Message, _ member: SimulatedMember) {
+    func checkTransfer(_ message: Message, _ member: Machine) {
         let target = members[Int(message.to.rawValue) - 1]
         guard member.configuration.voters.contains(target.number) else {
             return report("transfer", member, "hands over to n\(target.number), which has no vote")

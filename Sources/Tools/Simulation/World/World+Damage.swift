@@ -5,51 +5,12 @@ import LogFormat
 import Replica
 import Storage
 
-// What befalls the files of a member that is down.
+// Damage that the checkers must know the cluster to survive.
 extension World {
-    func damage(_ member: SimulatedMember, _ place: Fault.DamagePlace) {
-        let segments = member.disk.segments
-        guard let some = segments.randomly(&member.diskRandom).map(DiskFile.segment) else { return }
-        switch place {
-        case .middle: flipBits(in: some, frames(of: some, member), member)
-        case .end:
-            let file = DiskFile.segment(segments[max(0, segments.count - 2)])
-            flipBits(in: file, frames(of: file, member).suffix(512), member)
-        case .state: flipBits(in: .state, 0..<64, member)
-        case .bothStates: for block in [0, Format.blockBytes] { flipBits(in: .state, block..<block + 64, member) }
-        case .identity: flipBits(in: .identity, 0..<40, member)
-        case .unreadable: if let offset = frames(of: some, member).randomly(&member.diskRandom) { member.disk.ruin(some, at: offset) }
-        case .lastBlocks, .lastSegment:
-            // A start leaves a witness of the last frame. Without any, the loss is that of `Fault.putBack`: no member can know of it.
-            guard (try? Storage.recover(from: member.disk, limits: plan.storageLimits)) != nil,
-                let last = segments.last(where: { !frames(of: .segment($0), member).isEmpty })
-            else { return }
-            guard place == .lastBlocks else { return member.disk.lose(segments.filter { $0 >= last }.map(DiskFile.segment)) }
-            let lost = frames(of: .segment(last), member).suffix((1 + Int(member.diskRandom.next(below: 3))) * Format.blockBytes)
-            member.disk.damage(.segment(last)) { bytes in for offset in lost { bytes[offset] = 0 } }
-        }
-    }
-
-    private func flipBits(in file: DiskFile, _ range: Range<Int>, _ member: SimulatedMember) {
-        member.disk.damage(file) { bytes in
-            for _ in 0..<1 + member.diskRandom.next(below: 3) {
-                guard let offset = range.randomly(&member.diskRandom) else { return }
-                bytes[offset] ^= 1 << UInt8(member.diskRandom.next(below: 8))
-            }
-        }
-    }
-
-    /// The bytes of a segment from its first frame to the last one that is not zero.
-    private func frames(of file: DiskFile, _ member: SimulatedMember) -> Range<Int> {
-        var end = 0
-        member.disk.damage(file) { bytes in end = (bytes.lastIndex { $0 != 0 } ?? 0) + 1 }
-        return Format.framesStart..<max(Format.framesStart, end)
-    }
-
     /// Puts the copy of a directory back, unless no algorithm could make up for that: the member would forget a term or a vote, an
     /// entry that the quorum of the other voters lacks, or a change of members. With a member that lags, it would make a majority of
     /// the earlier voters.
-    func putBack(_ member: SimulatedMember) {
+    func putBack(_ member: Machine) {
         guard let (disk, old) = member.copy.take(), member.process != nil else { return }
         // A change of members counts from when it is appended, and this member may already have acknowledged it.
         let electorates = [oracle.inForce.voters] + member.configurations.filter { $0.index > oracle.inForce.index }.map(\.voters)
@@ -63,7 +24,8 @@ extension World {
         note(member.number, turningPoint: true, "has its old directory again")
         oracle.putBack.insert(member.number)
         let capacity = member.disk.capacity
-        (member.disk, member.durable) = (disk, old)
+        member.volume.disk = disk
+        member.durable = old
         member.disk.capacity = capacity
     }
 
@@ -92,7 +54,7 @@ extension World {
     }
 
     /// Answers the files as they were.
-    private func destroySectors(of member: SimulatedMember) -> [(DiskFile, [UInt8])] {
+    private func destroySectors(of member: Machine) -> [(DiskFile, [UInt8])] {
         var originals: [(DiskFile, [UInt8])] = []
         let segments = member.disk.segments
         for _ in 0..<1 + member.diskRandom.next(below: 6) {
@@ -111,7 +73,7 @@ extension World {
         return originals
     }
 
-    private func entries(of member: SimulatedMember) -> [Stretch] {
+    private func entries(of member: Machine) -> [Stretch] {
         (try? Remains(member.disk, limits: plan.storageLimits))?.log.stretches ?? []
     }
 
@@ -120,7 +82,7 @@ extension World {
     }
 
     /// Flips bits in each newest snapshot, wherever another copy has no flip within a chunk's length.
-    private func decaySnapshots(of voters: [SimulatedMember]) {
+    private func decaySnapshots(of voters: [Machine]) {
         let reach = plan.replicaLimits.snapshotChunkBytes + SnapshotFormat.chunkHeadBytes
         var flips = voters.map { _ in [Int]() }
         for (place, member) in voters.enumerated() {

@@ -8,12 +8,13 @@ import Storage
 // Faults begin, and end.
 extension World {
     func begin(fault number: Int) {
-        let fault = plan.faults[number].fault
+        let fault = faults[number]
+        if case .drawn(let kind, let aim, let seed) = fault { return prepare(fault: number, kind, aim, seed: seed) }
         // A storm made smaller may have left out the members that a fault is for.
         guard !isCalm, fault.met.allSatisfy({ $0 <= members.count }) else { return }
         note(0, turningPoint: true, "fault: \(fault)")
-        for member in fault.met { coverage.met(fault.kind, standing(of: members[member - 1])) }
         if let victim = fault.victim, !members[victim - 1].isUp { return }
+        noteCoverage(of: fault)
         statistics.faults[Int(fault.kind.rawValue)] += 1
         hash.fold(now, 9 << 8, UInt64(number))
         if let lasting = fault.lasting { queue.add(.faultEnds, at: now + lasting.nanoseconds, number: number) }
@@ -29,7 +30,7 @@ extension World {
     func end(fault number: Int) {
         guard let place = active.firstIndex(of: number) else { return }
         active.remove(at: place)
-        let fault = plan.faults[number].fault
+        let fault = faults[number]
         guard fault.lasting != nil else { return }
         note(0, turningPoint: true, "ends: \(fault)")
         switch fault.kind.group {
@@ -82,8 +83,8 @@ extension World {
                 flapping.remove(at: place)
                 if isFlapDown.remove(at: place) { cutBoth(link, false, lasting) }
             }
-        case .breakConnection(let link): breakConnection(connection(of: link.from, to: link.to))
-        case .flipBit(let link): wires[connection(of: link.from, to: link.to)].flipsBit = true
+        case .breakConnection(let link): connections(from: link.from, to: link.to).forEach(breakConnection)
+        case .flipBit(let link): wires[wire(from: link.from, to: link.to)].flipsBit = true
         case .breakClients(let member): breakClients(of: members[member - 1])
         case .foreignEntry(let member): sendForeignEntry(to: members[member - 1])
         default: preconditionFailure("no fault of the network")
@@ -100,7 +101,7 @@ extension World {
     /// A link that flaps comes, or goes.
     func flap(fault number: Int) {
         guard let place = flapping.firstIndex(of: number),
-            case .flap(let link, let period, let lasting) = plan.faults[number].fault
+            case .flap(let link, let period, let lasting) = faults[number]
         else { return }
         isFlapDown[place].toggle()
         cutBoth(link, isFlapDown[place], lasting)
@@ -115,7 +116,7 @@ extension World {
     private func trouble<Value: Equatable>(
         _ link: Link, _ begins: Bool, _ value: Value, _ list: WritableKeyPath<Wire, [Value]>
     ) {
-        let wire = connection(of: link.from, to: link.to)
+        let wire = wire(from: link.from, to: link.to)
         if begins {
             wires[wire][keyPath: list].append(value)
         } else if let place = wires[wire][keyPath: list].firstIndex(of: value) {
@@ -125,13 +126,13 @@ extension World {
     }
 
     private func cut(_ link: Link, _ begins: Bool, _ held: Bool, _ lasting: Interval) {
-        let wire = connection(of: link.from, to: link.to)
+        let wire = wire(from: link.from, to: link.to)
         let change = begins ? 1 : -1
         wires[wire].cuts += change
         if held { wires[wire].holds += change }
         if begins, lasting > .keepalive {
             // Silence on either way ends both connections.
-            for number in [wire, connection(of: link.to, to: link.from)] { silence(number) }
+            for number in connections(from: link.from, to: link.to) + connections(from: link.to, to: link.from) { silence(number) }
         }
         guard wires[wire].cuts == 0 else { return }
         let letters = wires[wire].held
@@ -140,7 +141,7 @@ extension World {
     }
 
     /// In the leader's name, behind what is committed.
-    private func sendForeignEntry(to member: SimulatedMember) {
+    private func sendForeignEntry(to member: Machine) {
         guard let process = member.process, let leader = process.node.replica.leader, leader != member.id else { return }
         let glance = process.node.replica.glance()
         let entry = Entry(
@@ -155,7 +156,7 @@ extension World {
         wake(member)
     }
 
-    private func breakClients(of member: SimulatedMember) {
+    private func breakClients(of member: Machine) {
         loseWatchers(of: member)
         for number in clients.pending.indices.suffix(4 * plan.workload.clients)
         where clients.pending[number].isOpen && clients.pending[number].member == member.number {
@@ -185,16 +186,15 @@ extension World {
         }
     }
 
-    func pause(_ member: SimulatedMember, _ lasting: Interval) {
+    func pause(_ member: Machine, _ lasting: Interval) {
         member.pauses += 1
         guard lasting > .keepalive else { return }
-        for other in members where other.number != member.number {
-            silence(connection(of: member.number, to: other.number))
-            silence(connection(of: other.number, to: member.number))
+        for number in connections.indices where [connections[number].from, connections[number].to].contains(member.number) {
+            silence(number)
         }
     }
 
-    func resume(_ member: SimulatedMember) {
+    func resume(_ member: Machine) {
         member.pauses -= 1
         guard !member.isPaused else { return }
         member.resumedAt = now
@@ -202,7 +202,7 @@ extension World {
         wake(member)
     }
 
-    func plan(crashOf member: SimulatedMember, _ effects: Int, _ power: Fault.PowerLoss?, _ down: Interval) {
+    func plan(crashOf member: Machine, _ effects: Int, _ power: Fault.PowerLoss?, _ down: Interval) {
         guard effects > 0 else { return crash(member, power, down: down) }
         member.plannedCrash = (effects, power, down, false)
     }
@@ -218,7 +218,7 @@ extension World {
     }
 
     /// Its clock changed: what it waits for comes at another time.
-    private func rearm(_ member: SimulatedMember) {
+    private func rearm(_ member: Machine) {
         member.armedFor = .max
         wake(member)
     }
@@ -248,6 +248,7 @@ extension World {
             members[number - 1].hangs += 1
         case .wipe(let number):
             guard mayLose(number) else { return }
+            oracle.mayBeLost.insert(number)
             wipe(members[number - 1])
         case .putBack(let number, _):
             guard members[number - 1].process != nil, mayLose(number) else { return }
@@ -261,12 +262,6 @@ extension World {
         case .decay(let down): decay(down: down)
         default: preconditionFailure("no fault of a disk")
         }
-    }
-
-    func wipe(_ member: SimulatedMember) {
-        oracle.mayBeLost.insert(member.number)
-        crash(member, nil, down: .milliseconds(500))
-        member.disk = SimulatedDisk()
     }
 
     private func endDiskFault(_ fault: Fault) {

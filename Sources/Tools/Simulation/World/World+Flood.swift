@@ -36,7 +36,7 @@ extension World {
         if now > flood.heardAt + Self.longestWatchSilence { complain(member, "has told a bystander's watch nothing for 1.5 s") }
     }
 
-    private func overload(_ member: SimulatedMember) {
+    private func overload(_ member: Machine) {
         func set() -> Operation { .set(key: Bytes(utf8: "b\(sideDice.next(below: 50))"), value: .data("v")) }
         let listing = Operation.keys(prefix: "b", startAfter: "", limit: 0)
         for _ in 0..<200 {
@@ -58,7 +58,7 @@ extension World {
         .write((steps.count == 1 ? Command.single(steps[0]) : .transaction(Transaction(steps))).encode(), session: 0, sequence: 0)
     }
 
-    private func beginLateWatches(at member: SimulatedMember) {
+    private func beginLateWatches(at member: Machine) {
         flood?.overtakings = 0
         for id in Flood.flooderWatches {
             let keys: KeyRange = id.rawValue.isMultiple(of: 4) ? .prefix("b") : .key(Bytes(utf8: "b\(id.rawValue % 50)"))
@@ -69,7 +69,7 @@ extension World {
     }
 
     /// A flood that overloaded nothing would prove nothing.
-    private func endFlood(at member: SimulatedMember) {
+    private func endFlood(at member: Machine) {
         guard flood?.round ?? 0 > 20, let counts = member.process?.node.admission else { return }
         if [.liveness, .normal, .bulk].contains(where: { counts[$0].delayed == 0 }) || counts[.normal].refusals == 0 {
             complain(member, "was not overloaded")
@@ -79,17 +79,17 @@ extension World {
     // MARK: What they hear
 
     /// The flooder cancels some of its requests while they wait.
-    func abandonSome(of member: SimulatedMember) {
+    func abandonSome(of member: Machine) {
         for id in member.effects.queued {
             if case .flooder = member.calls[id.rawValue], sideDice.next(below: 20) == 0 { member.input.cancelled.append(id) }
         }
     }
 
-    func give(_ answer: Answer, toFlooderAt member: SimulatedMember) {
+    func give(_ answer: Answer, toFlooderAt member: Machine) {
         if case .granted = answer.result { member.input.released.append(answer.id) }
     }
 
-    func give(_ result: Answer.Result, toBystanderAt member: SimulatedMember) {
+    func give(_ result: Answer.Result, toBystanderAt member: Machine) {
         guard flood?.round == nil, case .outcome = result else { return }
         flood?.round = 0
         flood?.heardAt = now
@@ -97,7 +97,7 @@ extension World {
             .begin(Flood.standingWatch, WatchRequest(.key(Flood.key)), from: 2, WatchOptions(client: Flood.writer)))
     }
 
-    func hearInFlood(_ news: WatchNews, of member: SimulatedMember) {
+    func hearInFlood(_ news: WatchNews, of member: Machine) {
         if news.watchers.contains(Flood.standingWatch), !news.changes.isEmpty { flood?.heardAt = now }
         guard let overtakings = flood?.overtakings else { return }
         if news.watchers.contains(Flood.lateWatch) {
@@ -110,7 +110,7 @@ extension World {
         }
     }
 
-    private func complain(_ member: SimulatedMember, _ what: String) {
+    private func complain(_ member: Machine, _ what: String) {
         if plan.faults.isEmpty { report("overload", member, what) }
     }
 }

@@ -42,7 +42,7 @@ extension World {
         ask(member, body, for: waiter, until: member.clock.instant(at: now) + .seconds(1))
     }
 
-    func give(_ result: Answer.Result, toHolder number: Int, asked: UInt64, leapt before: UInt64, of member: SimulatedMember) {
+    func give(_ result: Answer.Result, toHolder number: Int, asked: UInt64, leapt before: UInt64, of member: Machine) {
         note(member.number, "answers holder \(number), who has lease \(holders[number].lease): \(result)")
         guard case .outcome(let outcome) = result, !outcome.isOutOfSpace else { return holders[number].lose() }
         holders[number].isAsking = false
@@ -62,7 +62,7 @@ extension World {
     }
 
     /// An entry is applied for the first time.
-    func followLeases(_ entry: StepRecord.Applied, _ changes: ArraySlice<DigestedChange>, _ member: SimulatedMember) {
+    func followLeases(_ entry: StepRecord.Applied, _ changes: ArraySlice<DigestedChange>, _ member: Machine) {
         let appended = oracle.appended(Int(entry.index.rawValue), entry.term.rawValue) ?? (now, false)
         // The end of a lease waits for that of another one to be committed.
         if entry.term.rawValue != reign.term || now > appended.at + 500_000_000 { reign = (entry.term.rawValue, now) }

@@ -49,10 +49,10 @@ extension World {
     }
 
     /// A wiped disk never comes back under its old identity: the member is removed, and another has its name and address.
-    private func replace(_ member: SimulatedMember, by other: SimulatedMember) {
+    private func replace(_ member: Machine, by other: Machine) {
         guard mayLose(member.number) else { return }
-        other.name = member.name
-        other.address = member.address
+        other.listing = member.listing
+        oracle.mayBeLost.insert(member.number)
         wipe(member)
         begin(errand: [.remove(member.number), .start(other.number, learner: false), .add(other.number, learner: false)])
     }
@@ -70,7 +70,7 @@ extension World {
     }
 
     /// Befalls a member now, and is undone when it has lasted.
-    func strike(_ member: SimulatedMember, _ blow: Fault.Blow) {
+    func strike(_ member: Machine, _ blow: Fault.Blow) {
         guard member.isUp else { return }
         note(member.number, turningPoint: true, "\(blow.words)")
         hash.fold(now, 11 << 8 | member.number, 0)
@@ -90,14 +90,14 @@ extension World {
         }
     }
 
-    private func takeSnapshot(_ member: SimulatedMember) {
+    private func takeSnapshot(_ member: Machine) {
         guard member.isUp, let process = member.process else { return }
         process.node.replica.demandSnapshot()
         wake(member)
     }
 
     /// Only the file changes: what the member has in memory is right.
-    private func rot(_ member: SimulatedMember, _ lasting: Interval) {
+    private func rot(_ member: Machine, _ lasting: Interval) {
         guard let file = member.disk.newestSnapshot, mayLose(member.number) else { return }
         oracle.mayBeLost.insert(member.number)
         member.disk.damage(file) { bytes in
@@ -130,6 +130,7 @@ extension World {
     /// The storm is over: what is owed is done at once.
     func endBlows() {
         armedBlows = []
+        aims = []
         installationEnds = []
         for number in reliefs.indices {
             if reliefs[number]?.isOwed == true { relieve(number) } else { reliefs[number] = nil }

@@ -97,7 +97,7 @@ extension World {
 
     // MARK: What they hear
 
-    func give(_ result: Answer.Result, to contender: Contender, call: Int, _ request: LockRequest, _ member: SimulatedMember) {
+    func give(_ result: Answer.Result, to contender: Contender, call: Int, _ request: LockRequest, _ member: Machine) {
         guard contender.call == call else { return }
         if case .failed(let failure) = result, request == .enter, var lock = contender.lock, lock.entersAgain(after: failure) {
             contender.lock = lock
@@ -116,7 +116,7 @@ extension World {
     }
 
     /// The lock is granted only to the oldest key. So it has one holder at a time, and waiters get it in order.
-    private func takeTurn(_ contender: Contender, among keys: [KeyEntry], at revision: UInt64, _ member: SimulatedMember) {
+    private func takeTurn(_ contender: Contender, among keys: [KeyEntry], at revision: UInt64, _ member: Machine) {
         guard let lock = contender.lock else { return }
         switch lock.turn(among: keys) {
         case .expired: endCall(of: contender)
@@ -136,7 +136,7 @@ extension World {
         }
     }
 
-    func give(_ news: WatchNews, to contender: Contender, _ member: SimulatedMember) {
+    func give(_ news: WatchNews, to contender: Contender, _ member: Machine) {
         switch contender.wait?.hear(news) {
         case .wait, nil: break
         case .forbidden: endCall(of: contender)

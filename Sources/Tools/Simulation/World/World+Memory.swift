@@ -38,7 +38,7 @@ extension World {
         }
     }
 
-    func give(_ answer: Answer, toSlowReaderAt member: SimulatedMember, isList: Bool) {
+    func give(_ answer: Answer, toSlowReaderAt member: Machine, isList: Bool) {
         guard case .frozen(let version) = answer.result else { return }
         let scan = KeyScan(.prefix(isList ? "b" : ""))
         member.process?.readers.append(
@@ -47,7 +47,7 @@ extension World {
                 advancedAt: member.clock.instant(at: self.now), stalls: sideDice.next(below: 3) == 0))
     }
 
-    private func advanceReader(at place: Int, _ process: SimulatedMember.Process, now: Instant) {
+    private func advanceReader(at place: Int, _ process: Machine.Process, now: Instant) {
         var reader = process.readers[place]
         _ = reader.version.keys(&reader.scan, maxKeys: 5, maxBytes: .max)
         guard !reader.scan.isFinished else {
@@ -63,14 +63,8 @@ extension World {
         process.readers[place] = reader
     }
 
-    /// Before a turn.
-    func measureMemory(of member: SimulatedMember, _ process: SimulatedMember.Process) {
-        guard plan.hasLittleMemory else { return }
-        member.input.turn.memoryInUse = process.otherMemory + process.node.replica.space.storeBytes + process.retained
-    }
-
     /// A reader that has stalled must not be the reason why writers are paced.
-    private func checkStalledReaders(of member: SimulatedMember, _ process: SimulatedMember.Process) {
+    private func checkStalledReaders(of member: Machine, _ process: Machine.Process) {
         let (limits, now) = (plan.replicaLimits, member.clock.instant(at: self.now))
         let isHeldBack =
             process.node.replica.memoryStatus.bytesInUse > MemoryBounds(budget: limits.memoryBytes).readers
@@ -85,7 +79,7 @@ extension World {
     }
 
     /// After a turn's effects. Compares each version with the store key by key, so it relies on none of the replica's counts.
-    func checkRetention(of member: SimulatedMember, _ process: SimulatedMember.Process) {
+    func checkRetention(of member: Machine, _ process: Machine.Process) {
         let ended = member.effects.group.endedReaders
         process.readers.removeAll { ended.contains($0.id) }
         checkStalledReaders(of: member, process)

@@ -191,7 +191,7 @@ extension World {
         var changes = errands.filter(\.isAsked).compactMap(\.change)
         // Newcomers ask for themselves.
         for member in members where member.isNewcomer && (member.isUp || member.life == .down) && inForce.configuration[member.id] == nil {
-            changes.append(.add(.init(id: member.id, name: member.name, address: member.address, isVoter: !member.joinsAsLearner)))
+            changes.append(.add(.init(id: member.id, name: member.name, address: member.address, isVoter: !member.flags.isLearner)))
         }
         for known in possible {
             guard lives(known, without: lost) else { return false }
@@ -209,16 +209,16 @@ extension World {
 
     // MARK: Processes and clients
 
-    private func startNewcomer(_ member: SimulatedMember, learner: Bool) {
+    private func startNewcomer(_ member: Machine, learner: Bool) {
         format(member)
-        member.joinsAsLearner = learner
+        member.flags.isLearner = learner
         member.life = .down
         member.configurations = [KnownConfiguration(index: 0, Configuration(members: []))]
         queue.add(.start, at: now + 1_000_000, member: member.number, incarnation: member.incarnation)
     }
 
     /// For good.
-    private func stop(_ member: SimulatedMember) {
+    private func stop(_ member: Machine) {
         oracle.mayBeLost.insert(member.number)
         guard member.isUp else {
             member.life = .out

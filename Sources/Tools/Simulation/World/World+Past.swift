@@ -36,7 +36,7 @@ extension World {
     }
 
     private func draw(_ count: Int, from earliest: UInt64) -> [UInt64] {
-        (0..<count).map { _ in earliest + worldRandom.next(below: UInt64(oracle.indexOfRevision.count) - earliest + 1) }
+        (0..<count).map { _ in earliest + networkDice.next(below: UInt64(oracle.indexOfRevision.count) - earliest + 1) }
     }
 
     // MARK: During the run
@@ -63,7 +63,7 @@ extension World {
     }
 
     /// The key was as the log had made it at that revision; or the revision was compacted, or not yet there.
-    func give(_ result: Answer.Result, toReaderOf key: Bytes, at revision: UInt64, _ member: SimulatedMember) {
+    func give(_ result: Answer.Result, toReaderOf key: Bytes, at revision: UInt64, _ member: Machine) {
         guard case .outcome(let outcome) = result, !outcome.isOutOfSpace else { return }
         let known = oracle.chronicle.earliest
         // The past that could be read when that was the newest revision, and now.

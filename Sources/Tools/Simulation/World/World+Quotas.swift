@@ -34,7 +34,7 @@ struct QuotaModel {
 
 // An operator who changes quotas, and a client that writes against them.
 extension World {
-    func actOnQuotas(at member: SimulatedMember) {
+    func actOnQuotas(at member: Machine) {
         func draw(_ bound: Int) -> Int { Int(sideDice.next(below: UInt64(bound))) }
         func key() -> Bytes { Bytes(utf8: "\(QuotaModel.folders[draw(2)])\(draw(6))") }
         func set() -> Operation { .set(key: key(), value: .data(Bytes(repeatElement(7, count: draw(40))))) }
@@ -57,7 +57,7 @@ extension World {
     }
 
     /// The tree's sums and the member's rules equal the model's.
-    private func checkQuotaUse(of member: SimulatedMember) {
+    private func checkQuotaUse(of member: Machine) {
         guard let process = member.process, process.node.replica.appliedIndex.rawValue == oracle.digests.count else { return }
         let uses = process.node.replica.quotaSurvey.measure()
         guard uses.map(\.quota) == oracle.quotas.rules.sorted(by: { $0.prefix < $1.prefix }) else {

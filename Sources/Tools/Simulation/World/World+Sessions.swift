@@ -59,7 +59,7 @@ extension World {
     }
 
     /// In the end: each item that was acknowledged is there once, each that was not once at most, and no other.
-    func countAppends(at member: SimulatedMember, _ process: SimulatedMember.Process) {
+    func countAppends(at member: Machine, _ process: Machine.Process) {
         var found: [Bytes: Int] = [:]
         for key in clients.appended {
             guard case .single(.value(.list(let items)?, _, _, _, _)) = process.node.replica.found(.single(.get(key: key))).result else {

@@ -7,7 +7,10 @@ extension World {
         for number in contenders.indices { queue.add(.contender, at: 1_000_000_000, number: number) }
         for number in holders.indices { queue.add(.holder, at: 1_000_000_000, number: number) }
         queue.add(.past, at: 2_000_000_000)
-        if plan.quotas != nil { queue.add(.bulk, at: 2_000_000_000) }
+        if plan.quotas != nil { queue.add(.bulk, at: 2_000_000_000 / plan.workload.sidePace) }
+        for round: UInt64 in 0..<40 where plan.beginsFull {
+            later(.milliseconds(700 + 10 * round)) { [unowned self] in actInBulk(fills: true) }
+        }
     }
 
     /// One of them does what is next, and will again. Near the end only watchers go on, who must hear of everything.
@@ -30,6 +33,7 @@ extension World {
             actOnPast()
             pause *= 4
         }
+        if !isCalm { pause /= plan.workload.sidePace }
         queue.add(event.kind, at: now + pause / 2 + sideDice.next(below: pause), number: number)
     }
 }

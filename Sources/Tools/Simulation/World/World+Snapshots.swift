@@ -3,25 +3,10 @@ import Consensus
 import Node
 import Replica
 
-// What befalls snapshots: they are encoded on another thread, and broken off on their way.
+// What befalls snapshots: they are broken off on their way.
 extension World {
-    func encodeSnapshot(of member: SimulatedMember) {
-        guard let work = member.effects.group.snapshotWork else { return }
-        member.snapshotWork = work
-        queue.add(
-            .work, at: now + 200_000 + member.dice.next(below: 5_000_000), member: member.number, incarnation: member.incarnation)
-    }
-
-    /// A piece of the work that another thread does is done.
-    func endWork(_ member: SimulatedMember) {
-        guard var work = member.snapshotWork else { return }
-        member.snapshotWork = nil
-        member.input.turn.snapshotWork = work.run()
-        wake(member)
-    }
-
     /// A piece arrives: some snapshots are broken off here. Whether it was this one's connection.
-    func breaksOff(connection: Int, _ receiver: SimulatedMember) -> Bool {
+    func breaksOff(connection: Int, _ receiver: Machine) -> Bool {
         guard let place = installationEnds.firstIndex(where: { $0.receiver == receiver.number && !$0.end.manner.isLate })
         else { return false }
         installationEnds[place].end.afterPieces -= 1
@@ -41,7 +26,7 @@ extension World {
     }
 
     /// A snapshot of another member has its name.
-    func snapshotIsNamed(_ receiver: SimulatedMember) {
+    func snapshotIsNamed(_ receiver: Machine) {
         guard receiver.process?.node.replica.isInstalling == true,
             let place = installationEnds.firstIndex(where: { $0.receiver == receiver.number && $0.end.manner.isLate }),
             case .receiverDiesWithIt(let power, let effects) = installationEnds[place].end.manner

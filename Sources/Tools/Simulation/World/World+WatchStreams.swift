@@ -12,18 +12,18 @@ enum Listener {
 
 // A member's end of a watch stream: carries out what `WatchStream` and `WatchBacklog` decide, as `WatchCall` and `EtcdWatch` do.
 extension World {
-    func tell(_ member: SimulatedMember, _ input: WatchInput) {
-        guard member.isUp else { return }
+    func tell(_ member: Machine, _ input: WatchInput) {
+        guard member.process != nil else { return }
         member.input.turn.watches.append(input)
         wake(member)
     }
 
-    func endWatch(_ id: WatchID, at member: SimulatedMember) {
+    func endWatch(_ id: WatchID, at member: Machine) {
         _ = listeners.take(id.rawValue)
         tell(member, .end(id))
     }
 
-    func give(_ news: WatchNews, of member: SimulatedMember) {
+    func give(_ news: WatchNews, of member: Machine) {
         hash.fold(now, 12 << 8 | member.number, news.revision << 16 ^ UInt64(news.changes.count))
         var own = news
         for id in news.watchers {
@@ -36,7 +36,7 @@ extension World {
         }
     }
 
-    private func give(_ news: WatchNews, to client: WatchClient, _ member: SimulatedMember) {
+    private func give(_ news: WatchNews, to client: WatchClient, _ member: Machine) {
         guard let place = client.place(of: news.watchers[0]), var feed = client.watches[place].feed else { return }
         let hasRoom = client.backlog.isEmpty ? client.room > 0 : client.backlog.bytes < 2 << 10
         let step = client.stream.hear(news, for: &feed, hasRoom: hasRoom, isWritable: hasRoom || !client.isEtcd)
@@ -73,13 +73,13 @@ extension World {
         if !client.backlog.holdsBack(message, bytes: bytes) { receive(message, by: client) }
     }
 
-    func askProgress(for client: WatchClient, _ member: SimulatedMember) {
+    func askProgress(for client: WatchClient, _ member: Machine) {
         guard let present = member.process?.node.replica.revision, let carrier = client.feeds.first?.id else { return }
         if let question = client.stream.askProgress(through: carrier, present: present) { tell(member, question) }
     }
 
     /// A member that asks for no further turn must owe no watcher an event. Watchers may wait for a pass that has a deadline.
-    func checkWatchesServed(by member: SimulatedMember, _ process: SimulatedMember.Process) {
+    func checkWatchesServed(by member: Machine, _ process: Machine.Process) {
         let (deadline, nextPass) = (process.node.deadline, process.node.replica.nextWatchPass)
         guard member.input.isEmpty, deadline > member.clock.instant(at: now), nextPass == .never || deadline > nextPass else { return }
         let applied = process.node.replica.revision
@@ -101,7 +101,7 @@ extension World {
         return nil
     }
 
-    func sayFarewell(to client: WatchClient, _ member: SimulatedMember) {
+    func sayFarewell(to client: WatchClient, _ member: Machine) {
         for feed in client.feeds {
             let known = member.process?.node.replica.progress(of: feed.id)
             guard let revision = client.stream.lastProgress(of: feed, known: known) else { continue }

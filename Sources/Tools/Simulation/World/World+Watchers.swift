@@ -120,7 +120,7 @@ extension World {
     }
 
     /// The member is gone, or its clients' connections are.
-    func loseWatchers(of member: SimulatedMember) {
+    func loseWatchers(of member: Machine) {
         for client in watchClients where client.member == member.number { leave(client) }
         for contender in contenders where contender.member == member.number { endCall(of: contender) }
     }
@@ -163,7 +163,7 @@ extension World {
     }
 
     /// Whoever hears that a revision is compacted reads the keys, and watches from the earliest one on.
-    private func compacted(_ earliest: UInt64, _ watcher: inout Watcher, _ member: SimulatedMember) {
+    private func compacted(_ earliest: UInt64, _ watcher: inout Watcher, _ member: Machine) {
         // A planted bug may take a member where no log has come.
         let (place, places) = (Int(member.last.appliedIndex.rawValue) - 1, oracle.chronicle.earliest)
         let known = places.indices.contains(place) ? places[place] : 0

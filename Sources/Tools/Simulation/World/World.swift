@@ -1,37 +1,20 @@
 import Base
 import Consensus
 import DequeModule
+import LogFormat
+import Node
 import Replica
+import Start
 import Storage
 
-/// Everything of one run: members, network, clients, and what will happen next. Confined to whoever runs it.
-final class World {
-    let plan: Plan
+/// A storm: clients, faults and checkers over one cluster, whose ids and first configuration are known beforehand.
+final class World: Fleet {
     /// The one that the cluster starts with.
     let configuration: Configuration
-    /// How many members there are, those included that come later.
-    let capacity: Int
-    let sink: ((TraceLine) -> Void)?
-
-    /// Nanoseconds since the start of the run.
-    @exclusivity(unchecked) var now: UInt64 = 0
-    @exclusivity(unchecked) var queue = EventQueue()
-    @exclusivity(unchecked) var members: [SimulatedMember] = []
-    @exclusivity(unchecked) var connections: [Connection] = []
-    @exclusivity(unchecked) var wires: [Wire] = []
-    @exclusivity(unchecked) var letters = Slab<Posted>()
-    var strangers: [StrangerCall] = []
-    var fetches = Slab<FetchCall>()
-    var fetchDice: SplitMix64
     @exclusivity(unchecked) var clients: Clients
     @exclusivity(unchecked) var oracle: Oracle
-    @exclusivity(unchecked) var worldRandom: SplitMix64
-
-    @exclusivity(unchecked) var violation: Violation?
-    @exclusivity(unchecked) var statistics = Statistics()
     @exclusivity(unchecked) var history = History()
     @exclusivity(unchecked) var coverage = Coverage()
-    @exclusivity(unchecked) var hash: TraceHash
     @exclusivity(unchecked) var isCalm = false
     /// How many entries were committed when the calm began.
     var committedInStorm = 0
@@ -46,11 +29,16 @@ final class World {
     var holders: [LeaseHolder]
     var flood: Flood?
     var patient = Patient()
+    var service: ServiceRecord?
     let archive: SimulatedArchive?
     var sideDice: SplitMix64
     /// The term of the last entry that was applied, and since when entries of it have been committed without a stop.
     var reign: (term: UInt64, since: UInt64) = (0, 0)
-    /// Faults that have begun and not ended, by number in the plan.
+    /// By number in the plan. Those that were `drawn` have their details once they begin.
+    var faults: [Fault]
+    /// Faults that wait for a member in some standing.
+    @exclusivity(unchecked) var aims: [Aim] = []
+    /// Faults that have begun and not ended, by number.
     var active: [Int] = []
     var flapping: [Int] = []
     var isFlapDown: [Bool] = []
@@ -70,11 +58,10 @@ final class World {
     @exclusivity(unchecked) var directory: [Int]
 
     init(_ plan: Plan, sink: ((TraceLine) -> Void)?) {
-        self.plan = plan
-        self.sink = sink
         configuration = Configuration(
             members: (1...plan.members).map { .init(id: MemberID(UInt64($0)), name: "n\($0)", address: "h:\($0)") })
-        capacity = plan.capacity
+        let capacity = plan.capacity
+        faults = plan.faults.map(\.fault)
         archive = plan.hasArchive ? SimulatedArchive(plan, members: capacity) : nil
         directory = Array(1...plan.members)
         clients = Clients(plan)
@@ -83,32 +70,56 @@ final class World {
         contenders = (0..<3).map { Contender(number: $0, plan) }
         holders = [LeaseHolder(number: 0, &sideDice), LeaseHolder(number: 1, &sideDice)]
         oracle = Oracle(members: capacity, KnownConfiguration(index: 0, configuration))
-        worldRandom = SplitMix64(seed: Stream.network.seed(of: plan.seed, 1 << 16))
-        fetchDice = SplitMix64(seed: Stream.network.seed(of: plan.seed, 1 << 17))
         operatorDice = SplitMix64(seed: Stream.life.seed(of: plan.seed, 1))
-        hash = TraceHash(seed: plan.seed)
-        for from in 1...capacity {
-            for to in 1...capacity {
-                connections.append(Connection(from: from, to: to))
-                // The same however many come later.
-                let isOld = from <= plan.members && to <= plan.members
-                let link = isOld ? (from - 1) * plan.members + to : from << 8 | to
-                wires.append(Wire(dice: SplitMix64(seed: Stream.network.seed(of: plan.seed, link))))
-            }
-        }
-        for number in 1...capacity {
-            members.append(
-                SimulatedMember(
-                    number: number, isNewcomer: number > plan.members, mayBeginOld: !plan.hasFlood && plan.ailment == nil, seed: plan.seed))
-        }
+        super.init(plan, seed: plan.seed, capacity: capacity, sink: sink)
+        hasCertificates = true
+        for number in 1...capacity { members.append(machine(number)) }
     }
+
+    private func machine(_ number: Int) -> Machine {
+        var clocks = SplitMix64(seed: Stream.clocks.seed(of: plan.seed, number))
+        var versions = SplitMix64(seed: Stream.life.seed(of: plan.seed, 100 + number))
+        let clock = VirtualClock(own: clocks.next(below: 1 << 40), wallOffset: 1_700_000_000_000 + Int64(clocks.next(below: 2_000)))
+        let listing = Founder(NamedAddress(name: "n\(number)", address: HostPort(host: "h", port: UInt16(number))))
+        let member = Machine(number: number, at: listing, clock: clock, seed: plan.seed)
+        (member.isNewcomer, member.life) = number > plan.members ? (true, .absent) : (false, .down)
+        member.oldLevel = !member.isNewcomer && versions.oneIn(plan.oldLevel == .first ? 8 : 2) ? plan.oldLevel : nil
+        return member
+    }
+
+    // MARK: Hooks
+
+    override func settings(of member: Machine) -> StartSettings { flags(of: member) }
+    override func adjust(_ limits: inout ReplicaLimits, _ parameters: inout Parameters, _: inout NodeLimits, for member: Machine) {
+        draw(&limits, &parameters, for: member)
+    }
+    override func attempt(_ work: StartWork, on member: Machine) { carryOut(work, on: member) }
+    override func review(_ verdict: StartVerdict, of member: Machine) {
+        follow(verdict, of: member)
+        if member.process == nil { takeAim(at: member) }
+    }
+    override func inspect(_ member: Machine, _ process: Machine.Process) { check(member, process) }
+    override func finishTurn(of member: Machine, _ process: Machine.Process) {
+        serveClients(of: member, process)
+        takeAim(at: member)
+    }
+    override func stop(_ member: Machine, after failure: ReplicaFailure) { exit(member, failure) }
+    override func give(_ answer: Answer?, to waiter: Waiter, of member: Machine) {
+        if let answer { deliver(answer, to: waiter, of: member) } else { lose(waiter) }
+    }
+    override func didEnd(_ member: Machine) {
+        member.last.role = .follower
+        loseWatchers(of: member)
+    }
+    override func didStore(_ step: DiskStep, in lane: DiskOperation.Lane, on member: Machine) { follow(step, in: lane, on: member) }
+    override func interceptPiece(on connection: Int, for receiver: Machine) -> Bool { breaksOff(connection: connection, receiver) }
 
     // MARK: Running
 
     func run() -> RunResult {
         for member in members where !member.isNewcomer {
             format(member)
-            queue.add(.start, at: worldRandom.next(below: 20_000_000), member: member.number, incarnation: 0)
+            queue.add(.start, at: networkDice.next(below: 20_000_000), member: member.number, incarnation: 0)
         }
         for (number, planned) in plan.faults.enumerated() {
             queue.add(.faultBegins, at: planned.at.nanoseconds, number: number)
@@ -117,18 +128,22 @@ final class World {
         if plan.workload.hasSideClients { beginSideWork() }
         if plan.hasFlood { beginFlood() }
         if plan.ailment != nil { queue.add(.ailment, at: Ailment.onset) }
+        if let trial = plan.trial { begin(trial) }
         if plan.hasArchive { queue.add(.archiveTick, at: 0) }
         let calm = plan.storm.nanoseconds
         queue.add(.calm, at: calm)
         queue.add(.deadline, at: calm + plan.liveness.nanoseconds)
         queue.add(.lastOrders, at: calm + plan.calm.nanoseconds / 4 * 3)
         queue.add(.end, at: calm + plan.calm.nanoseconds)
-        checkConversion()
-        checkLiveCopy()
+        if plan.checksCopies {
+            checkConversion()
+            checkLiveCopy()
+        }
         while !isOver, violation == nil, let event = queue.next() {
             now = event.at
             happen(event)
         }
+        dismantle()
         statistics.virtualTime = Interval(nanoseconds: now)
         statistics.committed = oracle.committed.count
         finishHistory()
@@ -160,12 +175,7 @@ final class World {
 
     private func happen(_ event: EventQueue.Event) {
         switch event.kind {
-        case .letter: arrive(Int(event.number))
-        case .stranger: strangerCalls(Int(event.number))
-        case .turn, .timer, .diskDone, .start, .work, .longEntry: happen(event, to: members[Int(event.member) - 1])
-        case .fetch: fetchArrives(Int(event.number))
-        case .reconnect: reconnect(Int(event.number))
-        case .keepalive: keepaliveEnds(Int(event.number), epoch: event.incarnation)
+        case .letter, .action, .reconnect, .keepalive, .turn, .timer, .diskDone, .start, .work, .longEntry: dispatch(event)
         case .faultBegins: begin(fault: Int(event.number))
         case .faultEnds: end(fault: Int(event.number))
         case .flap: flap(fault: Int(event.number))
@@ -182,45 +192,11 @@ final class World {
         case .archiveJob: if let archive { continueArchiveJob(Int(event.number), archive) }
         case .ailment: plan.ailment.map(follow)
         case .calm: beginCalm()
-        case .lastOrders: clients.haveStopped = true
+        case .lastOrders:
+            clients.haveStopped = true
+            admitsNewcomers = false
         case .deadline: demandLiveness()
         case .end: demandAgreement()
         }
-    }
-
-    private func happen(_ event: EventQueue.Event, to member: SimulatedMember) {
-        guard event.incarnation == member.incarnation else { return }
-        switch event.kind {
-        case .turn:
-            member.isTurnScheduled = false
-            takeTurn(member)
-        case .timer:
-            guard event.at == member.armedFor else { return }
-            member.armedFor = .max
-            takeTurn(member)
-        case .work: endWork(member)
-        case .longEntry: endLongEntry(member)
-        case .diskDone: diskDone(member, Int(event.number))
-        default: start(member)
-        }
-    }
-
-    // MARK: Telling
-
-    func note(_ member: Int, turningPoint: Bool = false, _ text: @autoclosure () -> String) {
-        guard let sink else { return }
-        sink(TraceLine(at: Instant(nanoseconds: now), member: member, text: text(), isTurningPoint: turningPoint))
-    }
-
-    func report(_ checker: String, _ member: SimulatedMember, _ what: @autoclosure () -> String) {
-        report(checker, "n\(member.number) \(what())")
-    }
-
-    /// A law was broken: the run ends with the first.
-    func report(_ checker: String, _ what: @autoclosure () -> String) {
-        guard violation == nil else { return }
-        let found = Violation(checker: checker, what: what(), at: Instant(nanoseconds: now))
-        violation = found
-        note(0, turningPoint: true, "\(found)")
     }
 }

@@ -11,22 +11,27 @@ extension Installation {
     func firstEpisode() -> [Step] {
         release.slots = (1...5).map { _ in addMachine() }
         release.hasArchive = !oneIn(4)
-        for machine in release.slots { (machine.token, machine.skewMs) = ("production", dice.next(below: 400)) }
-        let count = [1, 1, 3, 3, 3, 5][Int(dice.next(below: 6))]
-        if oneIn(5) { leaveEtcdData(on: Array(release.slots.prefix(count))) }
+        for machine in release.slots { machine.flags.token = "production" }
+        if oneIn(2) { release.choice = oneIn(2) ? "force-of-last-year" : "restore-of-last-year" }
+        let count = oneIn(4) ? leaveEtcdData() : [1, 1, 3, 3, 3, 5][Int(dice.next(below: 6))]
         note(nil, "an operator installs a release of \(count), \(release.hasArchive ? "with" : "without") an archive")
         scale(to: count)
+        for pod in release.pods { pod.flags.force = nil }
         return (oneIn(4) ? securingFirst() : []) + [convergence()]
     }
 
     func nextEpisode() -> [Step] {
         guard release.episodesLeft > 0 else { return [.once("finish") { [unowned self] in installer.isFinished = true }] }
         release.episodesLeft -= 1
-        (release.hasWriters, release.isHarmless, release.remedies, release.callsHang) = (!oneIn(4), true, 0, oneIn(3))
+        release.hasWriters = !oneIn(4)
+        release.isHarmless = true
+        release.remedies = 0
+        callsHang = oneIn(3)
+        release.isChoiceFresh = false
         let begin = Step.once("begin an episode") { [unowned self] in
             release.snapshots.append(release.pods.map { $0.volume.snapshot() })
-            if oneIn(4) { stormEnd = now + .seconds(4) }
-            installer.steps += episode() + [convergence()]
+            if oneIn(4) { stormEnd = time + .seconds(4) }
+            installer.steps += (release.script?() ?? episode()) + [convergence()]
         }
         return [pause(10 + dice.next(below: 25)), begin]
     }
@@ -36,7 +41,7 @@ extension Installation {
         let some = oneIn(3) ? pods : oneIn(2) ? [one] : pods.filter { $0 === one || oneIn(2) }
         // Growing matters most to a lone member, and forcing where only peers can tell of a successor.
         let likeliest: UInt64? = release.count == 1 ? 5 : release.hasArchive ? nil : 8
-        switch (oneIn(3) ? likeliest : nil) ?? dice.next(below: 13) {
+        switch (oneIn(3) ? likeliest : nil) ?? dice.next(below: 18) {
         case 0: return [.once("restart \(some.map(\.name))") { [unowned self] in restart(some) }]
         case 1, 2: return mountFailure(of: oneIn(2) ? pods : some)
         case 3, 4: return rollback(of: some)
@@ -47,6 +52,10 @@ extension Installation {
         case 9: return forcing(one, .always, without: [])
         case 10: return moving()
         case 11: return cloning()
+        case 12 where release.count >= 3: return damaging(one)
+        case 13 where release.count >= 3, 14 where release.count >= 3: return forcingLaggard(one)
+        case 15 where release.hasArchive, 16 where release.hasArchive: return drilling()
+        case 15...16 where release.count >= 3: return misdating(one)
         default: return oneIn(2) ? cloning() : switchingVersions(of: some)
         }
     }
@@ -55,9 +64,9 @@ extension Installation {
 
     func restart(_ pods: [Machine], _ change: (Machine) -> Void = { _ in }) {
         for pod in pods {
-            pod.stop()
+            disable(pod)
             change(pod)
-            pod.others = release.pods.filter { $0 !== pod }.map(\.listing)
+            pod.flags.others = release.pods.filter { $0 !== pod }.map(\.listing)
         }
         for pod in pods { enable(pod) }
     }
@@ -65,8 +74,8 @@ extension Installation {
     /// Pods that run keep their list of members until they restart.
     func scale(to count: Int) {
         release.count = count
-        for machine in release.slots.dropFirst(count) { machine.stop() }
-        for pod in release.pods { pod.others = release.pods.filter { $0 !== pod }.map(\.listing) }
+        for machine in release.slots.dropFirst(count) { disable(machine) }
+        for pod in release.pods { pod.flags.others = release.pods.filter { $0 !== pod }.map(\.listing) }
         for pod in release.pods { enable(pod) }
     }
 
@@ -75,34 +84,23 @@ extension Installation {
         restart(pods.filter { $0.number <= volumes.count }) { $0.volume = volumes[$0.number - 1].snapshot() }
     }
 
-    private func leaveEtcdData(on pods: [Machine]) {
-        let members = pods.map { pod in
-            var member = Configuration.Member(id: MemberID(dice.next() | 1), name: pod.name, address: pod.listing.address)
-            member.peerURLs = [pod.url]
-            return member
-        }
-        let all = Configuration(members: members)
-        for (pod, member) in zip(pods, members) {
-            pod.volume.etcdMember = Identity(member: member.id, name: pod.name, cluster: all.clusterID, configuration: all.encode())
-        }
-    }
-
     // MARK: Episodes
 
     /// Beside the release, a lone member gets users, and then a list of founders.
     private func securingFirst() -> [Step] {
         let lone = addMachine()
-        (lone.mode, lone.peerSecret) = (.all, lone.number)
+        lone.flags.mode = .all
+        lone.peerSecret = lone.number
         enable(lone)
         let secure = Step("add a user to a lone member") { [unowned self] in
             if lone.isLeader { write(to: lone, isUser: true) }
             return pedigree[lone]?.firstWrite != nil
         }
         let grow = Step.once("restart it with other founders") { [unowned self] in
-            lone.others = release.slots.prefix(2).map(\.listing)
-            crash(lone)
+            lone.flags.others = release.slots.prefix(2).map(\.listing)
+            cutPower(of: lone)
         }
-        return [secure, grow, Step("see it lead alone") { lone.isLeader }, .once("stop it") { lone.stop() }]
+        return [secure, grow, Step("see it lead alone") { lone.isLeader }, .once("stop it") { [unowned self] in disable(lone) }]
     }
 
     /// The pods start on empty folders. Some of their volumes may come back, early or late.
@@ -124,12 +122,12 @@ extension Installation {
     }
 
     /// One old volume does no harm while the others are up to date. Several of them can outvote those.
-    private func rollback(of pods: [Machine]) -> [Step] {
+    func rollback(of pods: [Machine]) -> [Step] {
         let restore = Step.once("put snapshots back on \(pods.map(\.name))") { [unowned self] in
             let present = pedigree[pods[0]]
             mount(release.snapshots.randomly(&dice) ?? [], on: pods)
             for history in pods.compactMap({ pedigree[$0] })
-            where pods.count > 1 || release.count == 1 || history !== present || !isCalm(since: now) {
+            where pods.count > 1 || release.count == 1 || history !== present || !isCalm(since: time) {
                 history.isRolledBack = true
             }
         }
@@ -152,15 +150,15 @@ extension Installation {
     }
 
     /// The flag stays for one more restart. Pods that were given up return with their volumes.
-    private func forcing(_ pod: Machine, _ flag: StartSettings.Force, without absent: [Machine]) -> [Step] {
+    func forcing(_ pod: Machine, _ flag: StartSettings.Force, without absent: [Machine]) -> [Step] {
         if flag == .always || !absent.isEmpty || isStormy { release.isHarmless = false }
-        for machine in absent { machine.stop() }
+        for machine in absent { disable(machine) }
         let force = Step.once("restart \(pod.name) with \(flag.rawValue), without \(absent.map(\.name))") { [unowned self] in
-            restart([pod]) { $0.force = flag }
+            restart([pod]) { $0.flags.force = flag }
         }
         return [pause(20), force, pause(dice.next(below: absent.isEmpty ? 30 : 140))] + (oneIn(3) ? [force, pause(35)] : []) + [
             .once("start the others") { [unowned self] in
-                pod.force = nil
+                pod.flags.force = nil
                 restart(absent)
             }
         ]
@@ -169,10 +167,13 @@ extension Installation {
     /// Into another namespace, with either token. Then a volume is lost.
     private func moving() -> [Step] {
         let (count, site) = (release.count, ".moved\(release.episodesLeft)")
-        let token = oneIn(2) ? site : release.slots[0].token
+        let token = oneIn(2) ? site : release.slots[0].flags.token
         note(nil, "the release moves to \(site), with the token \(token ?? "")")
         scale(to: 0)
-        for machine in release.slots { (machine.site, machine.token) = (site, token) }
+        for machine in release.slots {
+            machine.site = site
+            machine.flags.token = token
+        }
         scale(to: count)
         return [convergence()] + (count >= 3 ? mountFailure(of: [release.slots[1]]) : [])
     }
@@ -182,18 +183,23 @@ extension Installation {
         let (site, volumes) = (".staging\(release.episodesLeft)", oneIn(3) ? release.snapshots.last : nil)
         let clones = release.pods.prefix(volumes?.count ?? 1).map { addMachine(named: $0.name) }
         // A clone that reaches the original is refused. With the original's token, it looks like a move unless the original answers.
-        let isConnected = volumes != nil && isCalm(since: now) && oneIn(2)
-        let token = isConnected && oneIn(2) ? release.slots[0].token : site
-        for clone in clones { (clone.site, clone.token, clone.peerSecret) = (site, token, isConnected ? 0 : clones[0].number) }
+        let isConnected = volumes != nil && isCalm(since: time) && oneIn(2)
+        let token = isConnected && oneIn(2) ? release.slots[0].flags.token : site
+        for clone in clones {
+            clone.site = site
+            clone.flags.token = token
+            clone.peerSecret = isConnected ? 0 : clones[0].number
+        }
         for (place, clone) in clones.enumerated() {
-            (clone.volume, clone.others) = (volumes?[place].snapshot() ?? Volume(), clones.filter { $0 !== clone }.map(\.listing))
+            clone.volume = volumes?[place].snapshot() ?? Volume()
+            clone.flags.others = clones.filter { $0 !== clone }.map(\.listing)
             enable(clone)
         }
         note(nil, "a clone starts in \(site), \(volumes == nil ? "empty" : "on copies of the volumes")")
-        let end = Step.once("remove the clone") { for clone in clones { clone.wipe() } }
+        let end = Step.once("remove the clone") { [unowned self] in for clone in clones { discardVolume(of: clone) } }
         // Production may be down meanwhile, and then does not outlive the clone.
         guard isConnected || oneIn(2) else {
-            for pod in release.pods { pod.stop() }
+            for pod in release.pods { disable(pod) }
             return [pause(50), end] + mountFailure(of: release.pods)
         }
         return [pause(50), end, convergence()] + (oneIn(3) ? [] : mountFailure(of: release.pods))

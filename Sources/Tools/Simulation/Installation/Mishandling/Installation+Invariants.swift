@@ -5,6 +5,7 @@ import LogFormat
 import Node
 import Replica
 import Start
+import Storage
 
 // Holds what `Start` decides against the true ancestry. A member is blamed only for what it could have found out.
 extension Installation {
@@ -13,16 +14,16 @@ extension Installation {
 
     /// The machines at listed addresses that have been running since before this one started.
     private func witnesses(of machine: Machine) -> [Machine] {
-        guard isCalm(since: machine.startedAt) else { return [] }
-        return machine.othersAtStart.compactMap { listener(at: $0.endpoint, from: machine) }.filter {
-            $0.process != nil && $0.startedAt + .seconds(3) < machine.startedAt && $0.token == machine.token && !$0.seemsOld
+        guard isCalm(since: machine.startTime) else { return [] }
+        return machine.flagsAtStart.others.compactMap { listener(at: $0.endpoint, from: machine) }.filter {
+            $0.process != nil && $0.startTime + .seconds(3) < machine.startTime && $0.flags.token == machine.flags.token && !$0.seemsOld
         }
     }
 
     /// After each turn: a cluster has one history, users included.
-    func checkHistory(of machine: Machine, _ process: SimulatedMember.Process, _ applied: [(index: Index, digest: UInt64)]) {
-        let history = pedigree.history(of: process.node.identity.cluster, on: machine, at: now)
-        if process.node.replica.leader != nil { history.ledAt = now }
+    func checkHistory(of machine: Machine, _ process: Machine.Process, _ applied: [(index: Index, digest: UInt64)]) {
+        let history = pedigree.history(of: process.node.identity.cluster, on: machine, at: time)
+        if process.node.replica.leader != nil { history.ledAt = time }
         if machine.isLeader { history.removed.formUnion(process.node.replica.configuration.removed) }
         guard !history.isRolledBack else { return }
         if let law = process.node.replica.glance().brokenLaw { return report("invariant", "\(machine.name): \(law)") }
@@ -31,28 +32,24 @@ extension Installation {
         }
     }
 
-    func check(_ work: StartWork, on machine: Machine) {
-        if case .emptyLog = work, pedigree[machine]?.firstWrite != nil {
-            report("keeps-data", "\(machine.name) erases acknowledged writes")
-        }
-    }
-
     func check(_ verdict: StartVerdict, of machine: Machine) {
         guard let history = pedigree[machine] else { return }
         switch verdict {
         case .run: if let process = machine.loaded { checkRun(of: process, on: machine, history) }
-        case .wait where machine.loaded != nil && machine.forceAtStart == nil && now > machine.loadedAt + .milliseconds(2_100):
+        case .wait
+        where machine.loaded != nil && machine.flagsAtStart.force == nil
+            && time > (installer.loadedAt[machine.number] ?? time) + .milliseconds(2_100):
             report("liveness", "\(machine.name) waits over two seconds for the others or the archive")
         case .startOver(.setAside(let id, _)) where !history.removed.contains(id):
-            let others = machines.filter { $0 !== machine && pedigree[$0] === history }
+            let others = members.filter { $0 !== machine && pedigree[$0] === history }
             let hasQuorum = others.contains { $0.process?.node.replica.configuration.quorum ?? 0 <= others.count }
             // An answer may be three seconds old, but not older than the start.
-            if now > history.ledAt + .seconds(4) || !hasQuorum && now < machine.startedAt + .milliseconds(50) {
+            if time > history.ledAt + .seconds(4) || !hasQuorum && time < machine.startTime + .milliseconds(50) {
                 report("keeps-data", "\(machine.name) sets its data aside, but its cluster has no quorum without it")
             }
         case .startOver(.hold(let record)):
-            guard let hold = record.hold, hold.rival != record.cluster, machine.isLeader, history.writtenAt > machine.startedAt,
-                now < history.writtenAt + .seconds(2), isCalm(since: history.writtenAt)
+            guard let hold = record.hold, hold.rival != record.cluster, machine.isLeader, history.writtenAt > machine.startTime,
+                time < history.writtenAt + .seconds(2), isCalm(since: history.writtenAt)
             else { return }
             let rivals = release.slots.count { $0.volume.cluster == hold.rival && $0.site == machine.site }
             if rivals < 2 { report("false-hold", "a clone or a lone member holds \(machine.name), whose cluster takes writes") }
@@ -60,43 +57,55 @@ extension Installation {
         }
     }
 
-    private func checkRun(of process: SimulatedMember.Process, on machine: Machine, _ history: Pedigree.History) {
-        guard isCalm(since: machine.startedAt) else { return }
+    private func checkRun(of process: Machine.Process, on machine: Machine, _ history: Pedigree.History) {
+        guard isCalm(since: machine.startTime) else { return }
         let (own, witnesses) = (process.node.identity, witnesses(of: machine))
-        if machines.contains(where: { pedigree[$0] === history && $0.process?.node.identity.member == own.member }) {
+        if members.contains(where: { pedigree[$0] === history && $0.process?.node.identity.member == own.member }) {
             return report("one-identity", "a copy of \(machine.name) runs beside the original")
         }
-        let isBehind = witnesses.contains { pedigree[$0] === history && $0.appliedIndex > process.node.replica.logEnds.last }
+        let isBehind = witnesses.contains { pedigree[$0] === history && $0.last.appliedIndex > process.node.replica.logEnds.last }
         if isBehind, process.node.replica.configuration.voters == [own.member], process.node.replica.configuration.removed.isEmpty {
             return report("old-data", "\(machine.name) leads alone, although a listed member has later entries")
         }
         let resumed = pedigree.archived.contains {
-            $0.token == machine.token && $0.history === history.parent && $0.currentAt > history.ledAt + .seconds(1)
+            $0.token == machine.flags.token && $0.history === history.parent && $0.currentAt > history.ledAt + .seconds(1)
         }
-        if resumed, !history.wasAskedToWrite, !history.isUnrecorded, history.ledAt > .zero, machine.startedAt > history.ledAt + .seconds(1)
+        if resumed, !history.wasAskedToWrite, !history.isUnrecorded, history.ledAt > .zero, machine.startTime > history.ledAt + .seconds(1)
         {
             return report("old-data", "\(machine.name) runs a stand-in for a cluster that has since resumed")
         }
-        let listed = witnesses.compactMap { pedigree[$0] }.filter { ($0.firstWrite?.at ?? now) + .seconds(1) < machine.startedAt }
-        let archived = pedigree.archived.filter { $0.token == machine.token && $0.writtenAt < machine.startedAt }.map(\.history)
+        let listed = witnesses.compactMap { pedigree[$0] }.filter { ($0.firstWrite?.at ?? time) + .seconds(1) < machine.startTime }
+        let archived = pedigree.archived.filter { $0.token == machine.flags.token && $0.writtenAt < machine.startTime }.map(\.history)
         if let successor = (listed + archived).first(where: { $0.succeeds(history) && !$0.isRolledBack }) {
             report("old-data", "\(machine.name) runs, although cluster \(successor.cluster) has taken its cluster's place")
         }
     }
 
-    func checkForce(outOf old: ClusterID, _ record: StartRecord, on machine: Machine) {
+    func checkForce(of disk: Recovered, _ record: StartRecord, on machine: Machine) {
+        let old = disk.identity.cluster
         guard machine.volume.forcedInto != record.cluster else { return }
         if machine.volume.forcedInto != nil { return report("force", "the same flag forces \(machine.name) twice") }
         if record.cluster == old { return report("force", "\(machine.name) is forced, and keeps the ID of a cluster that may still run") }
-        let parent = pedigree.history(of: old, on: machine, at: now)
+        let parent = pedigree.history(of: old, on: machine, at: time)
         let fellows = witnesses(of: machine).filter { pedigree[$0] === parent }
-        if machine.forceAtStart == .ifQuorumIsLost, fellows.contains(where: \.isLeader), 2 * fellows.count > release.count,
+        if machine.flagsAtStart.force == .ifQuorumIsLost, fellows.contains(where: \.isLeader), 2 * fellows.count > release.count,
             !parent.isRolledBack
         {
             return report("force", "\(machine.name) forces itself out of a cluster whose quorum answers")
         }
+        if machine.flagsAtStart.force == .ifQuorumIsLost, !release.isChoiceFresh, !parent.isRolledBack {
+            let end = LogPosition(index: disk.lastIndex, term: disk.runs.last?.term ?? disk.baseTerm)
+            if let better = fellows.first(where: { $0.process?.node.replica.durableEnd ?? end > end }) {
+                return report("force", "\(machine.name) is forced, although \(better.name) has a better copy")
+            }
+            if isCalm(since: machine.startTime),
+                pedigree.archived.contains(where: { $0.history === parent && $0.token == machine.flags.token && $0.end > end.index })
+            {
+                return report("force", "\(machine.name) is forced, although the archive has a better copy")
+            }
+        }
         machine.volume.forcedInto = record.cluster
-        pedigree.history(of: record.cluster, on: machine, at: now).parent = parent
+        pedigree.history(of: record.cluster, on: machine, at: time).parent = parent
         note(machine, "is forced into cluster \(record.cluster)")
     }
 
@@ -106,25 +115,37 @@ extension Installation {
         guard let history = pedigree[machine] else { return }
         let place = pedigree.archived.firstIndex { $0.timeline == object.timeline } ?? pedigree.archived.count
         if place == pedigree.archived.count {
-            pedigree.archived.append(.init(timeline: object.timeline, history: history, token: machine.token))
+            pedigree.archived.append(.init(timeline: object.timeline, history: history, token: machine.flags.token))
         }
-        if pedigree.archived[place].token != machine.token { report("archive", "\(machine.name) writes into another owner's timeline") }
-        if object.end.index >= machine.appliedIndex { pedigree.archived[place].currentAt = history.writtenAt }
+        if pedigree.archived[place].token != machine.flags.token {
+            report("archive", "\(machine.name) writes into another owner's timeline")
+        }
+        pedigree.archived[place].end = max(pedigree.archived[place].end, object.end.index)
+        if object.end.index >= machine.last.appliedIndex { pedigree.archived[place].currentAt = history.writtenAt }
         if object.end.index >= history.firstWrite?.through ?? .last {
-            pedigree.archived[place].writtenAt = min(pedigree.archived[place].writtenAt, now)
+            pedigree.archived[place].writtenAt = min(pedigree.archived[place].writtenAt, time)
         }
     }
 
     func checkRestore(of timeline: Timeline, as cluster: ClusterID, on machine: Machine) {
         note(machine, "restores \(timeline) as cluster \(cluster)")
         guard let chosen = pedigree.archived.first(where: { $0.timeline == timeline }) else { return }
-        let own = pedigree.archived.filter { $0.token == machine.token }
-        if chosen.token != machine.token, !own.isEmpty {
+        pedigree.history(of: cluster, on: machine, at: time).parent = chosen.history
+        guard !release.isChoiceFresh else { return }
+        let own = pedigree.archived.filter { $0.token == machine.flags.token }
+        let ancestors = pedigree.archived.filter { older in own.contains { $0.history.ancestors.contains { $0 === older.history } } }
+        if chosen.token != machine.flags.token, !own.isEmpty, !ancestors.contains(where: { $0.token == chosen.token }) {
             report("restore", "\(machine.name) restores another owner's timeline, not its own")
         }
-        if own.contains(where: { $0.writtenAt < now && $0.history.succeeds(chosen.history) }) {
+        if own.contains(where: { $0.writtenAt < time && $0.history.succeeds(chosen.history) }) {
             report("restore", "\(machine.name) restores a superseded timeline")
         }
-        pedigree.history(of: cluster, on: machine, at: now).parent = chosen.history
+        if !chosen.history.isUnrecorded,
+            pedigree.archived.contains(where: {
+                $0.history === chosen.history.parent && $0.currentAt > chosen.history.beganAt + .seconds(1)
+            })
+        {
+            report("restore", "\(machine.name) restores a timeline whose parent has taken writes since the fork")
+        }
     }
 }

@@ -20,9 +20,13 @@ extension Installation {
         let members = leader.node.replica.configuration.members
         return members.count == release.count
             && release.pods.allSatisfy { pod in
-                votes(pod) && pod.process?.node.replica.leader == leader.node.identity.member && members.contains { $0.endpoint == pod.url }
+                votes(pod) && pod.process?.node.replica.leader == leader.node.identity.member
+                    && members.contains { $0.endpoint == pod.listing.endpoint }
                     && pod.process?.node.replica.configuration.members == members
-                    && pod.appliedIndex >= leader.node.replica.configurationIndex && pod.process?.node.replica.hasLostEntries == false
+                    && pod.last.appliedIndex >= leader.node.replica.configurationIndex && pod.process?.node.replica.hasLostEntries == false
+                    // A pod that outlived a rollback follows the new leader until it has compared their logs.
+                    && pod.process?.node.replica.succession.entries(contradictedBy: leader.node.replica.succession) == nil
+                    && pod.last.appliedIndex <= leader.node.replica.logEnds.last
             }
     }
 
@@ -40,14 +44,16 @@ extension Installation {
 
     /// The operator steps in when what the pods say has stayed the same for six calm seconds.
     func convergence() -> Step {
-        var (said, since) = ([String?](), now)
+        var said = [String?]()
+        var since = time
         return Step("get one complete cluster") { [unowned self] in
-            guard isCalm(since: now) else {
-                (since, installer.deadline) = (now, now + .seconds(15))
+            guard isCalm(since: time) else {
+                since = time
+                installer.deadline = time + .seconds(15)
                 return false
             }
             if isComplete { return true }
-            if now > installer.deadline {
+            if time > installer.deadline {
                 for pod in release.pods {
                     note(
                         pod,
@@ -56,30 +62,50 @@ extension Installation {
                 }
             }
             retire(beyond: release.count)
-            let saying = release.pods.map { votes($0) ? "" : $0.start?.obstacle }
-            if exchange(&said, with: saying) != saying { since = now }
-            guard now >= since + .seconds(6), !saying.contains(nil), pods(saying: "waits up to").isEmpty else { return false }
+            let saying = release.pods.map { votes($0) ? "" : words(of: $0) }
+            if exchange(&said, with: saying) != saying { since = time }
+            guard time >= since + .seconds(6), !saying.contains(nil), pods(saying: "waits up to").isEmpty else { return false }
             if release.isHarmless { report("liveness", "a harmless episode needs an operator: \(saying.compactMap(\.self))") }
             if release.remedies < 10, followRemedy() {
-                (since, installer.deadline, release.remedies) = (now, now + .seconds(25), release.remedies + 1)
+                since = time
+                installer.deadline = time + .seconds(25)
+                release.remedies = release.remedies + 1
             }
             return false
         }
     }
 
+    /// A pod that keeps exiting has its reason in its log.
+    private func words(of pod: Machine) -> String? {
+        pod.volume.etcd == nil ? pod.start?.obstacle : installer.refused[pod.number] ?? pod.start?.obstacle
+    }
+
     private func pods(saying phrase: String) -> [Machine] {
-        release.pods.filter { $0.start?.obstacle?.utf8.firstRange(of: phrase.utf8) != nil }
+        release.pods.filter { words(of: $0)?.utf8.firstRange(of: phrase.utf8) != nil }
+    }
+
+    /// Sets one of the codes that a pod prints for this action.
+    private func choose(_ action: String, offeredBy pod: Machine) -> Bool {
+        let all = words(of: pod)?.split { !$0.isLetter && !$0.isNumber && $0 != "-" } ?? []
+        guard let code = all.filter({ $0.hasPrefix(action + "-") }).randomly(&dice) else { return false }
+        note(nil, "the operator chooses \(code)")
+        release.choice = String(code)
+        release.isChoiceFresh = true
+        return true
     }
 
     private func followRemedy() -> Bool {
         for leader in leaders where leader.start?.rivals == nil {
             let rival = release.pods.first {
-                $0.volume.cluster ?? leader.volume.cluster != leader.volume.cluster && leader.othersAtStart.contains($0.listing)
+                $0.volume.cluster ?? leader.volume.cluster != leader.volume.cluster && leader.flagsAtStart.others.contains($0.listing)
             }
             if let rival { report("rivals", "\(leader.name) does not say that \(rival.name) belongs to another cluster") }
         }
         if leaders.count > 1 { return chooseAmongRivals() }
-        let outsiders = pods(saying: "with an empty data directory")
+        if let pod = pods(saying: "all the same").first, release.remedies > 0 || oneIn(2), choose("force", offeredBy: pod) {
+            return force(pod)
+        }
+        let outsiders = pods(saying: "with an empty d")
         if let leader = leaders.first, let history = pedigree[leader], !history.isRolledBack,
             let pod = outsiders.first(where: { pedigree[$0] === history })
         {
@@ -96,11 +122,15 @@ extension Installation {
             return true
         }
         guard leaders.isEmpty else { return false }
-        let survivors = pods(saying: "--force-new-cluster-on").filter {
-            $0.hello(to: 0)?.configuration?.configuration[name: $0.name] != nil
+        if let best = release.pods.first(where: { !pods(saying: "restart \($0.name) with --force-new-cluster-on").isEmpty }) {
+            empty(release.pods.filter { $0.start?.isRepairing == true })
+            return force(best)
         }
-        if let best = survivors.max(by: { $0.durableIndex < $1.durableIndex }) { return force(best) }
-        if !pods(saying: "cannot use the archive").isEmpty { return keepOneTimeline() }
+        if let pod = pods(saying: "cannot use the archive").first {
+            guard choose("restore", offeredBy: pod) else { return keepOneTimeline() }
+            restart(release.pods)
+            return true
+        }
         let keepers = pods(saying: "may hold the last copy")
         for pod in keepers { pod.volume.hasDataSetAside = false }
         return !keepers.isEmpty
@@ -110,7 +140,7 @@ extension Installation {
         let sides = leaders.map { leader in release.pods.filter { votes($0) && $0.volume.cluster == leader.volume.cluster } }
         for (leader, own) in zip(leaders, sides) {
             guard let listed = leader.process?.node.replica.configuration.members.map(\.endpoint),
-                pedigree[leader]?.writtenAt ?? .zero > leader.startedAt
+                pedigree[leader]?.writtenAt ?? .zero > leader.startTime
             else { continue }
             let others = leaders.filter { $0 !== leader }.compactMap { $0.process?.node.replica.configuration.members.filter(\.isVoter) }
             if others.contains(where: { $0.count < own.count && $0.map(\.endpoint).allSatisfy(listed.contains) }) {
@@ -129,10 +159,10 @@ extension Installation {
 
     private func force(_ pod: Machine) -> Bool {
         note(nil, "the operator forces \(pod.name)")
-        restart([pod]) { $0.force = nil }
+        restart([pod]) { $0.flags.force = nil }
         later(.milliseconds(200)) { [self] in
-            restart([pod]) { $0.force = .ifQuorumIsLost }
-            pod.force = nil
+            restart([pod]) { $0.flags.force = .ifQuorumIsLost }
+            pod.flags.force = nil
         }
         return true
     }

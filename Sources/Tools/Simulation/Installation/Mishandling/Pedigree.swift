@@ -27,6 +27,8 @@ struct Pedigree {
             (self.cluster, self.peerSecret, beganAt) = (cluster, peerSecret, now)
         }
 
+        var ancestors: [History] { parent.map { [$0] + $0.ancestors } ?? [] }
+
         /// Whether its line left the other cluster when that had had no leader for longer than clocks differ, nor has had one since.
         func succeeds(_ other: History) -> Bool {
             var child = self
@@ -46,6 +48,7 @@ struct Pedigree {
         var writtenAt = Instant.never
         /// When its cluster had last acknowledged a write, as of its last idle mark or complete upload.
         var currentAt = Instant.zero
+        var end: Index = 0
     }
 
     private var histories: [History] = []
@@ -66,6 +69,7 @@ struct Pedigree {
 
     func noteWrite(on machine: Machine, at now: Instant) {
         guard let history = self[machine] else { return }
-        (history.firstWrite, history.writtenAt) = (history.firstWrite ?? (now, machine.appliedIndex), now)
+        history.firstWrite = history.firstWrite ?? (now, machine.last.appliedIndex)
+        history.writtenAt = now
     }
 }

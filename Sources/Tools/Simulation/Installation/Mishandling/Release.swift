@@ -19,11 +19,17 @@ struct Release {
     let store = MemoryStore()
     var archive: Archive { Archive(store, cipher: nil) }
     var isArchiveAway: Bool { store.callsUntilOutage != nil }
-    /// Calls that reach nobody hang until their timeout.
-    var callsHang = false
+    /// By machine.
+    var archivers: [Int: (archiver: Archiver, times: AppliedTimes)] = [:]
+    let etcdCluster: ClusterID = 0xe7cd
+    /// The last code that the operator has set, which stays in the settings. It is fresh until the episode ends.
+    var choice: String?
+    var isChoiceFresh = false
     var hasWriters = true
 
     var episodesLeft = 4
+    /// Gives each episode, where a test does not want them drawn.
+    var script: (() -> [Installer.Step])?
     /// The manual promises that the present episode needs no operator.
     var isHarmless = true
     var remedies = 0
@@ -33,18 +39,19 @@ extension Installation {
     /// Ten times a second. Clients write to every cluster that has a leader, as they would through a Service.
     func tendRelease() {
         if !isStormy || oneIn(20) { release.store.callsUntilOutage = isStormy && !release.isArchiveAway ? 0 : nil }
-        for machine in machines {
+        for machine in members {
             advanceArchiver(of: machine)
-            if machine.isLeader, machine.mode == nil, release.hasWriters, oneIn(5) { write(to: machine, isUser: oneIn(5)) }
+            if machine.isLeader, machine.flags.isAutomatic, release.hasWriters, oneIn(5) { write(to: machine, isUser: oneIn(5)) }
         }
     }
 
     func write(to machine: Machine, isUser: Bool) {
-        let (name, value) = (Bytes(utf8: "k\(dice.next(below: 50))"), Bytes(utf8: "\(now.nanoseconds)"))
+        let name = Bytes(utf8: "k\(dice.next(below: 50))")
+        let value = Bytes(utf8: "\(now)")
         pedigree[machine]?.wasAskedToWrite = true
         let put = Command.single(.set(key: name, value: .data(value)))
         submit(isUser ? .change(.user(value, .add(hash: name))) : .write(put.encode(), version: Command.version), to: machine) { [self] in
-            if case .success = $0.result.applied() { pedigree.noteWrite(on: machine, at: now) }
+            if case .success = $0.result.applied() { pedigree.noteWrite(on: machine, at: time) }
         }
     }
 
@@ -53,15 +60,15 @@ extension Installation {
     func beginArchiving(on machine: Machine, for cluster: ClusterID) {
         var limits = ArchiveLimits()
         (limits.shipPause, limits.longestBackoff) = (.milliseconds(100), .milliseconds(300))
-        machine.archiving = (Archiver(cluster: cluster, limits: limits), AppliedTimes(capacity: 1_024))
+        release.archivers[machine.number] = (Archiver(cluster: cluster, limits: limits), AppliedTimes(capacity: 1_024))
     }
 
     private func advanceArchiver(
         of machine: Machine, after change: (inout Archiver, AppliedTimes, Archiver.Moment) -> Void = { _, _, _ in }
     ) {
-        guard let process = machine.process, var own = machine.archiving.take() else { return }
-        defer { machine.archiving = own }
-        let moment = Archiver.Moment(now: now, wallMs: wallMs(of: machine))
+        guard let process = machine.process, var own = release.archivers.removeValue(forKey: machine.number) else { return }
+        defer { release.archivers[machine.number] = own }
+        let moment = Archiver.Moment(now: time, wallMs: machine.clock.wallMs(at: now))
         change(&own.archiver, own.times, moment)
         machine.start?.instruct(&own.archiver)
         own.archiver.advance(process.node.replica, at: moment)

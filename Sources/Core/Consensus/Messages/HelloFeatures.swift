@@ -1,0 +1,70 @@
+public import Base
+
+/// The parts of a `Hello` that travel as strings, so that earlier releases can ignore them. `Wire` converts them.
+public struct HelloFeatures: Equatable, Sendable {
+    /// What a member with `--bootstrap auto` says about itself.
+    public enum AutoState: String, Sendable {
+        /// Its directory is empty, and it has not agreed to a new cluster.
+        case empty
+        /// Its directory is empty, and it agrees to a new cluster without data.
+        case mayFound
+        /// Its directory is empty, and it agrees to a new cluster from the archive.
+        case mayRestore
+        /// It belongs to a cluster, and knows its leader.
+        case led
+        case leaderless
+    }
+
+    /// HOST:PORT of its HTTP gateway.
+    public var httpAddress: String?
+    /// In bytes. Earlier releases read only this one.
+    public var quota: Int?
+    /// The same from `FeatureLevel.largerQuotas` on.
+    public var largerQuota: Int?
+    /// It started on etcd's files.
+    public var conversion: ConversionClaim?
+    /// Those files were the output of `etcdutl snapshot restore`.
+    public var restore: RestoreClaim?
+    /// Its cluster began with restored data.
+    public var isRestored = false
+    /// It cannot roll back to a release that knows only the flat directory layout.
+    public var hasFinalLayout = false
+    /// Nil before 0.3.0.
+    public var record: StartRecord?
+    /// Its cluster has yet to find out whether another has replaced it.
+    public var isWaking = false
+    /// Nil before 0.4.0.
+    public var copy: CopyState?
+    public var auto: AutoState?
+    /// While it founds a cluster with a majority: the founder that it is pledged to, or an empty name.
+    public var pledge: String?
+    /// The digest of its cluster token.
+    public var owner: String?
+    /// It has data, but runs no Raft yet. The number identifies its process.
+    public var startingProcess: UInt64?
+    /// From a later release, or malformed.
+    public var unknown: [String] = []
+
+    public init() {}
+}
+
+/// What a member's disk holds, for the choice of the best copy.
+public struct CopyState: Equatable, Sendable {
+    /// The last durable entry.
+    public var end: LogPosition
+    /// Of the durable entries that are known to be committed; 0 if it is not known.
+    public var revision: UInt64 = 0
+    /// When the log last grew, in milliseconds since 1970; 0 if it is not known.
+    public var writtenMs: UInt64 = 0
+    /// Entries up to here were committed. Beyond `end`, this disk lacks them.
+    public var committed: Index = 0
+    public var hasLeader = false
+
+    public init(end: LogPosition) { self.end = end }
+}
+
+extension Hello {
+    public var isStarting: Bool { features.startingProcess != nil }
+    public var quota: Int? { features.quota }
+    public var largerQuota: Int? { features.largerQuota ?? features.quota }
+}

@@ -1,0 +1,49 @@
+import Base
+import Consensus
+import LogFormat
+import Replica
+
+// The leader's side of `--bootstrap auto`. An applicant greets it, and the leader calls back: at the applicant's address for a new name,
+// and at the listed address for a known one. If another id answers there, the old disk is not running.
+extension Node {
+    mutating func consider(_ applicant: Hello, into effects: inout NodeEffects) {
+        guard change(admitting: applicant) != nil, introductions.count < limits.maxIntroductions else { return }
+        let lost = replica.configuration[name: applicant.name]
+        let moved = lost.flatMap { newListing(of: $0) }.flatMap { $0.sharesAddress(with: applicant) ? $0.endpoint : nil }
+        let endpoint = moved ?? lost?.endpoint ?? applicant.endpoint
+        let call = introductions.add(.applicant(applicant.sender))
+        effects.orders.append(.introduce(call, name: applicant.name, address: endpoint, hello(to: 0)))
+    }
+
+    mutating func admit(_ applicant: Configuration.Member, answering hello: Hello, into effects: inout NodeEffects) {
+        guard hello.sender == applicant, let change = change(admitting: hello) else { return }
+        replica.begin(own: change)
+        effects.notes.append(.admitting(hello.name, replacing: replica.configuration[name: hello.name]?.id))
+    }
+
+    private func change(admitting hello: Hello) -> MemberChange? {
+        guard isAutomatic, replica.role == .leader, !replica.isChangingMembers, isApplicant(hello) else { return nil }
+        let configuration = replica.configuration
+        var change = MemberChange.add(Configuration.Member(id: hello.from, name: hello.name, address: hello.address))
+        if let lost = configuration[name: hello.name] {
+            // One at a time: a volume that failed to mount looks lost, and may return.
+            let isBusy = configuration.members.contains { $0.standing == .joining && !isSilent($0.id) }
+            guard isSilent(lost.id), !isBusy else { return nil }
+            change = .replace(lost.id, by: hello.from)
+        } else if replica.featureLevel >= .reservations {
+            change = .add(hello.sender)
+        }
+        return (try? configuration.after(change)).flatMap { $0.encode().count <= Configuration.maxBytes ? change : nil }
+    }
+
+    private func isApplicant(_ hello: Hello) -> Bool {
+        hello.features.auto != nil && (hello.cluster == 0 || hello.cluster == identity.cluster) && !advertisement.contradicts(hello)
+            && hello.from != 0 && replica.configuration[hello.from] == nil && Configuration.isName(hello.name)
+            && HostPort(hello.address)?.isUnspecified == false && hello.protocolVersions.contains(Hello.protocolVersion)
+            && objection(toLevelOf: hello) == nil && !hello.isStarting
+    }
+
+    private func isSilent(_ id: MemberID) -> Bool {
+        peer(id).map { !$0.isGreeted && now >= $0.silentSince + limits.replacementGrace } ?? false
+    }
+}

@@ -1,0 +1,96 @@
+import Archive
+@_spi(Sabotage) import Base
+import Consensus
+
+// When the member's cluster was last active. A cluster without a leader is *waking*. It is *awake* once it takes a client's write, or the
+// listed members and the archive have shown no successor; without `--bootstrap auto`, a leader is enough. Only a waking member gives way
+// to a successor; an awake one outlives it.
+extension ClusterCheck {
+    struct Activity: Sendable {
+        fileprivate var saved: StartRecord
+        fileprivate var saveAt = Instant.zero
+        fileprivate(set) var isAwake = false
+        fileprivate(set) var lastLedAt: Instant
+        /// Since when it has had a leader, apart from short gaps.
+        fileprivate var ledSinceMs = UInt64.max
+        fileprivate var notedWrite: Index = 0
+
+        init(saved: StartRecord, lastLedAt: Instant) {
+            self.saved = saved
+            self.lastLedAt = lastLedAt
+        }
+    }
+
+    /// A time further ahead than this comes from a wrong clock, and would outlive every successor.
+    private static let mostSkewMs: UInt64 = 600_000
+
+    /// `forkMs` may be as far ahead as the time, if the same clock gave both.
+    private func isPlausible(_ timeMs: UInt64, beside forkMs: UInt64 = 0) -> Bool {
+        timeMs <= max(wallMs, forkMs) + Self.mostSkewMs || limits.sabotage == .futureTimeTrusted
+    }
+
+    func hasOutlived(forkMs: UInt64) -> Bool {
+        [record.activeMs, relatives?.ownMs ?? 0].contains { forkMs <= $0 && isPlausible($0, beside: forkMs) }
+            && (isAutomatic || limits.sabotage != .laterWritesIgnored)
+    }
+
+    /// An entry or idle mark in the archive would make a waking cluster seem to have outlived its descendants.
+    var mayArchive: Bool {
+        guard isAutomatic, !activity.isAwake else { return true }
+        return relatives?.descendants.allSatisfy { hasOutlived(forkMs: $0.lineage.forkMs(from: cluster) ?? 0) } ?? false
+    }
+
+    mutating func noteActivity(atMs timeMs: UInt64, orUpTo forkMs: UInt64 = 0) {
+        if isPlausible(timeMs, beside: forkMs) { record.activeMs = max(record.activeMs, timeMs) }
+    }
+
+    /// The log's own time skips outages, so it is a lower bound. The file's time is an upper one, and counts only for writes that the
+    /// record does not account for, such as those under etcd or 0.3.0. Under `--bootstrap auto`, that version saved the time too.
+    mutating func recallActivity(lastWriteMs: UInt64) {
+        noteActivity(atMs: record.lineage.beganMs)
+        if isPlausible(lastWriteMs) { noteActivity(atMs: min(lastWriteMs, wallMs)) }
+        guard storedWrite > record.activeThrough, !isAutomatic || own.form == .etcd else { return }
+        noteActivity(atMs: own.copy.writtenMs)
+        record.activeThrough = own.copy.end.index
+    }
+
+    /// Follows the running node.
+    mutating func keepTime() {
+        // This comes first, because a machine that was frozen still believes in its leader.
+        if now >= activity.lastLedAt + limits.leaderless {
+            if activity.isAwake, listAt != .never { listAt = now }
+            activity.isAwake = false
+            activity.ledSinceMs = .max
+        }
+        record.lineage.note(writeAt: own.lastWrite)
+        let hasWritten = exchange(&activity.notedWrite, with: own.lastWrite) != own.lastWrite && own.hasFreshWrite
+        guard own.isLed else { return }
+        activity.lastLedAt = now
+        activity.ledSinceMs = min(activity.ledSinceMs, wallMs)
+        let forks = forks
+        if activity.isAwake, !isPlausible(record.activeMs, beside: forks.map(\.forkMs).max() ?? 0) {
+            record.activeMs = wallMs
+            activity.saveAt = now
+        }
+        if hasWritten {
+            record.activeMs = max(record.activeMs, wallMs)
+            record.activeThrough = own.lastIndex
+        }
+        let isAlone = roster.haveAllAnswered && (relatives != nil || settings.archive == nil) && successor(among: forks) == nil
+        activity.isAwake = activity.isAwake || !isAutomatic || hasWritten || isAlone || fellows.contains(where: \.isAwakeAndLed)
+        for fork in forks
+        where own.reachesQuorum && (activity.isAwake || activity.ledSinceMs < fork.forkMs) && record.activeMs < fork.forkMs {
+            record.activeMs = fork.forkMs
+            activity.saveAt = now
+        }
+    }
+
+    /// A later time alone is saved only now and then, and only beside an intact log.
+    mutating func takeUnsaved() -> StartRecord? {
+        let isUrgent = record.lineage != activity.saved.lineage || record.hold != activity.saved.hold
+        guard isUrgent || own.form == .intact && record != activity.saved && now >= activity.saveAt else { return nil }
+        activity.saved = record
+        activity.saveAt = now + limits.savePause
+        return record
+    }
+}

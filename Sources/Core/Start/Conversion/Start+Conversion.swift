@@ -1,0 +1,60 @@
+@_spi(Sabotage) import Base
+import Consensus
+import LogFormat
+
+// A start on etcd's files.
+extension Start {
+    mutating func found(_ etcd: EtcdData) {
+        guard let place else { preconditionFailure("a member listens before it reads etcd's files") }
+        let found = Conversion(etcd, at: place, settings)
+        conversion = found
+        let isForced = force == .always || force != nil && sabotage == .convertsUnasked
+        if etcd.isAlone ? found.isRestored : isForced { return convertAlone() }
+        if found.isRestored { agenda = [.digestEtcd] } else { beginCheck(of: DataSummary(etcd, found.hello)) }
+    }
+
+    mutating func digested(_ claim: RestoreClaim) {
+        conversion?.digested(claim)
+        if let conversion { beginCheck(of: DataSummary(conversion.etcd, conversion.hello)) }
+    }
+
+    /// The record comes first. If the conversion is interrupted, it names a cluster that never began, and is ignored.
+    mutating func convertAlone() {
+        guard let conversion else { return }
+        let etcd = conversion.etcd
+        let record = successor(of: check?.record ?? record(of: etcd.cluster), after: etcd.copy.end.index.next)
+        check = nil
+        carryOut(conversion.alone(in: record.cluster))
+        guard !etcd.isAlone, !agenda.isEmpty else { return }
+        directory.record = record
+        hasChosenCluster = true
+        hasForcedConversion = true
+        agenda.insert(.save(record), at: 0)
+    }
+
+    /// After `ClusterCheck` has let the member go on.
+    mutating func convert(_ check: ClusterCheck) {
+        let newCluster = ClusterID(max(dice.next(), 1))
+        if let step = conversion?.decide(check.roster, newCluster: newCluster, now: now) { carryOut(step) }
+    }
+
+    private mutating func carryOut(_ step: Conversion.Step) {
+        switch step {
+        case .wait(let text): if let text, let began = check?.beganAt, now >= began + .seconds(1) { show(obstacle: text) }
+        case .work(let work): agenda = [work]
+        case .refuse(let refusal, let note):
+            if let note { report(note) }
+            verdict = .refuse(refusal)
+        }
+    }
+
+    /// The directory now holds the converted store, or this member is to join with an empty one.
+    mutating func finishConversion() {
+        if hasForcedConversion, let cluster = directory.record?.cluster { report(.forced(cluster)) }
+        endCheck()
+        // The peers of a restored member learn of the new cluster from it, also while it loads the store.
+        if conversion?.restore == nil { conversion = nil }
+        force = nil
+        agenda += [.markForce(isSpent: settings.force != nil), .recover(loadsStore: true)]
+    }
+}

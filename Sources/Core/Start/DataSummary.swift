@@ -1,0 +1,94 @@
+import Base
+import Consensus
+import LogFormat
+public import Node
+import Replica
+
+/// What the rules of a start know of the member's own data, whether it is intact, damaged or etcd's.
+public struct DataSummary: Sendable {
+    enum Form { case intact, damaged, etcd }
+
+    let form: Form
+    let cluster: ClusterID
+    /// How the member introduces itself.
+    var hello: Hello
+    let configuration: Configuration
+    /// The members whose addresses the data records.
+    let recorded: [Configuration.Member]
+    var copy: CopyState
+
+    // The rest is known only of intact data.
+
+    private(set) var lastIndex: Index = 0
+    private(set) var lastWrite: Index = 0
+    private(set) var isLeader = false
+    /// It follows a leader as a committed member.
+    private(set) var isSettled = false
+    private(set) var hasHadPlace = false
+    private(set) var isRemoved = false
+    /// The present leader has taken a client's write.
+    private(set) var hasFreshWrite = false
+    /// The store is ahead of the disk, so `copy.revision` is not durable.
+    private(set) var isAheadOfDisk = false
+    /// The members that it is connected to, and those at whose addresses somebody unsuitable answers.
+    private(set) var reached: [String] = []
+    private(set) var refused: [String] = []
+    private(set) var whyNotEnrolled: String?
+
+    public init(_ node: borrowing Node) {
+        form = .intact
+        cluster = node.identity.cluster
+        hello = node.hello(to: 0)
+        configuration = node.replica.configuration
+        recorded = node.replica.configuration.members
+        let isLed = node.replica.leader != nil && !node.replica.isRemoved
+        copy = CopyState(end: node.replica.durableEnd)
+        copy.revision = node.replica.revision
+        copy.hasLeader = isLed
+        copy.committed = max(node.replica.logEnds.committed, node.replica.hasLostEntries ? node.replica.lostThrough : 0)
+        lastIndex = node.replica.logEnds.last
+        lastWrite = node.replica.lastWrite.index
+        isLeader = node.replica.role == .leader
+        isRemoved = node.replica.isRemoved
+        hasHadPlace = node.hasHadPlace
+        isSettled = isLed && !node.replica.isWarmingUp && node.replica.configuration[node.replica.id] != nil
+        hasFreshWrite = isLed && node.replica.lastWrite.term == node.replica.term
+        isAheadOfDisk = node.replica.appliedIndex > node.replica.durableIndex
+        reached = node.replica.configuration.members.filter { node.reaches($0.id) }.map(\.name)
+        refused = node.objections.map(\.name)
+        whyNotEnrolled = node.whyNotEnrolled
+    }
+
+    /// `Start` adds the member's address.
+    public init(_ repair: Repair) {
+        let identity = repair.identity
+        form = .damaged
+        cluster = identity.cluster
+        configuration = repair.configuration
+        recorded = repair.configuration.members
+        hello = Hello(
+            cluster: cluster, from: identity.member, to: 0, name: identity.name, address: "", configuration: repair.own.configuration,
+            version: "")
+        copy = CopyState(end: repair.own.end)
+    }
+
+    init(_ etcd: EtcdData, _ hello: Hello) {
+        form = .etcd
+        cluster = etcd.cluster
+        self.hello = hello
+        copy = CopyState(end: etcd.copy.end)
+        configuration = etcd.configuration(holders: etcd.members.map(\.id))
+        recorded = etcd.members
+    }
+
+    var id: MemberID { hello.from }
+    var name: String { hello.name }
+    var isLed: Bool { copy.hasLeader }
+    var voters: [Configuration.Member] { configuration.members.filter(\.isVoter) }
+    /// Its log has its removal, which it may have stopped too early to see committed.
+    var wasRetired: Bool { isRemoved || configuration.removed.contains(id) }
+    /// The rules for a sole voter compare logs, so they wait until the log can be read.
+    var isSoleVoter: Bool { form == .intact && configuration.voters == [id] }
+    /// A member goes on believing in a dead leader for an election timeout, but its connections break at once.
+    var reachesQuorum: Bool { voters.count { $0.id == id || reached.contains($0.name) } >= configuration.quorum }
+}

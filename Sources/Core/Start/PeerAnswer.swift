@@ -1,0 +1,50 @@
+import Base
+import Consensus
+
+/// What answered at another member's address.
+struct PeerAnswer: Sendable {
+    /// The member whose address was called.
+    let name: String
+    let endpoint: String
+    /// The flags or the data name that address.
+    let isExpected: Bool
+    let hello: Hello
+
+    init(_ contact: Roster.Contact, _ hello: Hello) {
+        name = contact.name
+        endpoint = contact.endpoint
+        isExpected = contact.role == .expected
+        self.hello = hello
+    }
+
+    var cluster: ClusterID { hello.cluster }
+    var record: StartRecord? { hello.features.record }
+    var configuration: Configuration { hello.configuration?.configuration ?? Configuration(members: []) }
+    var configurationIndex: Index { hello.configuration?.index ?? 0 }
+    var isRemoved: Bool { configuration.removed.contains(hello.from) && configurationIndex <= hello.succession.through }
+    var isHeld: Bool { record?.hold != nil }
+    var isAwakeAndLed: Bool { isLed && !hello.features.isWaking }
+
+    /// Without `--bootstrap auto`, 0.3.0 tells only whether it is awake, and earlier versions tell nothing.
+    var isLed: Bool {
+        let features = hello.features
+        return features.auto.map { $0 == .led } ?? features.copy?.hasLeader ?? (features.record != nil && !features.isWaking)
+    }
+
+    /// Earlier versions tell only how far they have committed, or where etcd's log ends.
+    var copy: CopyState {
+        if let told = hello.features.copy { return told }
+        if case .holds(let files)? = hello.features.conversion?.state, cluster == 0 { return CopyState(end: files.end) }
+        return CopyState(end: LogPosition(index: hello.succession.through, term: hello.succession.starts.last?.term ?? 0))
+    }
+
+    /// A member that has yet to convert etcd's files belongs to their cluster.
+    func belongs(to own: ClusterID) -> Bool { cluster == own || cluster == 0 && hello.features.conversion?.cluster == own }
+}
+
+extension [PeerAnswer] {
+    /// How many voters of the witness's cluster are among these, and not held.
+    func voters(beside witness: PeerAnswer) -> Int {
+        witness.configuration.voters.count { id in contains { $0.hello.from == id && $0.cluster == witness.cluster && !$0.isHeld } }
+    }
+}

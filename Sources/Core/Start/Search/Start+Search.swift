@@ -1,0 +1,79 @@
+import Archive
+@_spi(Sabotage) import Base
+import Consensus
+import LogFormat
+import Node
+
+extension Start {
+    /// Nothing is said in the cluster's name before the disk holds it.
+    mutating func findCluster(for identity: Identity) {
+        guard let place else { preconditionFailure("a member listens before it looks for its cluster") }
+        guard var current = search else {
+            search = ClusterSearch(identity, at: place, settings, now: now)
+            let others = settings.founders.map(\.name).filter { $0 != identity.name }
+            if let other = settings.join { report(.info("asking \(other) which cluster it belongs to")) }
+            if settings.join == nil, !others.isEmpty { report(.info("waiting to meet \(others.joined(separator: ", "))")) }
+            agenda = [.checkFirstFlags(identity.name)]
+            return
+        }
+        defer { if !hasChosenCluster { search = current } }
+        guard now < current.probeAt else {
+            agenda = [.refuseEtcd(settings.peers(of: identity.name))]
+            return
+        }
+        let request = RestoreRequest(owner: sabotage == .restoresForeignTimeline ? nil : place.advertisement.owner, choice: settings.choice)
+        switch current.decide() {
+        case .wait(let complaint):
+            if let complaint { show(obstacle: complaint) }
+            orders += current.roster.calls(now: now).map { .greet($0, current.hello(to: 0)) }
+        case .pledge(let pledged): agenda = [.rewrite(pledged)]
+        case .inspect: agenda = [.inspect(request)]
+        case .refuse(let refusal): verdict = .refuse(refusal)
+        case .found(let identity, let first):
+            endSearch()
+            settle(as: identity, first: first, among: current.roster.contacts.compactMap(\.lastHello))
+        case .restore(let identity):
+            endSearch()
+            report(.warning("every member is empty: restoring the cluster from \(settings.archive ?? "the archive")"))
+            agenda = [.restore(identity, request)]
+        }
+    }
+
+    private mutating func endSearch() {
+        search = nil
+        hasChosenCluster = true
+        show(obstacle: nil)
+    }
+
+    private mutating func settle(as identity: Identity, first: Configuration, among peers: [Hello]) {
+        let members = first.summary
+        let state = first.reservations.isEmpty ? "complete" : "founded"
+        report(.info(members.isEmpty ? "found the cluster" : "the cluster is \(state): \(members)", cluster: identity.cluster))
+        var record = StartRecord(cluster: identity.cluster)
+        let earlier = peers.filter { $0.cluster == identity.cluster }
+        if earlier.isEmpty, isAutomatic { record.lineage.begin(atMs: wallMs) }
+        for known in earlier.compactMap(\.features.record) { record.lineage.merge(known.lineage) }
+        directory.record = record
+        agenda = [.settle(identity, among: peers)] + (record.lineage == Lineage() ? [] : [.save(record)])
+    }
+
+    mutating func inspected(_ contents: ArchiveContents, setAside folder: String?) {
+        let url = settings.archive ?? ""
+        let found: EarlierData =
+            switch contents {
+            case .nothing:
+                folder.map {
+                    .blocking(
+                        "\($0) may hold the last copy of an earlier cluster's data. Restore it, or move it away to start without data")
+                } ?? .nothing
+            case .missing: .blocking("the archive \(url) does not exist. Mount it, or create the directory for a new cluster")
+            case .data where !settings.restoresArchive:
+                .blocking(
+                    "every member is empty, but the archive \(url) holds data. Set \(settings.spelling(of: "archive-restore")) to restore "
+                        + "it, or name another archive to start without data")
+            case .data(let error?), .unreadable(let error): .blocking("cannot use the archive \(url): \(error)")
+            case .data(nil): .restorable
+            }
+        search?.inspected(found)
+    }
+}

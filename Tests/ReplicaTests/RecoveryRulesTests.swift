@@ -1,0 +1,170 @@
+@testable import Archive
+import Base
+import Consensus
+@testable import Start
+import Testing
+
+private let forms = [DataSummary.Form.intact, .damaged, .etcd]
+private let modes = BootstrapMode.allCases
+
+@Suite("Each rule of recovery, with intact, damaged and etcd's data, in each bootstrap mode")
+struct RecoveryRulesTests {
+    private func scene(_ form: DataSummary.Form, _ mode: BootstrapMode, voters: Int = 3, _ arrange: (inout StartScene) -> Void)
+        -> StartScene
+    {
+        var scene = StartScene(mode, listing: voters)
+        (scene.form, scene.voters, scene.entries) = (form, Array(1...voters), [.command, .command])
+        arrange(&scene)
+        return scene
+    }
+
+    private func copy(through index: Index, term: Term = 1) -> CopyState {
+        var copy = CopyState(end: LogPosition(index: index, term: term))
+        (copy.revision, copy.writtenMs) = (index.rawValue + 100, 86_400_000)
+        return copy
+    }
+
+    private func archive(through index: Index) -> Relatives {
+        Relatives(ownMs: 1, ownEnd: ArchivePoint(index: index, term: 1, logMs: 1, wallMs: 1, revision: index.rawValue + 200))
+    }
+
+    private func code(in text: String) -> String? { text.split(separator: " ").first { $0.hasPrefix("force-") }.map(String.init) }
+
+    @Test("A member is held when one of its voters was forced, unless its cluster has a leader or later writes", arguments: forms, modes)
+    func forcedVoter(form: DataSummary.Form, mode: BootstrapMode) throws {
+        func outcome(_ arrange: (inout StartScene) -> Void) throws -> String {
+            var scene = scene(form, mode) {
+                $0.add([2], in: 2, of: [2], telling: StartScene.rival())
+                arrange(&$0)
+            }
+            return try scene.outcome()
+        }
+        func active(at time: UInt64) -> StartRecord {
+            var record = StartRecord(cluster: 1)
+            (record.activeMs, record.activeThrough) = (time, 2)
+            return record
+        }
+        #expect(try outcome { _ in } == "superseded")
+        #expect(try outcome { $0.add([3], in: 1, of: [1, 2, 3]) } == "run")
+        #expect(try outcome { $0.facts.record = active(at: 501) } == "run")
+        #expect(try outcome { $0.add([3], in: 1, of: [1, 2, 3], .leaderless, telling: active(at: 501)) } == "run")
+        #expect(
+            try outcome { $0.add([2], in: 2, of: [2], telling: StartScene.rival(hasWrites: false)) }
+                == (mode == .auto ? "run" : "superseded"))
+        // etcd saves no time, and 0.3.0 only under auto. A file's time counts only then.
+        #expect(try outcome { $0.facts.segmentTimes = [(1, 501)] } == (mode == .auto && form != .etcd ? "superseded" : "run"))
+        #expect(try outcome { ($0.facts.segmentTimes, $0.facts.record) = ([(1, 501)], active(at: 499)) } == "superseded")
+        // A clock that was years ahead: this member's, a peer's, the first leader's, or the archiver's.
+        let future: UInt64 = 100_000_000_000
+        #expect(try outcome { $0.facts.record = active(at: future) } == "superseded")
+        #expect(try outcome { $0.add([3], in: 1, of: [1, 2, 3], .leaderless, telling: active(at: future)) } == "superseded")
+        #expect(try outcome { ($0.entryMs, $0.facts.segmentTimes) = (future, [(1, future)]) } == "superseded")
+        #expect(try outcome { ($0.settings.archive, $0.archived) = ("url", Relatives(ownMs: future)) } == "superseded")
+    }
+
+    @Test("Where a quorum was replaced, installers get their log line, and a held member never gives it", arguments: forms, modes)
+    func replacedQuorum(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = scene(form, mode) { $0.add([2, 3], in: 2, of: [2, 3], telling: StartScene.rival()) { $0.isReceiverRemoved = true } }
+        #expect(try scene.outcome() == (mode == .auto ? "superseded" : form == .etcd ? "refuse" : "run"))
+        #expect(scene.notes.count { $0 == .replaced(by: 2) } == (mode == .auto ? 0 : 1))
+    }
+
+    @Test("A removed member's data is set aside only under auto, and only on a leader's word", arguments: forms, modes)
+    func removal(form: DataSummary.Form, mode: BootstrapMode) throws {
+        let elsewhere = form == .etcd ? "refuse" : "run"
+        var scene = scene(form, mode) { $0.add([2], in: 1, of: [2, 3], at: 9) { $0.isReceiverRemoved = true } }
+        #expect(try scene.outcome() == (mode == .auto ? "set aside" : elsewhere))
+        scene.answers[2]?.features.auto = .leaderless
+        #expect(try scene.outcome() == (mode == .auto ? "run" : elsewhere))
+    }
+
+    @Test("--force-new-cluster-on does nothing beside a quorum, even one that is repairing or converting", arguments: forms, modes)
+    func forceBesideQuorum(form: DataSummary.Form, mode: BootstrapMode) throws {
+        let files = EtcdCopy(member: 2, end: .start, committed: 0, stage: .used, voters: [1, 2, 3])
+        let peers: [(inout StartScene) -> Void] = [
+            { $0.add([2], in: 1, of: [1, 2, 3], .leaderless) }, { $0.failures = [2: .repairing] },
+            { $0.add([2], in: 0, of: [], nil) { $0.features.conversion = ConversionClaim(.holds(files), in: 1) } },
+        ]
+        for peer in peers {
+            var scene = scene(form, mode, peer)
+            scene.settings.force = .ifQuorumIsLost
+            #expect(try scene.outcome() == "run" && scene.notes.contains { "\($0)".contains("ignoring --force-new-cluster-on") })
+        }
+    }
+
+    @Test("It passes over a better copy only with the printed code, which lapses when that copy grows", arguments: forms, modes)
+    func forceBesideBetterCopy(form: DataSummary.Form, mode: BootstrapMode) throws {
+        let holders: [(name: String, give: (inout StartScene, Index) -> Void)] = [
+            (
+                "n2 has revision 103",
+                { scene, end in scene.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: end) } }
+            ),
+            ("n2 has entry 3", { scene, end in scene.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.succession.through = end } }),
+            ("the archive has revision 203", { ($0.settings.archive, $0.archived) = ("url", archive(through: $1)) }),
+        ]
+        for holder in holders {
+            var scene = scene(form, mode, voters: 5) { $0.empty([2, 3, 4, 5]) }
+            scene.settings.force = .ifQuorumIsLost
+            holder.give(&scene, 2)
+            #expect(try scene.outcome() == (form == .damaged ? "run" : "force"))
+            guard form != .damaged else { continue }
+            holder.give(&scene, 3)
+            #expect(try scene.outcome() == "wait" && scene.obstacle.contains(holder.name), "\(scene.obstacle)")
+            scene.settings.choice.code = code(in: scene.obstacle)
+            #expect(try scene.outcome() == "force")
+            holder.give(&scene, 4)
+            #expect(try scene.outcome() == "wait")
+        }
+    }
+
+    @Test("Probing a host that is switched off does not keep a member with etcd's files from deciding")
+    func slowProbe() throws {
+        var scene = scene(.etcd, .majority) { $0.add([2], in: 2, of: [2], telling: StartScene.rival()) }
+        scene.probeTime = .seconds(5)
+        #expect(try scene.outcome() == "superseded")
+    }
+
+    @Test("A higher term beats a longer log, and a better copy counts while its member restarts")
+    func betterCopies() throws {
+        var scene = scene(.intact, .auto, voters: 5) {
+            $0.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: 1, term: 2) }
+        }
+        (scene.settings.force, scene.silentFrom) = (.ifQuorumIsLost, 5)
+        #expect(try scene.outcome() == "wait" && scene.obstacle.contains("The best copy is n2's"))
+    }
+
+    @Test("An archive that hangs delays a force by a minute, with a warning", arguments: [DataSummary.Form.intact, .etcd], modes)
+    func forceWithoutArchive(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = scene(form, mode) { $0.empty([2, 3]) }
+        (scene.settings.force, scene.settings.archive) = (.ifQuorumIsLost, "url")
+        #expect(try scene.outcome() == "force" && scene.seconds == 60 && scene.notes.contains { "\($0)".contains("cannot be read") })
+    }
+
+    @Test("--force-new-cluster asks nobody, and says what it knows to be missing", arguments: forms, modes)
+    func plainForce(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = scene(form, mode) { $0.add([2, 3], in: 1, of: [1, 2, 3]) }
+        (scene.settings.force, scene.facts.committed) = (.always, form == .etcd ? 0 : 7)
+        #expect(try scene.outcome() == (form == .damaged ? "refuse" : "force"))
+        #expect(scene.notes.contains { "\($0)".contains("lacks committed entries") } == (form == .intact))
+    }
+
+    @Test("Without a quorum, the member names each copy, the best, and the step, with the harmless one first", arguments: forms, modes)
+    func advice(form: DataSummary.Form, mode: BootstrapMode) throws {
+        var scene = scene(form, mode, voters: 5) {
+            $0.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: 5) }
+        }
+        (scene.lasting, scene.settings.archive, scene.archived, scene.settings.choice.usesVariables) = (4, "url", archive(through: 4), true)
+        #expect(try scene.outcome() == "run")
+        guard form != .etcd else { return #expect(scene.obstacle.contains("Of those that answer, that is n2")) }
+        let step = mode == .auto ? "restart n2 with SWIFTWATER_FORCE_NEW_CLUSTER_ON=n2" : "restart n2 with --force-new-cluster,"
+        let phrases = [
+            "n3 cannot be reached", "Start them", "n2 has revision 105 (entry 5 of term 1, 1970-01-02", "the archive has revision 204",
+            step,
+        ]
+        let places = phrases.compactMap { scene.obstacle.firstRange(of: $0)?.lowerBound }
+        #expect(places.count == phrases.count && places == places.sorted(), "\(scene.obstacle)")
+        (scene.archived, scene.settings.force, scene.facts.hasSpentForce) = (archive(through: 6), .always, true)
+        #expect(try scene.outcome() == "run" && scene.obstacle.contains("The best copy is the archive"))
+        #expect(scene.obstacle.contains("--force-new-cluster is being ignored"))
+    }
+}

@@ -1,0 +1,45 @@
+@_spi(Sabotage) import Base
+import Consensus
+import Testing
+
+@_spi(Sabotage) @testable import Simulation
+
+@Suite("Sick members, compared with dead and healthy ones")
+struct LawTests {
+    private func violation(_ plan: Plan) -> Violation? {
+        var simulation = Simulation(plan)
+        return simulation.run().violation
+    }
+
+    @Test(
+        "Each law finds its fault, and holds without it",
+        arguments: [
+            (Sabotage.stepsDownInVain, "does better sick than well"), (.laggardSlowsWriters, "hurts more than if it were dead"),
+            (.laggardStaysReady, "says that it is ready"),
+        ])
+    func laws(bug: Sabotage, complaint: String) throws {
+        let plans = (1...20).lazy.map { Plan(seed: $0, sabotage: bug) }
+        var plan = try #require(plans.first { violation($0)?.what.contains(complaint) == true })
+        plan.uproot()
+        #expect(violation(plan) == nil)
+    }
+
+    @Test("A leader that cannot commit proposes no compactions one after the other for a follower that is short of memory")
+    func compactionsWithoutQuorum() {
+        for seed: UInt64 in 1...4 {
+            var plan = Plan(seed: seed, members: 3, groups: .none)
+            plan.addTrial([nil, .dead, .hungDiskAndShortOfMemory])
+            #expect(violation(plan) == nil, "seed \(seed)")
+        }
+    }
+
+    @Test("Half of the service is the least that passes, and only at the members that are compared")
+    func shortfall() {
+        var (good, poor) = (ServiceRecord.Period(members: 2), ServiceRecord.Period(members: 2))
+        good.answers = [[16, 16, 16], [16, 16, 16]]
+        poor.answers = [[7, 16, 16], [16, 16, 6]]
+        #expect(poor.shortfall(from: good, at: [0]) == nil)
+        #expect(poor.shortfall(from: good, at: [0, 1]) == "member 1 answers 6 writes instead of 16")
+        #expect(poor.shortfall(from: good, at: [1], of: [.read]) == nil)
+    }
+}
