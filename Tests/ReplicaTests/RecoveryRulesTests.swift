@@ -133,6 +133,26 @@ struct RecoveryRulesTests {
         #expect(try scene.outcome() == "wait" && scene.obstacle.contains("The best copy is n2's"))
     }
 
+    @Test("A force waits for the answer of a member that returns at the last moment, but not for ever", arguments: modes)
+    func forceBesideLatecomer(mode: BootstrapMode) throws {
+        var scene = scene(.intact, mode) { $0.add([2], in: 1, of: [1, 2, 3], .leaderless) }
+        scene.settings.force = .ifQuorumIsLost
+        scene.latecomers = [2]
+        #expect(try scene.outcome() == "run")
+        scene.silentFrom = 0
+        #expect(try scene.outcome() == "force" && scene.seconds == 70)
+    }
+
+    @Test("The advice does not name a copy whose member has since been lost", arguments: modes)
+    func adviceAfterLoss(mode: BootstrapMode) throws {
+        var scene = scene(.intact, mode, voters: 5) {
+            $0.add([2], in: 1, of: [1, 2, 3, 4, 5], .leaderless) { $0.features.copy = copy(through: 5) }
+        }
+        scene.silentFrom = 5
+        scene.lasting = 8
+        #expect(try scene.outcome() == "run" && scene.obstacle.contains("The best copy is n1's"), "\(scene.obstacle)")
+    }
+
     @Test("An archive that hangs delays a force by a minute, with a warning", arguments: [DataSummary.Form.intact, .etcd], modes)
     func forceWithoutArchive(form: DataSummary.Form, mode: BootstrapMode) throws {
         var scene = scene(form, mode) { $0.empty([2, 3]) }

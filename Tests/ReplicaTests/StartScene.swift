@@ -26,6 +26,8 @@ struct StartScene {
     var failures: [Int: ErrorReason] = [:]
     /// After this many seconds, nobody answers any more.
     var silentFrom = Int.max
+    /// These greet the member just before its wait for them ends, and answer from two seconds later on.
+    var latecomers: [Int] = []
     /// Nil: the archive hangs.
     var archived: Relatives?
     /// It goes on for so many seconds, even if the member may run.
@@ -85,7 +87,10 @@ struct StartScene {
         (facts.identity, facts.needsConversion, notes) = (identity, form == .etcd, [])
         var (start, events, now) = (Start(settings, seed: 1), [StartEvent](), Instant.zero)
         while now < .zero + .seconds(100) {
-            if events.isEmpty { now = now + .milliseconds(250) }
+            if events.isEmpty {
+                now = now + .milliseconds(250)
+                if now == .zero + .seconds(60) { events = latecomers.compactMap { answers[$0] }.map(StartEvent.greeted) }
+            }
             seconds = Int((now - .zero).milliseconds / 1_000)
             for order in start.step(StartInput(now: now, wallMs: Self.wallMs, events.isEmpty ? nil : events.removeFirst())) {
                 switch order {
@@ -138,7 +143,7 @@ struct StartScene {
     }
 
     private func answer(at number: Int) -> Result<Hello, CallFailure> {
-        if let hello = answers[number], seconds < silentFrom { return .success(hello) }
+        if let hello = answers[number], seconds < silentFrom, seconds >= 62 || !latecomers.contains(number) { return .success(hello) }
         return .failure(CallFailure("no answer", isUndone: true, cause: failures[number] ?? .other))
     }
 }

@@ -57,14 +57,16 @@ extension ClusterCheck {
             return .wait(
                 """
                 \(flag) is waiting, because forcing would lose writes: \(Copies.text(own.name, own.copy)), but \
-                \(better.map(\.text).joined(separator: ", and ")). \(wayToBestCopy) To force \(own.name) all the same, and lose those \
-                writes, restart it with \(settings.choice.setting(code))
+                \(better.map(\.text).joined(separator: ", and ")). \(wayToBest(of: knownCopies)) To force \(own.name) all the same, \
+                and lose those writes, restart it with \(settings.choice.setting(code))
                 """)
         }
         let silent = attendance.silent
         let listed = silent.count { name in !isAutomatic || settings.founders.contains { $0.name == name } }
         // Too few for a quorum may still have a better copy.
-        let patience = attendance.present + listed >= attendance.quorum ? limits.silence : limits.unlistedSilence
+        var patience = attendance.present + listed >= attendance.quorum ? limits.silence : limits.unlistedSilence
+        // A member that returns greets this one at once, but its answer may take seconds. A quorum elects a leader sooner than that.
+        if silent.contains(where: callers.contains) { patience = patience + limits.unlistedSilence }
         if !silent.isEmpty, now < beganAt + patience {
             return .wait(
                 """
@@ -83,7 +85,7 @@ extension ClusterCheck {
     /// What a force would pass over. `fact` changes when that copy grows.
     private var betterCopies: [(text: String, fact: String)] {
         var found: [(text: String, fact: String)] = []
-        let best = copies.all.filter { $0.state.end > own.copy.end || $0.committed > own.copy.end.index }.max {
+        let best = knownCopies.all.filter { $0.state.end > own.copy.end || $0.committed > own.copy.end.index }.max {
             $0.state.end < $1.state.end
         }
         if let best, limits.sabotage != (best.member == nil ? .archivedCopyIgnored : .betterCopyIgnored) {

@@ -55,7 +55,7 @@ extension ClusterCheck {
 
     private func explanation(of hold: Hold) -> String {
         // The members that have gone on without this one do not have "this data".
-        let alike = hold.cause == .diverged ? [] : copies.all.filter { $0.member != nil && !$0.state.hasLeader }
+        let alike = hold.cause == .diverged ? [] : reachableCopies.all.filter { $0.member != nil && !$0.state.hasLeader }
         let forcing = forcing(Copies(all: alike).best?.member ?? own.name)
         let choice =
             "To follow it, \(isAutomatic ? "" : "add this member to that cluster, ")\(emptying). To keep this data instead, stop its members "
@@ -99,14 +99,14 @@ extension ClusterCheck {
             """
         guard !hasLeader else { return text }
         let unread = settings.archive != nil && relatives == nil ? ["the archive cannot be read"] : []
-        let known = (copies.all.map(\.text) + unread).joined(separator: "; ")
+        let known = (reachableCopies.all.map(\.text) + unread).joined(separator: "; ")
         let listing = known.isEmpty ? "" : "Of the copies within reach, \(known). "
         return "\(text), which loses nothing. \(listing)If their data is lost for good, so are any writes that only they held. "
-            + wayToBestCopy.dropLast()
+            + wayToBest(of: reachableCopies).dropLast()
     }
 
     /// Whole sentences.
-    var wayToBestCopy: String {
+    func wayToBest(of copies: Copies) -> String {
         guard let best = copies.best else {
             return "No intact copy answers: 'swiftwater backup FILE --from \(settings.directory)' rescues what is readable."
         }

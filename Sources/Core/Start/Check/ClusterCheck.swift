@@ -39,6 +39,8 @@ struct ClusterCheck: Sendable {
     var activity: Activity
     /// Until then it asks every member, because one has restarted. Rolled-back ones may elect a second leader for the present term.
     private var asksAllUntil = Instant.zero
+    /// The members of its configuration that have greeted it.
+    private(set) var callers: [String] = []
 
     /// Set when a member that has served hears of its removal.
     var rejoinAt: Instant?
@@ -148,6 +150,7 @@ struct ClusterCheck: Sendable {
     mutating func greeted(by caller: Hello) {
         let isFellow = caller.cluster == cluster && caller.from != own.id
         if isFellow, caller.features.isWaking { asksAllUntil = now + Self.callersKept }
+        if let name = own.configuration[caller.from]?.name, !hasPassed, !callers.contains(name) { callers.append(name) }
         guard caller.cluster != 0, owner == nil || caller.features.owner == owner, let known = caller.configuration?.configuration,
             Configuration.isName(caller.name), HostPort(caller.address) != nil, !caller.sharesAddress(with: own.hello)
         else { return }

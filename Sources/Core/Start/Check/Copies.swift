@@ -1,6 +1,7 @@
 import Archive
 import Base
 import Consensus
+import Node
 
 /// The copies of one cluster's data that a member knows of.
 struct Copies {
@@ -30,10 +31,15 @@ struct Copies {
 }
 
 extension ClusterCheck {
-    /// A member that has answered once counts while it restarts. Damaged data does not, because it cannot be forced.
-    var copies: Copies {
+    /// For a force. A member that has answered once still counts, since it may only be restarting.
+    var knownCopies: Copies { copies(at: roster.contacts) }
+    /// For advice, which must not depend on a member that has since been lost.
+    var reachableCopies: Copies { copies(at: roster.contacts.filter { $0.hello != nil || $0.failure?.cause == .starting }) }
+
+    /// Damaged data does not count, because it cannot be forced.
+    private func copies(at contacts: [Roster.Contact]) -> Copies {
         var members = own.form == .damaged ? [] : [Copies.Copy(member: own.name, state: own.copy)]
-        for contact in roster.contacts {
+        for contact in contacts {
             guard let answer = contact.lastHello.map({ PeerAnswer(contact, $0) }), answer.belongs(to: cluster), answer.hello.from != own.id,
                 !members.contains(where: { $0.member == answer.hello.name })
             else { continue }
