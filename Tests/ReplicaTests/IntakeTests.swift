@@ -58,6 +58,19 @@ struct IntakeTests {
         #expect(counts(leader)[.normal].refusals == 28 && counts(leader)[.normal].depth == 0)
     }
 
+    @Test("writes that wait for stalled disks keep no read out", arguments: [true, false])
+    func readsDuringStall(atLeader: Bool) {
+        let (leader, follower) = start()
+        let asked = atLeader ? leader : follower
+        for member in cluster.members { member.isDiskHung = true }
+        let writes = flood(asked, 20, with: put)
+        for _ in 0..<2 {
+            let read = cluster.ask(asked.number, .read(.single(.get(key: "a")), .linearizable), from: other)
+            #expect(cluster.answer(to: read, at: asked.number, within: .milliseconds(1_500))?.outcome != nil)
+        }
+        #expect(writes.allSatisfy { asked.answers[$0] == nil })
+    }
+
     @Test("a flood of keep-alives waits, and takes no place from other requests")
     func keepAlives() throws {
         let (leader, _) = start()

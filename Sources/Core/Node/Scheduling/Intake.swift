@@ -31,6 +31,7 @@ struct Intake: ~Copyable {
 
     private var now = Instant.zero
     private var leaderlessSince: Instant?
+    private var stall = CommitStall()
     private var wasLeader = false
     private var isClosed = false
 
@@ -80,11 +81,17 @@ struct Intake: ~Copyable {
         guard scheduler.waiting > 0 || !retries.isEmpty || !fitInline(requests, replica) else { return replica.renewBudget() }
         if scheduler.waiting > 0 { resumePostponed(in: &replica, into: &effects) } else { replica.renewBudget() }
         measureLoad(of: replica)
+        if stall.review(replica, now: now) { restartWaitingReads() }
         if scheduler.waiting > 0 { for lane in Self.lanesBeforeReplica { startWaiting(in: lane, replica) } }
         for job in exchange(&retries, with: []) { begin(job, in: firstLane(of: job.request, job.write), replica) }
         for request in requests { submit(request, replica) }
         swap(&requests, &admitted)
         admitted.clear()
+    }
+
+    private mutating func restartWaitingReads() {
+        let ids = scheduler.removeAll(now: now) { [jobs] in jobs[$0].map { $0.request.isRead && $0.postponed == nil } ?? false }
+        retries += ids.compactMap { jobs[$0] }
     }
 
     private func fitInline(_ requests: [Request], _ replica: borrowing Replica) -> Bool {
@@ -123,6 +130,8 @@ struct Intake: ~Copyable {
         case .slot(let worker): return Lane(worker)
         case .log: return .logReads
         case .propose(let proposal, _) where proposal.kind == .mirror: return .mirror
+        // Writes that cannot commit keep their places for as long as the disks stall.
+        case _ where stall.isUnderWay && request.isRead && scheduler.room(in: .requests) <= 0: return .liveness
         default: break
         }
         if scheduler.waiting > 0, let session = request.session {

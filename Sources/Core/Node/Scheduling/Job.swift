@@ -40,6 +40,13 @@ extension Request {
 
     var isOfLiveness: Bool { if case .lease(.keepAlive, _) = body { true } else { isUrgent } }
 
+    var isRead: Bool {
+        switch body {
+        case .read, .freeze: true
+        default: false
+        }
+    }
+
     var needsLeader: Bool {
         switch body {
         case .read(_, .local), .freeze(.local, _), .log, .slot: false
