@@ -31,7 +31,7 @@ extension Sabotage {
         case .forcedVoterIgnored, .laterWritesIgnored, .drillRestored, .betterCopyIgnored, .archivedCopyIgnored: 23
         case .anyChoiceAccepted, .convertsUnasked, .repairsAtOldAddresses, .futureTimeTrusted: 23
         case .receivedCopyCounts: 36
-        case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken: 25
+        case .leaderAwaitsOwnDisk, .slowFollowerStarved, .slowLeaderStays, .upkeepNotWoken, .grownProbeUnanswered: 25
         case .refusedWriteSkipped: 24
         case .checksumIgnored: 38
         case .renewalKeepsCheckpoint, .checkpointIgnored: 49
@@ -42,7 +42,7 @@ extension Sabotage {
         case .hungDiskLeads, .stepsDownInVain, .laggardSlowsWriters, .laggardStaysReady: 25
         case .answersNotInSnapshot, .historyNotInSnapshot, .givenUpApplied: 26
         case .configurationNotRolledBack, .absenceMeansRemoval, .staleConfigurationInSnapshot: 28
-        case .clockDecidesApply, .logByWallClock, .historyByWallClock, .comparesOnArrival, .unknownEntryTaken: 27
+        case .clockDecidesApply, .logByWallClock, .historyByWallClock, .comparesOnArrival, .unknownEntryTaken, .discardedTimeKept: 27
         case .syncErrorIgnored: 29
         case .directoryNotSynced: 30
         case .noPreVote: 31
@@ -150,6 +150,7 @@ extension Sabotage {
         case .futureTimeTrusted: "a time from a clock that was years ahead outlives every successor"
         case .receivedCopyCounts: "a leader counts entries that a slow follower has received but not synced"
         case .leaderAwaitsOwnDisk: "a leader proposes nothing while its own slow disk writes"
+        case .grownProbeUnanswered: "a follower whose disk hangs answers no probe while the log grows"
         case .slowFollowerStarved: "a follower gets no committed entries while its slow disk writes"
         case .slowLeaderStays: "a leader that is much slower than its followers does not hand over"
         case .refusedWriteSkipped: "a write that found no space counts as done"
@@ -221,6 +222,7 @@ extension Sabotage {
         case .ownQuotaDecidesApply: "a member applies commands by its own quota, not by the one in the log"
         case .readPassesLongEntry: "a read does not wait for an entry that is being applied on another thread"
         case .givenUpApplied: "a write is applied that its client gave up, after later ones of the same session"
+        case .discardedTimeKept: "the time of a first entry that was overwritten returns when its holder leads"
         case .logByWallClock: "entries bear their leader's wall time: one wrong clock ends everybody's session"
         case .historyByWallClock: "a member compacts history by its own wall clock, not by the log's time"
         case .comparesOnArrival: "a transaction's comparisons are judged when the request arrives, not when its entry is applied"
@@ -308,7 +310,7 @@ extension Sabotage {
         case .readNumberReused: "etcd, issue 20418"
         case .leaseOnArrival, .leaseOutlivesTransfer, .promiseForgotten, .leaseUnasked: "dissertation 6.4.1"
         case .campaignsDoNotWait, .changeWithoutTrial, .ownSilence, .fullDiskLeads: "Swiftwater itself"
-        case .stepsDownInVain, .laggardSlowsWriters, .laggardStaysReady: "Swiftwater itself"
+        case .stepsDownInVain, .laggardSlowsWriters, .laggardStaysReady, .grownProbeUnanswered, .discardedTimeKept: "Swiftwater itself"
         case .singleNotDurable: "etcd, issue 14370"
         case .lateCompletion: "etcd-io/raft, testdata async_storage_writes_append_aba_race"
         case .fullDiskIgnored: "dqlite, issues 283 and 309"

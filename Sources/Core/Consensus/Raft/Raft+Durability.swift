@@ -19,6 +19,9 @@ extension Raft {
         return clock.read(at: now, wallMs: wallMs)
     }
 
+    /// The first entry is being replaced. Its time came from another leader's wall clock, and would later make the log's time jump.
+    mutating func forgetTime() { if sabotage != .discardedTimeKept { clock = LogClock(0, now: now) } }
+
     /// Adds an entry to the end of the log.
     mutating func append(_ entry: consuming Entry) {
         log.append(term: entry.term)
@@ -34,6 +37,7 @@ extension Raft {
         }
         log.truncate(from: index)
         tail.truncate(from: index)
+        if index == 1 { forgetTime() }
         if durability.truncate(from: index, forgetful: sabotage == .lateCompletion) { truncateFrom = min(truncateFrom ?? index, index) }
         effects.note(.truncated(from: index))
         rollBackConfigurations(from: index, into: &effects)

@@ -41,7 +41,8 @@ extension Raft {
         }
         store(request, into: &effects)
         let end = request.prevLogIndex.advanced(by: request.entries.count)
-        let isRepeat = end <= following.verified
+        // A probe grows with the leader's log, so it may repeat some entries and bring others.
+        let isRepeat = sabotage == .grownProbeUnanswered ? end <= following.verified : request.prevLogIndex < following.verified
         following.verified = max(following.verified, end)
         let needsReply = !onlyAnnouncesCommit(request)
         advanceCommit(toward: request.leaderCommit, into: &effects)

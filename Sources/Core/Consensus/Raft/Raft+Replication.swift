@@ -73,14 +73,14 @@ extension Raft {
 
     /// A learner gets only heartbeats until this term has a commit. Otherwise its log could be newer than every surviving voter's, and it
     /// would refuse a candidate that holds its uncommitted promotion, and therefore needs its vote.
-    private func awaitsFirstCommit(_ place: Int) -> Bool {
-        commitIndex < leading.termStart && !electorate.includes(peers[place].id) && sabotage != .learnerRunsAhead
+    func awaitsFirstCommit(_ member: MemberID) -> Bool {
+        commitIndex < leading.termStart && !electorate.includes(member) && sabotage != .learnerRunsAhead
     }
 
     private mutating func serve(_ place: Int, fresh: [Entry], into effects: inout Effects) {
         peers[place].sendAheadAt = .never
         switch peers[place].mode {
-        case _ where awaitsFirstCommit(place):
+        case _ where awaitsFirstCommit(peers[place].id):
             break
         case .probe:
             guard !peers[place].isProbing else { return }

@@ -63,6 +63,7 @@ extension Raft {
         let point = installed.point
         precondition(point.term <= installed.senderTerm && installed.senderTerm <= term, "a snapshot of a later term")
         if point.index > snapshotIndex { snapshot = point }
+        if commitIndex == 0, log.term(at: point.index) != point.term { forgetTime() }
         clock.hear(point.timeMs, at: now)
         // An older one than what is committed here: it was overtaken on its way (pitfall 20).
         guard point.index > commitIndex else { return }
@@ -124,11 +125,12 @@ extension Raft {
     }
 
     /// Whether somebody waits for a snapshot to whom fewer transfers failed: two members with full disks would keep all others from theirs.
+    /// A learner that waits for the term's first commit does not count, since that commit may need this member.
     private func othersComeFirst(_ place: Int) -> Bool {
-        peers.contains {
-            $0.snapshotFailures < peers[place].snapshotFailures && $0.next <= log.baseIndex && $0.mode != .snapshot
-                && now >= $0.nextSnapshot
-                && now - $0.lastContact <= parameters.electionTimeout.upperBound
+        peers.contains { other in
+            let waits = other.next <= log.baseIndex && other.mode != .snapshot && now >= other.nextSnapshot
+            let canBeServed = now - other.lastContact <= parameters.electionTimeout.upperBound && !awaitsFirstCommit(other.id)
+            return waits && canBeServed && other.snapshotFailures < peers[place].snapshotFailures
         }
     }
 

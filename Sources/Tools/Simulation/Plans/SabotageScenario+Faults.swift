@@ -17,6 +17,7 @@ extension Sabotage {
         case .repairIgnoresTerm:
             scenario.longMinorities()
             scenario.add(scenario.end - 100, .decay(down: .milliseconds(100)))
+        case .discardedTimeKept: scenario.add(0, .drawn(.pause, aim: .candidate, seed: seed))
         case .hungDiskLeads: scenario.hangingDisks()
         case .leaseUnasked: scenario.brokenStreams()
         case .fullDiskLeads: scenario.fullDisks()
@@ -39,7 +40,7 @@ extension Sabotage {
     /// What its clients ask for, where that is not what they ask in any storm.
     func adjust(_ workload: inout Workload) {
         switch self {
-        case .leaseOutlivesTransfer: workload.transferEvery = 20
+        case .leaseOutlivesTransfer, .discardedTimeKept: workload.transferEvery = 20
         case .promiseForgotten:
             // Who lacks a write is elected by nobody who has it.
             workload.rate = 16

@@ -83,6 +83,12 @@ extension Plan {
         if [.revisionSplit, .progressPassesLarge, .fragmentsEndEarly].contains(sabotage) { replicaLimits.watch.bytesPerTurn = 200 }
         if let ailment = sabotage.ailment { add(ailment) }
         if [.checksumIgnored, .refusedWriteSkipped, .receivedCopyCounts].contains(sabotage) { drawSickness() }
+        if sabotage == .grownProbeUnanswered {
+            // Each probe is longer than the last, and no read asks for an answer.
+            workload.rate = 40
+            workload.reads = 10
+            parameters.maxProbeBytes = 16 << 10
+        }
         if sabotage.isOfScheduler { addFlood() }
         hasArchive = sabotage.isOfArchive
         if sabotage.isOfInstallation {
@@ -148,6 +154,7 @@ extension Sabotage {
         switch self {
         case .leaderAwaitsOwnDisk, .slowLeaderStays: .slowLeader
         case .slowFollowerStarved: .slowFollower
+        case .grownProbeUnanswered: .hungLeader
         case .renewalKeepsCheckpoint, .checkpointIgnored: .restlessLeaders
         default: nil
         }
@@ -198,7 +205,7 @@ extension Sabotage {
     /// How long its storm is.
     fileprivate var storm: Interval {
         switch self {
-        case .staleLeaderUnanswered, .absenceMeansRemoval: .seconds(7)
+        case .staleLeaderUnanswered, .absenceMeansRemoval, .discardedTimeKept: .seconds(7)
         case .conversionByMajority, .longestCopyConverted: .seconds(2)
         case .downloadFromLaggard, .restoredCopyDropped, .restoredMemberRejoins, .recycledUnderCopy, .damagedCopyTrimmed: .seconds(2)
         case .campaignsDoNotWait, .forwardsNotSplit, .logNotKept, .unknownEntryTaken, .changeWithoutQuorum, .changeWithoutTrial:
