@@ -120,6 +120,8 @@ extension Replica {
     package borrowing func holdsLease(at instant: Instant) -> Bool { core.raft.holdsLease(at: instant) }
     /// A snapshot of another member is on its way in.
     package var isInstalling: Bool { installer.incomingIndex != nil }
+    /// As a leader, it is handing over or lacks disk space.
+    package var holdsProposals: Bool { transfer.isUnderWay || core.storage.isFull || core.raft.hasFullQuorum }
     /// Its own configuration gives it a vote.
     package var isVoter: Bool { core.raft.configuration[core.raft.id]?.isVoter == true }
     /// Of the whole keyspace, key by key.

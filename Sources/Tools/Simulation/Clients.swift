@@ -99,6 +99,8 @@ struct Clients {
     /// What appends go to.
     var appended: [Bytes] { cold }
 
+    mutating func plainWrite() -> Command { .single(write()) }
+
     private mutating func write() -> Operation {
         switch choices.next(below: 100) {
         case 0..<45: .set(key: key(), value: .data(value()))

@@ -94,8 +94,8 @@ struct Oracle {
         return true
     }
 
-    /// What the first entry's time was ahead of the run's, in milliseconds.
-    var logTimeOffset: UInt64 = 0
+    /// What the first entry's time was ahead of the run's, in milliseconds, by that entry's term.
+    var logTimeOffsets: [UInt64: UInt64] = [:]
 
     var lastDigest: UInt64 { digests.last ?? 0 }
 

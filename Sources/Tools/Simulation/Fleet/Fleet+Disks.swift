@@ -40,7 +40,9 @@ extension Fleet {
             case .read: 1
             case .background: 2
             }
-        let end = max(now, member.laneFree[lane]) + time
+        var end = max(now, member.laneFree[lane]) + time
+        // Several slow operations in a row would outlast it too.
+        if !member.slowness.isEmpty { end = min(end, max(member.laneFree[lane] + 1, now + Self.longestOperation)) }
         member.laneFree[lane] = end
         queue.add(.diskDone, at: end, member: member.number, number: slot, incarnation: member.incarnation)
     }

@@ -34,7 +34,8 @@ extension Fleet {
         member.input.turn.now = own
         member.input.turn.wallMs = member.clock.wallMs(at: now)
         member.input.turn.processorDelay = member.processorDelay
-        if plan.hasLittleMemory {
+        // A real measurement includes the store that a long entry has just built, which this sum cannot see yet.
+        if plan.hasLittleMemory, !member.input.turn.hasLongEntryRun {
             member.input.turn.memoryInUse = process.otherMemory + process.node.replica.space.storeBytes + process.retained
         }
         statistics.steps += 1

@@ -19,6 +19,20 @@ struct FaultDraw {
         }
     }
 
+    /// The same fault on the target's other links in that direction, one time in three: trouble is often at a machine, not between two.
+    mutating func companions(of fault: Fault) -> [Fault] {
+        guard dice.oneIn(3) else { return [] }
+        func links(beside link: Link) -> [Link] {
+            others.map { link.from == target ? Link(from: target, to: $0) : Link(from: $0, to: target) }.filter { $0 != link }
+        }
+        switch fault {
+        case .delay(let link, let most, let lasting): return links(beside: link).map { .delay($0, upTo: most, lasting: lasting) }
+        case .oneWay(let link, let held, let lasting): return links(beside: link).map { .oneWay($0, held: held, lasting: lasting) }
+        case .breakConnection(let link): return links(beside: link).map(Fault.breakConnection)
+        default: return []
+        }
+    }
+
     private mutating func networkFault(_ kind: Fault.Kind) -> Fault? {
         if kind == .breakClients { return .breakClients(target) }
         guard let other = others.randomly(&dice) else { return nil }

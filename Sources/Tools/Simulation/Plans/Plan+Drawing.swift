@@ -78,6 +78,9 @@ extension Plan {
         storageLimits.maxFrameBytes = 8 << 10
         // Whoever comes later catches up in few syncs.
         parameters.maxBatchBytes = 16 << 10
+        // What one sync carries must be enough for the clients' rate.
+        parameters.maxInflightBytes = max(parameters.maxInflightBytes, 16 << 10)
+        replicaLimits.proposeBytesPerTurn = 16 << 10
         workload.rate = 16
         workload.sidePace = 1
         workload.patience = .seconds(2) ... .seconds(4)

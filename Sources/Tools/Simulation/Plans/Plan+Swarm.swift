@@ -94,6 +94,9 @@ extension Plan {
         beginsFull = dice.oneIn(2) && quotas != nil
     }
 
+    /// The lower of the election timeouts that are mixed.
+    static let shortTimeout = Interval.milliseconds(100)
+
     mutating func mixTimeouts() {
         mixesTimeouts = true
         parameters.heartbeatInterval = .milliseconds(50)

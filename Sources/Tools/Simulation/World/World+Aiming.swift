@@ -50,6 +50,10 @@ extension World {
         guard let fault = draw.fault(kind) else { return }
         faults[number] = fault
         begin(fault: number)
+        for companion in draw.companions(of: fault) {
+            faults.append(companion)
+            begin(fault: faults.count - 1)
+        }
     }
 
     func noteCoverage(of fault: Fault) {

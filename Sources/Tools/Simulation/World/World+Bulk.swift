@@ -9,12 +9,16 @@ import enum Keyspace.Operation
 // A client that fills the store to its quota and deletes its keys at once, and the thread that applies such long entries.
 extension World {
     func actInBulk(fills: Bool = false) {
-        let member = members[anyone(&sideDice) - 1]
+        // In the calm, the deletion that makes room must not go to a lost member.
+        let reachable = directory.filter { !isCalm || members[$0 - 1].process != nil }
+        guard let member = reachable.randomly(&sideDice).map({ members[$0 - 1] }) else { return }
         guard member.isUp, let level = member.process?.node.replica.featureLevel else { return }
         if level >= .prefixQuotas, !isCalm, !fills { actOnQuotas(at: member) }
         let deletion = Operation.deleteRange(.prefix("b"), wantsBefore: false)
-        let sets = (0..<12).map { _ in Operation.set(key: Bytes(utf8: "b\(sideDice.next(below: 10_000))"), value: .data("v")) }
+        var sets = (0..<12).map { _ in Operation.set(key: Bytes(utf8: "b\(sideDice.next(below: 10_000))"), value: .data("v")) }
         let kind = isCalm ? 0 : fills ? 15 : sideDice.next(below: 16)
+        // A long entry counts a tree node for each key. No real entry is so large a share of the memory as twelve of them would be.
+        if kind < 3, plan.hasLittleMemory { sets.removeLast(8) }
         let command = kind == 0 ? Command.single(deletion) : .transaction(Transaction(kind == 1 ? [deletion] + sets : sets))
         var body: Request.Body = level < .quotas ? .finalizeUpgrade : .write(command.encode(), session: 0, sequence: 0)
         if kind < 3 { body = body.allowing(LongEntry.allowance) }
@@ -26,7 +30,9 @@ extension World {
         guard let long = member.effects.group.longEntry else { return }
         long.run()
         member.hasLongEntry = true
-        var duration = member.dice.next(below: long.entry.kind == .command ? 300_000_000 : 10_000_000)
+        // The storm's entries are quick in the calm, or a newcomer could not replay them all within `Plan.liveness`.
+        let isCostly = long.entry.kind == .command && long.entry.index.rawValue > committedInStorm
+        var duration = member.dice.next(below: isCostly ? 300_000_000 : 10_000_000)
         let mayBeSlow = member.last.role != .leader && now + 5_000_000_000 < plan.storm.nanoseconds
         if mayBeSlow, member.dice.next(below: plan.slowLongEntries) == 0 { duration *= 12 }
         checkUnchanged(member)

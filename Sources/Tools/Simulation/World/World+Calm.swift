@@ -18,7 +18,8 @@ extension World {
         }
         demandEntriesOfStorm()
         // A hand-over gets one election timeout (3.10): where a single sync may take as long, it succeeds only by luck.
-        if plan.syncsTake ?? .zero < plan.parameters.electionTimeout.upperBound { begin(errand: [.handOver]) }
+        let timeout = plan.mixesTimeouts ? Plan.shortTimeout : plan.parameters.electionTimeout.upperBound
+        if plan.syncsTake ?? .zero < timeout { begin(errand: [.handOver]) }
     }
 
     /// A member that is up has what was committed before the calm, without a change of leader: the next one would ask each how

@@ -28,6 +28,7 @@ extension World {
             checkLeader(glance, member, process)
         }
         if glance.role == .leader { checkRetirement(glance, member) }
+        if glance.role == .leader, process.node.replica.holdsProposals { leaderBlockedAt = now }
         if glance.featureLevel > member.last.featureLevel { checkFeatureLevel(glance, member) }
         for place in member.effects.group.send.indices { check(member.effects.group.send[place], of: member) }
         if member.effects.group.failure == nil { checkBounds(glance, member) }
@@ -63,8 +64,9 @@ extension World {
         guard let first = write.entries.first else { return }
         var previous: UInt64 = 0
         if first.index > 1 { previous = process.node.replica.term(at: first.index.previous)?.rawValue ?? 0 }
+        let firstTerm = process.node.replica.term(at: 1)?.rawValue ?? oracle.committed.first ?? 0
         for entry in write.entries {
-            checkTime(entry)
+            checkTime(entry, firstTerm: firstTerm)
             guard oracle.note(entry, previousTerm: previous, at: now) else {
                 return report(
                     "log-matching", member,
@@ -75,11 +77,12 @@ extension World {
     }
 
     /// The log's time does not outrun that of the run, but for what clocks may drift and leap; whatever wall clocks say.
-    private func checkTime(_ entry: Entry) {
+    private func checkTime(_ entry: Entry, firstTerm: UInt64) {
         let nowMs = now / 1_000_000
-        if entry.index == 1 { oracle.logTimeOffset = max(oracle.logTimeOffset, entry.timeMs - min(entry.timeMs, nowMs)) }
-        guard entry.timeMs > oracle.logTimeOffset + nowMs + nowMs / 4 + 60_000 else { return }
-        report("log-time", "entry \(entry.index) is \((entry.timeMs - oracle.logTimeOffset - nowMs) / 1_000) s ahead of its time")
+        let offset = oracle.logTimeOffsets[firstTerm] ?? entry.timeMs - min(entry.timeMs, nowMs)
+        if entry.index == 1 { oracle.logTimeOffsets[firstTerm] = offset }
+        guard entry.timeMs > offset + nowMs + nowMs / 4 + 60_000 else { return }
+        report("log-time", "entry \(entry.index) is \((entry.timeMs - offset - nowMs) / 1_000) s ahead of its time")
     }
 
     /// State machine safety, of the log: what is committed stays, and is on a quorum's disks.

@@ -25,7 +25,9 @@ extension World {
             clients.idle.append(slot)
             return
         }
-        let (command, freshness) = clients.command(after: history)
+        // The usual mix may have no write that an old feature level accepts, for longer than `Plan.liveness`.
+        let owesWrite = isCalm && clients.lastWrite < plan.storm.nanoseconds && !plan.workload.isOfAppends && clients.dice.oneIn(2)
+        let (command, freshness) = owesWrite ? (clients.plainWrite(), .linearizable) : clients.command(after: history)
         let member = anyone(&clients.dice)
         let number = history.invoke(
             process: clients.process[slot], command, member: member, isLocal: freshness == .local, at: Instant(nanoseconds: now))

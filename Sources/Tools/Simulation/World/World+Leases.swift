@@ -77,7 +77,8 @@ extension World {
         let leader = oracle.leaders[reign.term].map { members[$0 - 1] }
         let started = leader.map { $0.appliedTerm.term < reign.term ? now : $0.appliedTerm.since } ?? 0
         let since = max(reign.since, leader?.resumedAt ?? 0, started)
-        for holder in holders where appended.isCommand {
+        // A leader that could not append proposes the end again after 100 ms, and a client's write may come first.
+        for holder in holders where appended.isCommand && appended.at > leaderBlockedAt + 250_000_000 {
             guard let end = holder.latestEnd(reign: since), appended.at > end else { continue }
             let late = "\((appended.at - end) / 1_000_000) ms later than the leader should have ended it"
             report("lease-keys", "lease \(holder.lease) still has keys \(late)")

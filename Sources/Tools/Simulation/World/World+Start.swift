@@ -30,7 +30,7 @@ extension World {
         if let quotas = plan.quotas { limits.quota = quotas.randomly(&member.dice) }
         if let quota = limits.quota, member.number == 1 { limits.compaction = .eager(storeBytes: quota / 2) }
         if plan.mixesTimeouts {
-            let timeout = Interval.milliseconds(member.dice.next(below: 2) == 0 ? 100 : 450)
+            let timeout = member.dice.next(below: 2) == 0 ? Plan.shortTimeout : .milliseconds(450)
             parameters.electionTimeout = timeout...timeout + timeout
         }
         member.patience = Interval(

@@ -34,6 +34,8 @@ final class World: Fleet {
     var sideDice: SplitMix64
     /// The term of the last entry that was applied, and since when entries of it have been committed without a stop.
     var reign: (term: UInt64, since: UInt64) = (0, 0)
+    /// When a leader last could not append, because of a full disk or a hand-over.
+    @exclusivity(unchecked) var leaderBlockedAt: UInt64 = 0
     /// By number in the plan. Those that were `drawn` have their details once they begin.
     var faults: [Fault]
     /// Faults that wait for a member in some standing.

@@ -83,7 +83,9 @@ extension Installation {
 
     func checkForce(of disk: Recovered, _ record: StartRecord, on machine: Machine) {
         let old = disk.identity.cluster
-        guard machine.volume.forcedInto != record.cluster else { return }
+        // A start finishes an interrupted force, even without the flag.
+        let isUnderWay = old == record.cluster && record.lineage.ancestors.first?.cluster != old
+        guard machine.volume.forcedInto != record.cluster, !isUnderWay else { return }
         if machine.volume.forcedInto != nil { return report("force", "the same flag forces \(machine.name) twice") }
         if record.cluster == old { return report("force", "\(machine.name) is forced, and keeps the ID of a cluster that may still run") }
         let parent = pedigree.history(of: old, on: machine, at: time)
