@@ -14,6 +14,7 @@ extension Node {
         if hasHungDisk { return Self.hungDisk }
         if cannotCallLeader { return "this member receives messages from its leader, but cannot connect to it" }
         if replica.leader == nil { return "no leader is known" }
+        if replica.isFirstCommitOverdue { return "the leader has committed nothing since its election: check the voters' disks" }
         if replica.isWarmingUp { return "this member has not caught up since it started" }
         if !isListed { return "the member list does not show this member's role and URLs yet" }
         // A leader stays ready. Otherwise all members could be unready at once.

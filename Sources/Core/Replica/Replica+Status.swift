@@ -45,6 +45,7 @@ extension Replica {
     public var sessionCount: Int { core.keyspace.sessionCount }
     public var isStalled: Bool { core.raft.isStalled }
     public var isFarBehind: Bool { core.raft.isFarBehind }
+    public var isFirstCommitOverdue: Bool { core.raft.isFirstCommitOverdue }
     public var cannotStore: Bool { core.raft.cannotStore }
     public var slowMembers: [(member: MemberID, slowness: Slowness)] { core.raft.slowMembers }
     public var unsyncedBytes: Int { core.raft.unsyncedBytes }

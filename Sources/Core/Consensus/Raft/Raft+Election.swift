@@ -324,6 +324,7 @@ extension Raft {
     private mutating func setTerm(_ new: Term) {
         precondition(new > term, "terms only rise")
         hardState = HardState(term: new, lostThrough: unmendedLoss)
+        termEnteredAt = now
         hardStateChanged = true
         votes = Ballot()
         mayWin = false

@@ -13,6 +13,11 @@ extension Raft {
         }
     }
 
+    /// Whether this term has had no commit for `stallPatience`. No read is confirmed before the first.
+    public var isFirstCommitOverdue: Bool {
+        commitIndex == knownCommit && log.term(at: commitIndex) != term && now - termEnteredAt >= parameters.stallPatience
+    }
+
     // MARK: Leader
 
     /// "If the leader has not yet marked an entry from its current term committed, it waits until it has done so";

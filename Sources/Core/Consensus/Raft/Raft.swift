@@ -45,6 +45,8 @@ public struct Raft: ~Copyable {
     public internal(set) var commitIndex: Index
     public internal(set) var appliedIndex: Index
     var clock: LogClock
+    /// When this member entered its term, or started in it.
+    var termEnteredAt: Instant
 
     // What the disk was told, and what this step will tell it.
     var durability: Durability
@@ -105,6 +107,7 @@ public struct Raft: ~Copyable {
         cluster = restored.cluster
         self.parameters = parameters
         hardState = restored.hardState
+        termEnteredAt = restored.now
         log = restored.log
         snapshot = restored.snapshot
         snapshotIndex = restored.snapshot?.index ?? 0
