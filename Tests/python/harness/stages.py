@@ -32,7 +32,7 @@ STAGES = {stage.name: stage for stage in [
           [*(name for name in plan.SLOW if not SUITES[name].stage), "manifests", "library", "patroni"], timeout=3600),
     Stage("guest", "the packages and the chart under systemd and a kubelet, in qemu",
           [name for name in plan.SLOW if SUITES[name].stage == "guest"], timeout=3 * 3600),
-    Stage("long-run", "400 fresh seeds, every disk fault, and more memory budgets",
+    Stage("long-run", "2,000 fresh seeds, every disk fault, and more memory budgets",
           [*(name for name, suite in SUITES.items() if suite.long_run), "long-simulate"],
           environment={"SWIFTWATER_LONG_RUN": "1", "PYTEST_TIMEOUT": "3600"}, timeout=3 * 3600),
     Stage("upgrade", "upgrading from an earlier release, and rolling back", ["upgrade"]),
