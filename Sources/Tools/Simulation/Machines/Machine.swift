@@ -114,6 +114,8 @@ final class Machine {
     // For a storm, in which a member's id is its machine's number
     /// It knows no configuration until a leader tells it one.
     var isNewcomer = false
+    /// Another machine has been given its name and address.
+    var isReplaced = false
     /// It is of an earlier version, until it is started again.
     var oldLevel: FeatureLevel?
     /// Since a start last judged the disk.

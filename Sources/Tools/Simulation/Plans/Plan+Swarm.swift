@@ -1,6 +1,7 @@
 import Base
 import Consensus
 import Keyspace
+import Node
 import Replica
 import Storage
 
@@ -65,7 +66,11 @@ extension Plan {
         if dice.oneIn(4) || needsMemory || aims.contains(.longEntry) || aims.contains(.compacting) { addQuotas() }
         if needsMemory { limitMemory() }
         workload.hasSideClients = !dice.oneIn(4) || quotas != nil
-        if dice.oneIn(8) { replicaLimits.installBytes = 4 << 10 }
+        if dice.oneIn(8) {
+            replicaLimits.installBytes = 4 << 10
+            // A member that restarts to load a snapshot waits for an unknown leader twice, and both waits must fit `liveness`.
+            nodeLimits.strangerPatience = .milliseconds(1_500)
+        }
         if dice.oneIn(8) { parameters.maxUnappliedBytes = 1 << 10 }
         if dice.oneIn(4) { slowLongEntries = 1 }
         if dice.oneIn(8) { mixTimeouts() }

@@ -50,7 +50,9 @@ extension World {
 
     /// A wiped disk never comes back under its old identity: the member is removed, and another has its name and address.
     private func replace(_ member: Machine, by other: Machine) {
-        guard mayLose(member.number) else { return }
+        // Two machines cannot listen at one address.
+        guard mayLose(member.number), !member.isReplaced else { return }
+        member.isReplaced = true
         other.listing = member.listing
         oracle.mayBeLost.insert(member.number)
         wipe(member)
