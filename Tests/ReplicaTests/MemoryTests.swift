@@ -146,6 +146,19 @@ struct MemoryTests {
         #expect(leader.endedReaders.isEmpty && !status.isShort)
     }
 
+    @Test("Entries that are applied from the disk after a measurement count on top of it")
+    func replayAfterMeasurement() {
+        let member = cluster[leader.number % 3 + 1]
+        cluster.restart(member.number, losing: .nothing)
+        var store: Int { member.replica!.replica.space.storeBytes }
+        for _ in 0..<20 {
+            member.turn.memoryInUse = store + 100_000
+            member.step(now: cluster.now)
+            member.runDisk(now: cluster.now)
+        }
+        #expect(store > 10_000 && member.replica!.replica.memoryStatus.bytesInUse == store + 100_000)
+    }
+
     @Test("A compaction that passes a reader's version takes no memory, and so does not end it")
     func compactionPassesReader() {
         _ = result(.setHistory(HistoryChange(bytes: 1 << 30)))

@@ -83,7 +83,12 @@ public struct Replica: ~Copyable {
         core.input.uncallable = turn.uncallable
         core.input.processorDelay = turn.processorDelay
         applier.beginTurn(core)
+        let besideStore = turn.memoryInUse.map { $0 - core.keyspace.space.storeBytes }
         hear(log, into: &effects)
+        // Entries from the disk have been applied since the measurement. An installed store was in memory before it.
+        if let besideStore, let measured = turn.memoryInUse, case .none = effects.released {
+            turn.memoryInUse = max(measured, besideStore + core.keyspace.space.storeBytes)
+        }
         if exchange(&turn.hasLongEntryRun, with: false) { finishLongEntry(into: &effects) }
         if effects.failure != nil { return }
         if installer.reloadAt != .never {
