@@ -22,6 +22,9 @@ public struct AppliedTimes: Sendable {
     private var witness = CommitWitness()
     /// This member leads, and has applied the entries of earlier terms.
     private var isCommitting = false
+    private var lastTurn: (committed: Index, wallMs: UInt64) = (0, 0)
+    /// What was committed when this member was last paused. The others may have applied it meanwhile.
+    private var committedBeforePause: Index = 0
 
     /// The default takes 4 MiB, and spans a day of uninterrupted writes.
     public init(capacity: Int = 1 << 17) { self.capacity = capacity }
@@ -36,7 +39,13 @@ public struct AppliedTimes: Sendable {
                 marks[place].earliestMs = min(marks[place].earliestMs, witness.currentMs)
             }
         }
-        let isOwn = isLeader && replica.term(at: (marks.last?.index ?? 0).next) == replica.term
+        // A lone member sends no heartbeats, so its turns may be far apart.
+        if wallMs > lastTurn.wallMs + replica.electionTimeout.lowerBound.milliseconds, replica.configuration.members.count > 1 {
+            committedBeforePause = lastTurn.committed
+        }
+        lastTurn = (replica.knownCommit, wallMs)
+        let next = (marks.last?.index ?? 0).next
+        let isOwn = isLeader && next > committedBeforePause && replica.term(at: next) == replica.term
         let isOnTime = isOwn || wallMs <= witness.currentMs + CommitWitness.toleranceMs || replica.limits.sabotage == .lateEntriesOnTime
         note(applied: applied, revision: replica.revision, wallMs: wallMs, earliestMs: isOnTime ? .max : witness.currentMs)
         witness.note(replica, wallMs: wallMs)

@@ -1,0 +1,33 @@
+import Archive
+import Base
+import Consensus
+import Keyspace
+import Replica
+import Testing
+
+@Suite("The revision that a leader names for a time")
+struct LeaderTimesTests {
+    @Test("A leader cannot date an entry that it committed before a pause and applied after it", arguments: [true, false])
+    func pauseBeforeApplying(isPaused: Bool) {
+        let cluster = VirtualCluster(3)
+        let leader = cluster.electLeader()
+        var times = AppliedTimes()
+        var wallMs: UInt64 = 0
+        func run(until endMs: UInt64) {
+            while wallMs < endMs {
+                cluster.run(for: .milliseconds(50))
+                wallMs += 50
+                times.note(leader.replica!.replica, wallMs: wallMs)
+            }
+        }
+        run(until: 2_000)
+        leader.isWorkHung = true
+        let write = Command.single(.set(key: "a", value: .data("v")))
+        _ = cluster.ask(leader.number, .write(write.encode(), session: 0, sequence: 0).allowing(LongEntry.allowance))
+        run(until: isPaused ? 2_100 : 5_000)
+        wallMs = 5_000
+        leader.isWorkHung = false
+        run(until: 9_000)
+        #expect([1_900, 4_000, 8_000].map(times.revision(at:)) == [1, isPaused ? nil : 1, 2])
+    }
+}
